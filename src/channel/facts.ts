@@ -95,6 +95,7 @@ const host = is.object({
   diskFreeBytes: is.number,
   fingerprint: is.nullable(is.text),
   executables: is.record(is.list(is.text)),
+  installable: is.optional(is.nullable(is.list(is.text))),
   labels: is.record(is.text),
   identity: is.optional(is.object({ notAfter: is.number, issuer: is.nullable(is.text), trust: is.text })),
 });

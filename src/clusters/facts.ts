@@ -201,6 +201,8 @@ export interface HostFacts {
   readonly fingerprint: string | null;
   /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
   readonly executables: Readonly<Record<string, readonly string[]>>;
+  /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
+  readonly installable?: readonly string[] | null;
   readonly labels: Readonly<Record<string, string>>;
   /** The agent's own certificate and whom it trusts; absent: an agent that cannot tell (S12). */
   readonly identity?: HostIdentity;

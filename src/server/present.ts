@@ -105,6 +105,7 @@ export function presentHost(
       diskFreeBytes: facts.diskFreeBytes,
       ...(facts.fingerprint === null ? {} : { fingerprint: facts.fingerprint }),
       executables: facts.executables,
+      ...(facts.installable === undefined ? {} : { installable: facts.installable }),
       members,
       ...maintenance,
     },

@@ -38,6 +38,11 @@ const hostStatus = z.strictObject({
     .record(z.string(), z.array(z.string()))
     .optional()
     .describe('Executables found there, by product: their versions.'),
+  installable: z
+    .array(z.string())
+    .nullable()
+    .optional()
+    .describe('MongoDB versions that the agent can install; null while it first queries its sources.'),
   members: z.array(z.string()).default([]).describe('Members it carries, as namespace/name.'),
   maintenance: z
     .strictObject({
