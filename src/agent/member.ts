@@ -29,6 +29,7 @@ import { rotateLog } from './logRotation.ts';
 import { ClientPool } from './mongo.ts';
 import { Observer } from './observer.ts';
 import { listenerFor, portHolder } from './procfs.ts';
+import { quiesceMillis } from './quiesce.ts';
 import { renderConfig } from './render.ts';
 import { printOf, servedCertificate } from './served.ts';
 import { readSpace, steadySpace, usedBytes } from './space.ts';
@@ -273,7 +274,7 @@ export class Member {
     makeFolder(`${paths.folder}/tls`, 0o700, 'nothing');
     this.#writeCertificates(snapshot);
     derivedWriteIfChanged(paths.keyFile, snapshot.keyFile.reveal(), PRIVATE);
-    derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath));
+    derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath, quiesceMillis()));
   }
 
   #writeCertificates({ caPem, certificatePem }: MemberSnapshot): void {

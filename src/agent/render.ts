@@ -10,13 +10,24 @@ type Tree = Record<string, unknown>;
  * `mongod.conf` as YAML. Managed keys are ours whatever the user's configuration says (A9.5: the same table refuses them
  * at admission); everything else of the user's is kept, and wins over our defaults for it (the cache size, RES-02).
  */
-export function renderConfig(snapshot: MemberSnapshot, paths: ServicePaths, dataPath: string): string {
-  const user = nestConfig(snapshot.userConfig);
+export function renderConfig(
+  snapshot: MemberSnapshot,
+  paths: ServicePaths,
+  dataPath: string,
+  quiesceMillis: number | null = null,
+): string {
+  const user = merge(quiesce(snapshot, quiesceMillis), nestConfig(snapshot.userConfig));
   const config =
     snapshot.product === 'mongos'
       ? merge(user, managedRouter(snapshot, paths))
       : merge(merge(defaults(snapshot), user), managed(snapshot, paths, dataPath));
   return stringify(config, { lineWidth: 0 });
+}
+
+/** The host's default for the quiesce period after SIGTERM; null keeps the server's 15 s. */
+function quiesce({ product }: MemberSnapshot, millis: number | null): Tree {
+  const prefix = product === 'mongos' ? 'mongosShutdown' : 'shutdown';
+  return millis === null ? {} : { setParameter: { [`${prefix}TimeoutMillisForSignaledShutdown`]: millis } };
 }
 
 function defaults(snapshot: MemberSnapshot): Tree {

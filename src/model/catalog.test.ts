@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import {
   CATALOG,
   DEFAULT_VERSION,
-  findBuild,
   PBM_PACKAGE_VERSION,
   packagePins,
   preparationCommands,
@@ -51,26 +50,20 @@ test('A1.4 A1.5 preparation uses percona-release with https, telemetry off, exac
 });
 
 test.each([
-  ['8.0.32-14', 'exact', '8.0.32-14'],
-  ['8.0.12', 'mapped', '8.0.32-14'],
-  ['8.0.12-ent', 'mapped', '8.0.32-14'],
-  ['8.0', 'mapped', '8.0.32-14'],
-  ['7.0.2-ent', 'mapped', '7.0.43-23'],
-  ['6.0.5', 'mapped', '6.0.29-23'],
-])('B1.3 at the front door %s is %s to %s', (text, kind, version) => {
-  const resolved = resolveVersion(text, { lenient: true });
-  expect(resolved.kind).toBe(kind);
-  if (resolved.kind === 'refused') throw new Error('refused');
-  expect(resolved.build).toBe(findBuild(version));
-  if (kind === 'mapped')
-    expect(resolved.warning).toContain(`${text} runs as Percona Server for MongoDB ${version}`);
+  ['8.0.32-14', 'exact'],
+  ['8.0.99-41', 'exact'],
+  ['8.0.23', 'exact'],
+  ['8.0', 'series'],
+])('A1.6 %s is accepted as %s', (text, kind) => {
+  expect(resolveVersion(text)).toEqual({ kind, series: '8.0' });
 });
 
-test.each(['4.4.0-ent', '5.0', '9.0.1', '8.1.2', '8.3.1-1', 'latest', '', '8', '8.0.x', '8.0.1.2'])(
-  'A1.3 %j is refused at the front door with the list',
+test.each(['8.0.5-ent', '5.0', '9.0.1', '8.1.2', '8.3.1-1', 'latest', '', '8', '8.0.x', '8.0.1.2', '8.0.05'])(
+  'A1.3 %j is refused with the supported series',
   (text) => {
-    const resolved = resolveVersion(text, { lenient: true });
-    expect(resolved.kind).toBe('refused');
-    if (resolved.kind === 'refused') expect(resolved.message).toContain('8.0.32-14 (default)');
+    expect(resolveVersion(text)).toEqual({
+      kind: 'refused',
+      message: expect.stringContaining('"8.0", "7.0", "6.0"'),
+    });
   },
 );

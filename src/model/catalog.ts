@@ -87,57 +87,45 @@ export function newestOfSeries(series: string): CatalogBuild | undefined {
   return CATALOG.find((entry) => entry.series === series);
 }
 
-/** `8.0.32-14 (default), 8.0.29-13, …` for messages. */
-export function supportedVersions(): string {
-  return CATALOG.map((entry) => {
-    if (entry.isDefault) return `${entry.version} (default)`;
-    return entry.deprecated ? `${entry.version} (deprecated)` : entry.version;
-  }).join(', ');
+/** The distribution of an exact version: `8.0.32-14` is Percona, `8.0.23` is Community. Undefined for any other text. */
+export function distributionOf(version: string): 'percona' | 'community' | undefined {
+  const match = /^\d+\.\d+\.(?:0|[1-9]\d{0,3})(-[1-9]\d{0,3})?$/.exec(version);
+  if (match === null) return undefined;
+  return match[1] === undefined ? 'community' : 'percona';
 }
 
-/** What a version text means. */
+/** Orders exact versions numerically, oldest first. */
+export function compareVersions(a: string, b: string): number {
+  const [left = [], right = []] = [a, b].map((text) => text.split(/[.-]/).map(Number));
+  return [0, 1, 2, 3].map((i) => (left[i] ?? 0) - (right[i] ?? 0)).find((order) => order !== 0) ?? 0;
+}
+
+/** A parsed `spec.version`: an exact build, a release series, or the reason why it is refused. */
 export type VersionResolution =
-  | { readonly kind: 'exact'; readonly build: CatalogBuild; readonly warning?: string }
-  | { readonly kind: 'mapped'; readonly build: CatalogBuild; readonly warning: string }
+  | { readonly kind: 'exact' | 'series'; readonly series: string; readonly warning?: string }
   | { readonly kind: 'refused'; readonly message: string };
 
-/**
- * Resolves a version text. Exact pins are always accepted, deprecated ones with a warning (A1.3). The front door
- * for foreign documents (`lenient`) also takes `X.Y.Z`, `X.Y.Z-ent` and `X.Y`, which become the newest pinned build
- * of the same series, with a warning that says so (B1.3).
- */
-export function resolveVersion(text: string, options: { lenient?: boolean } = {}): VersionResolution {
-  const exact = findBuild(text);
-  if (exact !== undefined) return { kind: 'exact', build: exact, ...deprecation(exact) };
+/** Accepts a supported series and any of its Percona or Community patch releases. A deprecated series gets a warning. */
+export function resolveVersion(text: string): VersionResolution {
   const series = seriesOf(text);
-  if (series === undefined) {
-    return { kind: 'refused', message: `is not a version; supported: ${supportedVersions()}` };
-  }
-  if (PREVIEW_SERIES.includes(series)) {
-    return {
-      kind: 'refused',
-      message: `${text} is a technical preview and not offered; supported: ${supportedVersions()}`,
-    };
-  }
-  const newest = newestOfSeries(series);
-  if (newest === undefined) {
-    return {
-      kind: 'refused',
-      message: `series ${series} is not supported; supported: ${supportedVersions()}`,
-    };
-  }
-  if (options.lenient !== true || !/^\d+\.\d+(\.\d+(-.+)?)?$/.test(text)) {
-    return { kind: 'refused', message: `${text} is not in the catalog; supported: ${supportedVersions()}` };
-  }
-  const extra = deprecation(newest).warning;
-  const warning = `${text} runs as Percona Server for MongoDB ${newest.version}, the pinned build of series ${series}`;
-  return { kind: 'mapped', build: newest, warning: extra === undefined ? warning : `${warning}; ${extra}` };
+  if (series === undefined) return refused('is not a version');
+  if (PREVIEW_SERIES.includes(series)) return refused(`${text} is a technical preview and not offered`);
+  const pin = newestOfSeries(series);
+  if (pin === undefined) return refused(`series ${series} is not supported`);
+  if (text !== series && distributionOf(text) === undefined)
+    return refused('is not a Percona Server or MongoDB Community release');
+  const next = SUPPORTED_SERIES[SUPPORTED_SERIES.indexOf(series) - 1];
+  const warning = pin.deprecated ? { warning: `${text} is deprecated; plan the upgrade to ${next}` } : {};
+  return { kind: text === series ? 'series' : 'exact', series, ...warning };
 }
 
-function deprecation(entry: CatalogBuild): { warning?: string } {
-  if (!entry.deprecated) return {};
-  const next = SUPPORTED_SERIES[SUPPORTED_SERIES.indexOf(entry.series) - 1];
-  return { warning: `${entry.version} is deprecated; plan the upgrade to ${next ?? DEFAULT_VERSION}` };
+function refused(cause: string): VersionResolution {
+  const series = SUPPORTED_SERIES.map((name) => `"${name}"`).join(', ');
+  const examples = `${DEFAULT_VERSION} (Percona) or 8.0.23 (Community)`;
+  return {
+    kind: 'refused',
+    message: `${cause}; use a supported series (${series}) or one of its releases, such as ${examples}`,
+  };
 }
 
 /** Exact package pins (`name=version`) of one build, the same on every member (A1.2, A1.5). */

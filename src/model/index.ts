@@ -1,4 +1,5 @@
 /** The language: kinds, one schema each, and everything derived from it. Pure: no I/O, no clock, no Node types. */
+export * from './builds.ts';
 export * from './catalog.ts';
 export * from './explain.ts';
 export { type DeepReadonly, lineText } from './fields.ts';

@@ -137,15 +137,13 @@ test.each([
   [8.0, 'must be a quoted string such as "8.0.32-14"'],
   ['', 'is not a version'],
   ['8', 'is not a version'],
-  ['8.0', '8.0 is not in the catalog'],
-  ['8.0.12', '8.0.12 is not in the catalog'],
   ['8.3.1-1', '8.3.1-1 is a technical preview and not offered'],
   ['5.0.1-1', 'series 5.0 is not supported'],
 ])('VAL-07 A1.3 version %j is refused with the list of supported ones', (version, start) => {
   const message = messageAt(set({ version }), 'spec.version');
   expect(message.startsWith(start)).toBe(true);
   if (typeof version === 'string') {
-    expect(message).toContain('8.0.32-14 (default), 8.0.29-13, 7.0.43-23, 7.0.40-22, 6.0.29-23 (deprecated)');
+    expect(message).toContain('"8.0", "7.0", "6.0"');
   }
 });
 
@@ -494,11 +492,11 @@ test('TEN-01 a name with two hyphens in a row is refused, and one that was accep
 
 test('UPG-02 rules that a stored object already breaks become warnings, until the field changes', () => {
   const stored = validate(set()).object as MongoDB;
-  const old = { ...stored, spec: { ...stored.spec, version: '8.0.4-1' } };
-  const same = validate(set({ version: '8.0.4-1', paused: true }), { current: old });
+  const old = { ...stored, spec: { ...stored.spec, version: '5.0.4-1' } };
+  const same = validate(set({ version: '5.0.4-1', paused: true }), { current: old });
   expect(same.problems).toEqual([]);
-  expect(same.warnings[0]?.message).toMatch(/not in the catalog.*kept, as it was accepted before/);
-  expect(validate(set({ version: '8.0.5-1' }), { current: old }).problems).toHaveLength(1);
+  expect(same.warnings[0]?.message).toMatch(/not supported.*kept, as it was accepted before/);
+  expect(validate(set({ version: '4.4.5-1' }), { current: old }).problems).toHaveLength(1);
 });
 
 test('operations and events of the server pass their own schema', () => {

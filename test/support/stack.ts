@@ -21,6 +21,7 @@ import { Secret } from '../../src/base/secret.ts';
 import { ApiClient, type ApiObject, objectPath } from '../../src/cli/client.ts';
 import { type StatusRow, statusOf } from '../../src/cli/rows.ts';
 import { freePort } from '../../src/engine/testing/freePort.ts';
+import { MONGODB_DIR } from './mongodb.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const BELAY = path.join(ROOT, 'bin/belay');
@@ -78,6 +79,8 @@ export class Stack {
       BELAY_TOKEN: '',
       // Real servers take 15 s to leave a set; journeys delete many.
       BELAY_SIM_SHUTDOWN_MILLIS: '500',
+      BELAY_QUIESCE_MILLIS: '300',
+      BELAY_INSTALL_SOURCES: 'none',
       ...options.env,
     } as Record<string, string>;
   }
@@ -151,7 +154,7 @@ export class Stack {
       '--address',
       options.address ?? 'localhost',
       '--bin-dir',
-      options.binDir ?? SIMULATOR_BIN,
+      options.binDir ?? MONGODB_DIR,
     ];
     let env = {};
     if (!this.#joined.has(name)) {

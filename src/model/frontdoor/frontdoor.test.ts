@@ -31,7 +31,7 @@ test('B1.3 a plain replica set of the public operator becomes one of ours', () =
     metadata: { name: 'my-replica-set', annotations: { 'belay.dev/origin': 'mongodb.com/v1' } },
     spec: {
       type: 'ReplicaSet',
-      version: '8.0.32-14',
+      version: '8.0',
       members: 3,
       persistent: true,
       security: { tls: { mode: 'disabled' }, authentication: { enabled: true } },
@@ -319,7 +319,7 @@ test.each(TEXTS)('B1.1 the documented rule about %s keeps its text', (_, spec, w
 
 test('A1.3 an unsupported series is refused with the list, at the path of the given document', () => {
   expect(problems(set(BASE.replace('8.0.12', '4.4.0')))).toEqual([
-    'spec.version: series 4.4 is not supported; supported: 8.0.32-14 (default), 8.0.29-13, 7.0.43-23, 7.0.40-22, 6.0.29-23 (deprecated)',
+    'spec.version: series 4.4 is not supported; use a supported series ("8.0", "7.0", "6.0") or one of its releases, such as 8.0.32-14 (Percona) or 8.0.23 (Community)',
   ]);
   expect(problems(set(BASE.replace('8.0.12-ent', '8.0')))).toEqual([
     'spec.version: must be a quoted string such as "8.0.12"',

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { resolveVersion } from '../catalog.ts';
+import { resolveVersion, seriesOf } from '../catalog.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
 import { API_VERSION } from '../meta.ts';
 import { isMap, type Loose, listAt, mapAt, textAt, withoutNulls } from '../paths.ts';
@@ -120,16 +120,16 @@ function convertMongodb(spec: Loose, conversion: Conversion): void {
 function convertVersion(spec: Loose, conversion: Conversion): void {
   const version = textAt(spec, 'version');
   if (version === undefined) return;
-  const resolved = resolveVersion(version, { lenient: true });
-  if (resolved.kind === 'refused') {
+  const series = seriesOf(version) ?? '';
+  const isOtherEdition = /^\d+\.\d+\.\d+-./.test(version) && resolveVersion(version).kind === 'refused';
+  if (!isOtherEdition || resolveVersion(series).kind === 'refused') {
     conversion.set('version', version);
     return;
   }
-  conversion.set('version', resolved.build.version, 'version');
-  if (resolved.kind === 'mapped') {
-    conversion.mapped('version', resolved.warning);
-    conversion.warnings.push({ path: 'spec.version', message: resolved.warning });
-  }
+  const message = `${version} runs as the best available Percona Server or MongoDB Community build of series ${series}`;
+  conversion.set('version', series, 'version');
+  conversion.mapped('version', message);
+  conversion.warnings.push({ path: 'spec.version', message });
 }
 
 // A bad one is reported by the public rules in their own words; once is enough.

@@ -1,6 +1,6 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { findBuild, majorOf } from '../catalog.ts';
+import { compareVersions, majorOf, resolveVersion } from '../catalog.ts';
 import { type Loose, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
 import { parseBytes } from '../quantity.ts';
@@ -128,7 +128,9 @@ function sizeText(bytes: number): string {
 
 function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found): void {
   const [was, is] = [textAt(old, 'version'), textAt(next, 'version')];
-  if (was === undefined || is === undefined || was === is || findBuild(is) === undefined) return;
+  if (was === undefined || is === undefined || was === is || resolveVersion(is).kind === 'refused') return;
+  // No member exists while the stored version is still a series.
+  if (resolveVersion(was).kind === 'series') return;
   const [from, to] = [majorOf(was), majorOf(is)];
   if (from === undefined || to === undefined) return;
   const path = 'spec.version';
@@ -142,7 +144,7 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
     found.problems.push({ path, message });
   } else if (to === from + 1) {
     checkFcvBeforeMajor(before, is, from, found);
-  } else if (compareBuilds(is, was) < 0) {
+  } else if (compareVersions(is, was) < 0) {
     found.warnings.push({ path, message: `${is} is older than ${was}, which runs now`, once: true });
   }
 }
@@ -167,15 +169,6 @@ function checkFcvBeforeMajor(before: Loose, version: string, from: number, found
   if (fcv === undefined || fcv === `${from}.0`) return;
   const message = `cannot go to ${version} while the feature compatibility version is ${fcv}: it must be ${from}.0; raise it with belay raise-fcv`;
   found.problems.push({ path: 'spec.version', message });
-}
-
-function compareBuilds(a: string, b: string): number {
-  const [left, right] = [a, b].map((text) => text.split(/[.-]/).map(Number));
-  for (const [index, value] of (left ?? []).entries()) {
-    const difference = value - (right?.[index] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
 }
 
 function checkTlsWithMembers(old: Loose, next: Loose, problems: Problem[]): void {

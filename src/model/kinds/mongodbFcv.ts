@@ -3,7 +3,7 @@
  * neither changes what is in force (A8.5: an operation of its own does) nor stands in the way of another version.
  */
 import type { Problem } from '../../base/error.ts';
-import { findBuild, seriesOf } from '../catalog.ts';
+import { resolveVersion, seriesOf } from '../catalog.ts';
 import { type Loose, mapAt, textAt } from '../paths.ts';
 
 const PATH = 'spec.featureCompatibilityVersion';
@@ -21,7 +21,7 @@ export function fcvFormProblems(spec: Loose): readonly Problem[] {
 export function newFcvProblems(document: Loose): readonly Problem[] {
   const spec = mapAt(document, 'spec');
   const [fcv, version] = [textAt(spec, FIELD), textAt(spec, 'version') ?? ''];
-  const series = findBuild(version)?.series;
+  const series = resolveVersion(version).kind === 'refused' ? undefined : seriesOf(version);
   if (fcv === undefined || fcv === SAME || series === undefined || fcv === series) return [];
   if (fcvFormProblems(spec).length > 0) return [];
   const message = `${fcv} does not fit version ${version}, with which a new cluster begins; accepted: ${series}, ${SAME}`;

@@ -1,0 +1,49 @@
+/** Chooses the exact build for a document that names a release series, no version, or a build that no host offers. */
+import { compareVersions, distributionOf, newestOfSeries, seriesOf } from './catalog.ts';
+
+/** The builds that one host can run. */
+export interface HostBuilds {
+  readonly installed: readonly string[];
+  /** Null while the agent is still querying its installation sources. */
+  readonly installable: readonly string[] | null;
+}
+
+export interface BuildRequest {
+  readonly series: string;
+  /** The build to use if the hosts offer it. */
+  readonly preferred?: string | undefined;
+  /** The build that the database runs now. An upgrade stays with its distribution if it can. */
+  readonly current?: string | undefined;
+}
+
+export type BuildChoice =
+  | { readonly kind: 'chosen'; readonly version: string }
+  | { readonly kind: 'probing' | 'none' };
+
+/**
+ * Ranks the builds of a series: offered by the most hosts, preferred, same distribution as now, the Percona pin, any Percona
+ * build, already installed, newest. Waits for hosts that are probing their sources, unless that cannot change the result.
+ */
+export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[]): BuildChoice {
+  const pin = newestOfSeries(request.series)?.version;
+  const offers = hosts.map(({ installed, installable }) => [...installed, ...(installable ?? [])]);
+  const rank = (version: string): readonly number[] =>
+    [
+      offers.filter((offer) => offer.includes(version)).length,
+      version === request.preferred,
+      distributionOf(version) === distributionOf(request.current ?? ''),
+      version === pin,
+      distributionOf(version) === 'percona',
+      hosts.filter(({ installed }) => installed.includes(version)).length,
+    ].map(Number);
+  const [best] = [...new Set(offers.flat())]
+    .filter((version) => seriesOf(version) === request.series && distributionOf(version) !== undefined)
+    .map((version) => ({ version, rank: rank(version) }))
+    .sort((a, b) => compareRanks(b.rank, a.rank) || compareVersions(b.version, a.version));
+  const isFinal = best?.version === (request.preferred ?? pin) && best?.rank[0] === hosts.length;
+  if (!isFinal && hosts.some(({ installable }) => installable === null)) return { kind: 'probing' };
+  return best === undefined ? { kind: 'none' } : { kind: 'chosen', version: best.version };
+}
+
+const compareRanks = (a: readonly number[], b: readonly number[]): number =>
+  a.map((value, i) => value - (b[i] ?? 0)).find((order) => order !== 0) ?? 0;

@@ -1,0 +1,12 @@
+/** The real MongoDB builds that the tests run. */
+import os from 'node:os';
+import path from 'node:path';
+
+export const MONGODB_8 = '8.0.23';
+export const MONGODB_7 = '7.0.34';
+export const MONGODB_6 = '6.0.16';
+
+/** Belay's installation cache, laid out as `VERSION/bin/mongod`. */
+export const MONGODB_DIR =
+  process.env['BELAY_INSTALL_DIR'] ??
+  path.join(process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'), 'belay', 'mongodb');
