@@ -61,7 +61,9 @@ export const CATALOG: readonly CatalogBuild[] = [
   build('6.0.29-23', { deprecated: true }),
 ];
 
-/** The build used when a document names none. */
+/** The series of a new database whose document names no version. */
+export const DEFAULT_SERIES = '8.0';
+/** The Percona pin of the default series. */
 export const DEFAULT_VERSION = '8.0.32-14';
 /** Release series on offer, newest first. */
 export const SUPPORTED_SERIES: readonly string[] = [...new Set(CATALOG.map((entry) => entry.series))];

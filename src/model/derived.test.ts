@@ -55,7 +55,7 @@ test('explain answers short names and paths, and suggests', () => {
   expect(text('mdb', 'spec.memberConfig[0].votes')).toContain('spec.memberConfig.0.votes');
   expect(text('mdb', 'spec.memers')).toBe('MongoDB.spec has no field memers, did you mean members?');
   expect(text('mongdb')).toBe('mongdb is not a kind, did you mean mongodb?');
-  expect(text('mdb', 'spec.version')).toContain('default "8.0.32-14"');
+  expect(text('mdb', 'spec.version')).toContain('default "8.0"');
 });
 
 test('kinds are found by kind, plural, singular and short name, and no name means two kinds', () => {

@@ -102,7 +102,7 @@ test('a minimal document gets every default and nothing else', () => {
   expect(warnings).toEqual([]);
   const spec = (object as MongoDB).spec;
   expect(spec).toMatchObject({
-    version: '8.0.32-14',
+    version: '8.0',
     persistent: true,
     storage: { size: '10Gi' },
     security: { tls: { mode: 'requireTLS' }, authentication: { enabled: true, modes: ['SCRAM-SHA-256'] } },
@@ -133,8 +133,8 @@ test('a status in a document is not taken over', () => {
 });
 
 test.each([
-  [8, 'must be a quoted string such as "8.0.32-14"'],
-  [8.0, 'must be a quoted string such as "8.0.32-14"'],
+  [8, 'must be a quoted string such as "8.0"'],
+  [8.0, 'must be a quoted string such as "8.0"'],
   ['', 'is not a version'],
   ['8', 'is not a version'],
   ['8.3.1-1', '8.3.1-1 is a technical preview and not offered'],
@@ -163,7 +163,7 @@ test.each([
   ['', /must be a quoted string such as "7\.0"/],
   [
     '9.9',
-    /9\.9 does not fit version 8\.0\.32-14, with which a new cluster begins; accepted: 8\.0, AlwaysMatchVersion/,
+    /9\.9 does not fit version 8\.0, with which a new cluster begins; accepted: 8\.0, AlwaysMatchVersion/,
   ],
   ['7.0', /accepted: 8\.0, AlwaysMatchVersion/],
 ])('VAL-07 UPG-01 feature compatibility version %j is refused', (featureCompatibilityVersion, wanted) => {

@@ -25,6 +25,7 @@ import {
 import { AuthorityRotation } from './authorityRotation.ts';
 import { systemClock } from './clock.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
+import { resolveStoredVersions } from './versions.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
   readonly storeUrl: string;
@@ -130,6 +131,8 @@ async function compose(
   engine.informer.onChange(({ before, after }) => {
     if (before?.kind === 'Host' && after === null) agents.forget(before.metadata.name);
   });
+  const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
+  undo.push(stopResolving);
   await maintenance.open();
   undo.push(() => maintenance.close());
   await engine.open();
@@ -149,7 +152,18 @@ async function compose(
         () => false,
       ),
     close: () =>
-      closeAll({ engine, provider, agents, listener, store, folder, caRotation, maintenance, fleet }),
+      closeAll({
+        engine,
+        provider,
+        agents,
+        listener,
+        store,
+        folder,
+        caRotation,
+        maintenance,
+        fleet,
+        stopResolving,
+      }),
   };
 }
 
@@ -164,7 +178,9 @@ async function closeAll(parts: {
   readonly caRotation: AuthorityRotation;
   readonly maintenance: Authority;
   readonly fleet: InformerFleet;
+  readonly stopResolving: () => void;
 }): Promise<void> {
+  parts.stopResolving();
   parts.caRotation.close();
   await parts.engine.close();
   parts.provider.close();

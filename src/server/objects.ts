@@ -22,6 +22,7 @@ import { deletionOf } from './operationDocuments.ts';
 import { othersOf } from './others.ts';
 import { presentObject } from './present.ts';
 import { applySecret } from './secretDocuments.ts';
+import { type VersionedDocument, withExactVersion } from './versions.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
 
@@ -127,8 +128,10 @@ async function applyOver(
   current: StoredObject | null,
   conditions: Conditions,
 ): Promise<Applied> {
-  const document = withOwner(given, current, conditions.by);
+  const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
+  const { document } = versioned;
   const clashes = [
+    ...(versioned.problems ?? []),
     ...(await nameClashes(deps, document)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
@@ -141,7 +144,7 @@ async function applyOver(
     return { outcome, object: null, name: { kind: 'Secret', namespace, name }, warnings: [] };
   }
   checkConditions(admitted, current, conditions);
-  const found = await withNames(deps, admitted, current);
+  const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
   // Before it is stored: afterwards its name is taken by itself.
   const hopeless =
     admitted.key.kind === 'MaintenanceTask' && current === null
@@ -182,6 +185,15 @@ async function nameClashes({ store }: ApiDeps, document: unknown): Promise<reado
 }
 
 type AdmittedObject = Extract<Admitted, { kind: 'object' }>;
+
+const withVersionNotes = (
+  admitted: AdmittedObject,
+  { annotations, warnings = [] }: VersionedDocument,
+): AdmittedObject => ({
+  ...admitted,
+  annotations: { ...admitted.annotations, ...annotations },
+  warnings: [...warnings, ...admitted.warnings],
+});
 
 /** While it has no name yet that clients know, another one is easily chosen. */
 async function withNames(

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DEFAULT_VERSION } from '../catalog.ts';
+import { DEFAULT_SERIES } from '../catalog.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
 import { envelope } from '../meta.ts';
 import {
@@ -86,9 +86,11 @@ const dataComponentSchema = componentSchema.extend({
 });
 
 const common = {
-  version: quotedText(DEFAULT_VERSION)
-    .default(DEFAULT_VERSION)
-    .describe('Pinned build of Percona Server for MongoDB; `belay catalog` lists them.'),
+  version: quotedText(DEFAULT_SERIES)
+    .default(DEFAULT_SERIES)
+    .describe(
+      'A release series ("8.0"), a Percona Server release (8.0.32-14) or a MongoDB Community release (8.0.23). A series resolves once to the best build that the hosts have or can install. Without a version, an existing database keeps its build.',
+    ),
   featureCompatibilityVersion: quotedText('7.0')
     .optional()
     .describe(
