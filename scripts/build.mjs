@@ -1,0 +1,25 @@
+// Compiles the package's entry points into dist/. npm runs it for `npm pack` and for installations from git, possibly on a
+// Node that cannot strip types, so it is plain JavaScript.
+import { execFileSync } from 'node:child_process';
+import { existsSync, rmSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+
+if (!existsSync('node_modules/rolldown'))
+  execFileSync('npm', ['ci', '--global=false', '--prefix=.', '--include=dev', '--ignore-scripts'], {
+    stdio: [0, 2, 2],
+  });
+
+const { build } = await import('rolldown');
+rmSync('dist', { recursive: true, force: true });
+await build({
+  input: {
+    main: 'src/cli/main.ts',
+    readiness: 'src/agent/readiness.ts',
+    mongod: 'src/simulator/process/mongod.ts',
+    mongos: 'src/simulator/process/mongos.ts',
+  },
+  platform: 'node',
+  external: (id) => !id.startsWith('.') && !isAbsolute(id),
+  // Two levels below the package root, like the source files that locate package files relative to themselves.
+  output: { dir: 'dist/bin', format: 'esm', keepNames: true },
+});
