@@ -1,13 +1,28 @@
 import { defineConfig } from 'vitest/config';
 
+const WITH_SERVERS = ['test/{e2e,real}/**/*.test.ts'];
+
 export default defineConfig({
   test: {
-    // Journeys wait for processes most of the time: two at once fit two cores.
+    // End-to-end tests mostly wait for processes, so two files at once fit two cores.
     maxWorkers: 2,
-    include: ['src/**/*.test.ts', 'test/**/*.test.ts', 'scripts/**/*.test.ts'],
-    testTimeout: 30_000,
-    hookTimeout: 60_000,
-    // What comes, comes; how soon is for benchmarks to say.
+    // Time limits only end a broken test; benchmarks measure speed.
     expect: { poll: { timeout: 20_000 } },
+    projects: [
+      {
+        extends: true,
+        test: {
+          name: 'unit',
+          include: ['{src,test,scripts}/**/*.test.ts'],
+          exclude: WITH_SERVERS,
+          testTimeout: 30_000,
+          hookTimeout: 60_000,
+        },
+      },
+      {
+        extends: true,
+        test: { name: 'e2e', include: WITH_SERVERS, testTimeout: 600_000, hookTimeout: 600_000 },
+      },
+    ],
   },
 });

@@ -28,7 +28,7 @@ export const BELAY = path.join(ROOT, 'bin/belay');
 export const SIMULATOR_BIN = path.join(ROOT, 'simulator/bin');
 
 /** Real clocks run in journeys; this is only how long a broken one may take to fail. */
-export const PATIENCE = 60_000;
+export const PATIENCE = 200_000;
 /** Time limit of a test with several waits. */
 export const LONG = 240_000;
 
@@ -242,6 +242,13 @@ export class Stack {
     });
   }
 
+  /** Runs a command that must succeed and returns its standard output. */
+  async run(...args: readonly string[]): Promise<string> {
+    const { code, out, err } = await this.belay(args);
+    if (code !== 0) throw new Error(`belay ${args.join(' ')} exited with ${code}:\n${out}${err}`);
+    return out;
+  }
+
   apply(document: unknown, namespace = 'default'): Promise<{ outcome: string; objects: ApiObject[] }> {
     return this.server.api.request('POST', '/api/v1/apply', { body: document, query: { namespace } });
   }
@@ -298,10 +305,12 @@ export class Stack {
     what: string | (() => string),
     patience = this.patience,
   ): Promise<void> {
-    const end = Date.now() + patience;
+    const start = Date.now();
+    const end = start + patience;
     while (!(await condition())) {
       if (Date.now() > end) throw new Error(`not reached: ${typeof what === 'string' ? what : what()}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      // Long waits poll less often; the delay stays near 1 % of the wait.
+      await new Promise((resolve) => setTimeout(resolve, 50 + (Date.now() - start) / 100));
     }
   }
 
@@ -325,15 +334,16 @@ export class Stack {
     return client.connect();
   }
 
-  /** Process ids of mongods started by an agent of this stack. */
+  /** Ids of this stack's mongod and mongos processes, ascending. Version and configuration checks are left out. */
   mongods(): readonly number[] {
     return readdirSync('/proc')
       .filter((name) => /^\d+$/.test(name))
       .map(Number)
-      .filter(
-        (pid) =>
-          commandOf(pid).some((arg) => arg.includes(this.dir)) && /mongod/.test(commandOf(pid).join(' ')),
-      );
+      .filter((pid) => {
+        const command = commandOf(pid).join(' ');
+        return command.includes(`--config ${this.dir}/`) && !command.includes('--outputConfig');
+      })
+      .sort((a, b) => a - b);
   }
 
   async stop(): Promise<void> {

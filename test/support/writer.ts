@@ -1,3 +1,4 @@
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { Collection, MongoClient } from 'mongodb';
 
 export interface WriterReport {
@@ -33,17 +34,19 @@ export class MajorityWriter {
     this.#collection = writesOf(client);
   }
 
-  static async start(client: MongoClient): Promise<MajorityWriter> {
+  static async start(client: MongoClient, pauseMillis = 0): Promise<MajorityWriter> {
     const writer = new MajorityWriter(client);
     await writer.#write(0);
-    writer.#done = writer.#loop();
+    writer.#done = writer.#loop(pauseMillis);
     return writer;
   }
 
-  async #loop(): Promise<void> {
+  async #loop(pauseMillis: number): Promise<void> {
     for (let n = 1; !this.#stopped; n++) {
       this.#writing = this.#write(n);
       await this.#writing;
+      // Always yields: a closed client fails without I/O, which would starve the event loop.
+      await (pauseMillis > 0 ? setTimeout(pauseMillis) : setImmediate());
     }
   }
 
@@ -76,8 +79,13 @@ export class MajorityWriter {
   /** Resolves when a write that began after this call was acknowledged: the set takes writes now. */
   async proceeds(): Promise<void> {
     const before = this.#acknowledged.size;
-    while (this.#acknowledged.size < before + 2 && !this.#stopped)
-      await new Promise((resolve) => setTimeout(resolve, 20));
+    while (this.#acknowledged.size < before + 2 && !this.#stopped) await setTimeout(20);
+  }
+
+  /** Stops without checking the writes. */
+  async close(): Promise<void> {
+    this.#stopped = true;
+    await this.#client.close();
   }
 
   /** Stops, then looks for every acknowledged write. */

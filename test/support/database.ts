@@ -1,0 +1,261 @@
+/** One database of a stack, driven through the API and inspected through the driver. */
+import { readFileSync } from 'node:fs';
+import { type Document, MongoClient } from 'mongodb';
+import { objectPath } from '../../src/cli/client.ts';
+import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/rows.ts';
+import { user } from './documents.ts';
+import { commandOf, kill, type Stack } from './stack.ts';
+import { MajorityWriter } from './writer.ts';
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+export interface JournalEntry {
+  readonly step: string;
+  readonly target: string;
+  readonly at: number;
+  readonly detail: { readonly member?: string; readonly change?: string };
+  readonly outcome: { readonly kind: string } | null;
+}
+
+/** Leaves the CPU to the servers. */
+const WRITE_PAUSE_MILLIS = 100;
+
+export class Database {
+  readonly stack: Stack;
+  readonly name: string;
+  #spec: Fields;
+
+  constructor(stack: Stack, name: string, spec: Fields) {
+    this.stack = stack;
+    this.name = name;
+    this.#spec = spec;
+  }
+
+  /** Creates the database and its user `NAME-app`, and waits until both are Ready. */
+  static async create(stack: Stack, name: string, spec: Fields): Promise<Database> {
+    const database = new Database(stack, name, spec);
+    await stack.apply(user(name));
+    await database.change({});
+    await stack.untilPhase(`${name}-app`, 'Ready', 'default', 'mongodbusers');
+    return database;
+  }
+
+  /** The current document with these spec fields replaced. */
+  document(fields: Fields = {}): Fields {
+    const spec = { ...this.#spec, ...fields };
+    return { apiVersion: 'belay.dev/v1', kind: 'MongoDB', metadata: { name: this.name }, spec };
+  }
+
+  async apply(fields: Fields): Promise<void> {
+    await this.stack.apply(this.document(fields));
+    this.#spec = { ...this.#spec, ...fields };
+  }
+
+  async change(fields: Fields): Promise<void> {
+    await this.apply(fields);
+    await this.ready();
+  }
+
+  async ready(): Promise<StatusRow> {
+    return statusOf(await this.stack.untilReady(this.name));
+  }
+
+  status(): Promise<StatusRow> {
+    return this.stack.status(this.name);
+  }
+
+  /** Waits for the Blocked condition with this reason and returns its message. */
+  async blocked(reason: string): Promise<string> {
+    let status: StatusRow = {};
+    const message = (): string | undefined =>
+      status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True' && c.reason === reason)
+        ?.message;
+    await this.stack.until(
+      async () => {
+        status = await this.status();
+        return message() !== undefined;
+      },
+      () => `${this.name} blocked by ${reason}; last: ${JSON.stringify(status.conditions)}`,
+    );
+    return message() ?? '';
+  }
+
+  /** Runs an operation; throws unless it succeeds. */
+  async operate(spec: Fields): Promise<StatusRow> {
+    return this.succeeded(await this.stack.operate(spec, this.name));
+  }
+
+  async succeeded(operation: string): Promise<StatusRow> {
+    const status = await this.untilOperation(operation, (s) => s.finishedAt !== undefined);
+    if (status.state !== 'Succeeded') throw new Error(`${operation}: ${JSON.stringify(status)}`);
+    return status;
+  }
+
+  async untilOperation(operation: string, reached: (status: StatusRow) => boolean): Promise<StatusRow> {
+    let status: StatusRow = {};
+    await this.stack.until(
+      async () => {
+        const object = await this.stack.object('operations', operation);
+        status = object === null ? {} : statusOf(object);
+        return reached(status);
+      },
+      () => `operation ${operation}; last: ${JSON.stringify(status)}`,
+    );
+    return status;
+  }
+
+  /** The completed steps, oldest first. */
+  async journal(): Promise<readonly JournalEntry[]> {
+    const { items } = await this.stack.server.api.get<{ items: readonly JournalEntry[] }>(
+      `${objectPath('mongodb', 'default', this.name)}/operations`,
+      { limit: '1000' },
+    );
+    return items.filter((entry) => entry.outcome?.kind === 'done');
+  }
+
+  /** The members whose status has all of these values. */
+  async members(filter: Partial<MemberRow> = {}): Promise<readonly MemberRow[]> {
+    const { members = [] } = await this.status();
+    return members.filter((m) =>
+      Object.entries(filter).every(([key, value]) => m[key as keyof MemberRow] === value),
+    );
+  }
+
+  async member(filter: Partial<MemberRow>): Promise<MemberRow> {
+    let found: MemberRow | undefined;
+    await this.stack.until(
+      async () => {
+        [found] = await this.members(filter);
+        return found !== undefined;
+      },
+      `a member of ${this.name} with ${JSON.stringify(filter)}`,
+    );
+    return found as MemberRow;
+  }
+
+  pidOf(member: MemberRow): number | undefined {
+    return this.stack.mongods().find((pid) => portOf(pid) === member.port);
+  }
+
+  /** Sends SIGKILL to a member and waits until its next process answers and the database is Ready. */
+  async crash(member: MemberRow): Promise<void> {
+    const pid = this.pidOf(member);
+    if (pid === undefined) throw new Error(`${member.name} has no process`);
+    kill(pid);
+    await this.stack.until(() => (this.pidOf(member) ?? pid) !== pid, `a new process of ${member.name}`);
+    await this.commandOn(member, { ping: 1 });
+    await this.ready();
+  }
+
+  /** Runs `work` on a new connection through the published connection string. */
+  async withClient<T>(work: (client: MongoClient) => Promise<T>, login = `${this.name}-app`): Promise<T> {
+    const client = await this.stack.connect(this.name, login);
+    return work(client).finally(() => client.close());
+  }
+
+  /** An admin command on the primary, or on a router. */
+  command(command: Document): Promise<Document> {
+    return this.withClient((client) => client.db('admin').command(command), 'clusterAdmin');
+  }
+
+  /** An admin command on one member, as clusterAdmin, optionally with credentials fetched earlier. */
+  async commandOn(member: MemberRow, command: Document, login?: Login): Promise<Document> {
+    const { connectionString, tls, caPem } = login ?? (await this.login());
+    const credentials = connectionString.slice(0, connectionString.indexOf('@'));
+    const client = new MongoClient(`${credentials}@${member.host}:${member.port}/admin`, {
+      directConnection: true,
+      serverSelectionTimeoutMS: this.stack.patience,
+      ...(tls ? { tls, ca: caPem } : {}),
+    });
+    return client
+      .db('admin')
+      .command(command)
+      .finally(() => client.close());
+  }
+
+  async commandOnEach(command: Document, filter: Partial<MemberRow> = {}): Promise<readonly Document[]> {
+    return Promise.all((await this.members(filter)).map((member) => this.commandOn(member, command)));
+  }
+
+  login(name = 'clusterAdmin'): Promise<Login> {
+    const at = `${objectPath('mongodb', 'default', this.name)}/connection`;
+    return this.stack.server.api.request('POST', at, { body: { user: name } });
+  }
+
+  async replicaSetConfig(): Promise<{ readonly members: readonly Document[]; readonly settings: Document }> {
+    return (await this.command({ replSetGetConfig: 1 }))['config'];
+  }
+
+  /** The feature compatibility version on the primary of each replica set. */
+  async fcvs(): Promise<readonly string[]> {
+    const replies = await this.commandOnEach(
+      { getParameter: 1, featureCompatibilityVersion: 1 },
+      { state: 'PRIMARY' },
+    );
+    return replies.map((reply) => reply['featureCompatibilityVersion'].version);
+  }
+
+  /** How many documents all writers have left in the database. */
+  countWrites(): Promise<number> {
+    return this.withClient((client) => client.db('live').collection('writes').countDocuments());
+  }
+
+  /**
+   * Runs `work` under a majority writer; throws if writes do not resume or an acknowledged one is lost. The writer
+   * reconnects only when the published connection string turns TLS on or off, as an application has to.
+   */
+  async underWrites(work: (writer: MajorityWriter) => Promise<unknown>): Promise<void> {
+    const connect = (): Promise<MongoClient> => this.stack.connect(this.name, `${this.name}-app`);
+    const usesTls = async (): Promise<boolean> =>
+      /tls=true/.test((await this.status()).connectionString ?? '');
+    let tls = await usesTls();
+    const writer = await MajorityWriter.start(await connect(), WRITE_PAUSE_MILLIS);
+    let running = true;
+    const follow = async (): Promise<void> => {
+      if ((await usesTls()) === tls) return;
+      await writer.use(await connect());
+      tls = !tls;
+    };
+    const following = (async (): Promise<void> => {
+      while (running) {
+        // Tests kill the control plane.
+        await follow().catch(() => undefined);
+        await new Promise((resolve) => setTimeout(resolve, 300));
+      }
+    })();
+    try {
+      await work(writer);
+      await writer.proceeds();
+      const report = await writer.stop();
+      if (report.lost > 0)
+        throw new Error(`${report.lost} of ${report.acknowledged} acknowledged writes are lost`);
+    } finally {
+      running = false;
+      await following;
+      await writer.close();
+    }
+  }
+
+  /** Deletes the database and its user, and waits until both are gone. */
+  async delete(): Promise<void> {
+    const { api } = this.stack.server;
+    await api.request('DELETE', objectPath('mongodb', 'default', this.name));
+    await api.request('DELETE', objectPath('mongodbusers', 'default', `${this.name}-app`));
+    await this.stack.untilGone(this.name);
+    await this.stack.until(
+      async () => (await this.stack.object('mongodbusers', `${this.name}-app`)) === null,
+      `${this.name}-app deleted`,
+    );
+  }
+}
+
+interface Login {
+  readonly connectionString: string;
+  readonly tls: boolean;
+  readonly caPem: string;
+}
+
+function portOf(pid: number): number | null {
+  const [, file] = /--config (\S+\.conf)/.exec(commandOf(pid).join(' ')) ?? [];
+  return file === undefined ? null : Number(/\bport: (\d+)/.exec(readFileSync(file, 'utf8'))?.[1]);
+}
