@@ -8,6 +8,11 @@ export interface Exit {
 /** Of a server that cannot open its port. */
 export const EXIT_PORT = 48;
 
+/** Options that mongod checks only when it opens the storage engine. It then exits with 100 or 14 instead of 2. */
+const BAD_OPTION = /\bInvalidOptions\b|unknown storage engine|\b_*(wt_)?config_(check|err)\w*/;
+/** Log id of the advice to run `--repair`. */
+const REPAIR_NEEDED = 50944;
+
 export interface ExitVerdict {
   readonly message: string;
   /** The configuration is at fault: this snapshot will never run (A9.2). */
@@ -26,8 +31,18 @@ export function judgeExit(
   started: boolean,
   portHolder: string | null = null,
 ): ExitVerdict {
-  const last = lastWords(tail);
+  const last = reasonOf(exit, tail);
   const say = (text: string): string => (last === '' ? text : `${text}: ${last}`).slice(0, MESSAGE_LENGTH);
+  if (!started && (exit.code === 14 || exit.code === 100) && BAD_OPTION.test(last))
+    return { message: say('the options were refused'), rejectsConfig: true, retry: false };
+  if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED))
+    return {
+      message: say(
+        'its data files are damaged (replace the member, or run mongod --repair if it is the only one)',
+      ),
+      rejectsConfig: false,
+      retry: true,
+    };
   switch (exit.code) {
     case 2:
       return { message: say('the options were refused'), rejectsConfig: true, retry: false };
@@ -63,18 +78,24 @@ export function judgeExit(
   }
 }
 
-/** The last error of the structured log, else the first line of the plain output (option errors come before any log). */
-function lastWords(tail: { readonly log: string; readonly output: string }): string {
+/** The last error that names a cause. Option errors are printed before the log is opened, which then holds an earlier run. */
+function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output: string }): string {
   const plain = tail.output.split('\n').find((line) => line.trim() !== '' && !line.startsWith('{'));
+  if (code === 2 && plain !== undefined) return plain.trim();
   const errors = [...logLines(tail.log), ...logLines(tail.output)].filter(
     (line) => line.s === 'E' || line.s === 'F',
   );
-  const line = errors.at(-1);
-  if (line) return sentence(line);
-  return plain?.trim() ?? '';
+  const line = errors.findLast(namesCause) ?? errors[0];
+  return (line ? sentence(line) : (plain ?? '')).replace(/\s+/g, ' ').trim();
 }
 
+/** False for the lines that end every abort. */
+const namesCause = ({ id, msg, attr }: LogLine): boolean =>
+  attr?.['error'] !== undefined ||
+  (id !== REPAIR_NEEDED && !/aborting after|^Fatal assertion|^Writing fatal message/.test(msg));
+
 interface LogLine {
+  readonly id?: number;
   readonly s: string;
   readonly msg: string;
   readonly attr?: Record<string, unknown>;
@@ -97,13 +118,16 @@ function sinceLastStart(lines: readonly string[]): readonly string[] {
   return start < 0 ? lines : lines.slice(start);
 }
 
-function sentence(line: LogLine): string {
-  const error = line.attr?.['error'];
-  const detail =
-    typeof error === 'string'
-      ? error
-      : typeof error === 'object' && error !== null
-        ? String((error as { errmsg?: unknown }).errmsg ?? '')
-        : '';
-  return detail === '' ? line.msg : `${line.msg}: ${detail}`;
+function sentence({ msg, attr = {} }: LogLine): string {
+  const detail = ['error', 'message', 'reason', 'expr']
+    .map((key) => textOf(attr[key]))
+    .find((text) => text !== '');
+  return detail === undefined ? msg : `${msg}: ${detail}`;
+}
+
+/** The text of a string, a server status or a WiredTiger message, without WiredTiger's time and thread prefix. */
+function textOf(value: unknown): string {
+  if (typeof value === 'string') return value.replace(/^\[.*\[ERROR\]: /, '');
+  const { errmsg, msg, error_str: cause } = (value ?? {}) as Record<string, unknown>;
+  return [errmsg, msg, cause].filter((part) => typeof part === 'string').join(': ');
 }

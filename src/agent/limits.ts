@@ -17,8 +17,8 @@ export const ADOPTED_POLL: Millis = 1 * SECOND;
 /** While waiting for such a process to end. */
 export const STOP_POLL: Millis = 50;
 
-/** The end of a log that is read for the reason of an exit. */
-export const LOG_TAIL: Bytes = 32 * 1024;
+/** The end of a log that is read for the reason of an exit; a backtrace may follow the reason. */
+export const LOG_TAIL: Bytes = 256 * 1024;
 /** Longest reason in a fact. */
 export const MESSAGE_LENGTH = 400;
 /** A log above this size is moved away (STO-07) … */
@@ -30,6 +30,10 @@ export const LOGS_KEPT = 3;
 export const PROBE_FIRST: Millis = 50;
 /** … slowing down to this. */
 export const PROBE_CAP: Millis = 1 * SECOND;
+/** First pause between connections to a process that listens but does not answer … */
+export const RECONNECT_FIRST: Millis = 250;
+/** … doubling up to this. */
+export const RECONNECT_CAP: Millis = 4 * SECOND;
 /** One observation, whatever it asks (A7.1). */
 export const OBSERVE_TIMEOUT: Millis = 4 * SECOND;
 /** Looks at a set in which something is going on, at first … */

@@ -21,6 +21,7 @@ import {
   readJson,
   readText,
 } from './files.ts';
+import { FirstElection } from './firstElection.ts';
 import type { Inventory, ServiceRecord } from './inventory.ts';
 import { signal } from './launch.ts';
 import type { ServicePaths } from './layout.ts';
@@ -52,6 +53,7 @@ export class Member {
   readonly #supervisor: Supervisor;
   readonly #observer: Observer;
   readonly #clients: ClientPool;
+  readonly #firstElection: FirstElection;
   readonly #answers = new Map<string, Promise<CommandOutcome>>();
   #snapshot: MemberSnapshot | null = null;
   #certificate: MemberFacts['certificate'] = null;
@@ -70,6 +72,7 @@ export class Member {
     this.#options = options;
     const { serviceId, paths, clock, log } = options;
     this.#clients = new ClientPool(clock);
+    this.#firstElection = new FirstElection(clock, log);
     this.#supervisor = new Supervisor({
       serviceId,
       paths,
@@ -172,6 +175,8 @@ export class Member {
     const text = JSON.stringify(revealSnapshot(snapshot));
     const fresh = readText(paths.snapshot) !== text;
     if (fresh) atomicWrite(paths.snapshot, text, PRIVATE);
+    // A resumed member is a new service on its old volume, so this is its first snapshot.
+    if (this.#snapshot?.run !== 'running') this.#firstElection.expect();
     this.#keep(snapshot);
     if (fresh) this.#foreign = null;
     // Certificates that were taken before are not those that are here now, also when the same step asks again.
@@ -335,6 +340,7 @@ export class Member {
         this.#refuseData(`the data folder belongs to another replica set (${database.setName})`);
       }
     }
+    if (snapshot && this.#foreign === null) this.#firstElection.observe(snapshot, database);
     this.#report();
   }
 

@@ -26,6 +26,8 @@ import {
   LOGIN_RETRY_FIRST,
   PROBE_CAP,
   PROBE_FIRST,
+  RECONNECT_CAP,
+  RECONNECT_FIRST,
   STATUS_CAP,
   STATUS_FIRST,
 } from './limits.ts';
@@ -89,6 +91,8 @@ export class Observer {
   #refreshAgain = false;
   #pace: Millis = STATUS_FIRST;
   #loginWait: Millis = LOGIN_RETRY_FIRST;
+  /** Pause before the next reconnect; 0 after a complete observation. */
+  #reconnectWait: Millis = 0;
   #loginAt: Millis = 0;
   #fcvAt: Millis = 0;
   #cancelPoll: () => void = () => {};
@@ -108,6 +112,7 @@ export class Observer {
   /** A process runs with this snapshot: watch it. `adopted`: it ran before this agent did. */
   start(snapshot: MemberSnapshot, adopted = false): void {
     this.#reset();
+    this.#reconnectWait = 0;
     this.#whole = !adopted;
     this.#snapshot = snapshot;
     this.#show({ kind: 'unreachable', message: `port ${snapshot.port} does not answer yet` });
@@ -171,7 +176,16 @@ export class Observer {
     this.#looked();
     this.#options.lost();
     // `lost` may have found that the process is gone and stopped us.
-    if (this.#snapshot) void this.#probe(this.#round, PROBE_FIRST);
+    if (this.#snapshot) this.#reconnect(this.#round);
+  }
+
+  /** Backs off, because a quiescing server accepts connections and fails every hello with ShutdownInProgress. */
+  #reconnect(round: number): void {
+    const { clock } = this.#options;
+    const wait = this.#reconnectWait;
+    this.#reconnectWait = Math.min(RECONNECT_CAP, Math.max(RECONNECT_FIRST, wait * 2));
+    if (wait === 0) void this.#probe(round, PROBE_FIRST);
+    else this.#cancelProbe = clock.at(clock.now() + wait, () => void this.#probe(round, PROBE_FIRST));
   }
 
   // ── connect ────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -285,6 +299,7 @@ export class Observer {
     }
     if (round !== this.#round) return;
     this.#refreshing = false;
+    this.#reconnectWait = 0;
     this.#whole = true;
     this.#combine();
     this.#looked();

@@ -5,7 +5,7 @@ import { BSON, type Db, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../clusters/snapshot.ts';
 import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
-import { admin, type CommandContext, done, hello, unless } from './context.ts';
+import { admin, type CommandContext, done, hello } from './context.ts';
 import { whenStale } from './refusals.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
@@ -102,7 +102,9 @@ export async function stepDown(context: CommandContext, command: Of<'stepDown'>)
 export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Promise<CommandOutcome> {
   const { version, as } = command;
   const db = admin(context, as);
-  if (await hasFcv(db, version)) return done({ already: true });
+  // mongos reports the version of its own binary, whatever the cluster has. The command is safe to repeat.
+  const readable = context.snapshot.product === 'mongod';
+  if (readable && (await hasFcv(db, version))) return done({ already: true });
   const { versionArray } = await db.command({ buildInfo: 1 });
   const confirm = Number((versionArray as readonly number[] | undefined)?.[0]) >= 7 ? { confirm: true } : {};
   context.signal.throwIfAborted();
@@ -116,7 +118,7 @@ export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Pr
   } catch (failure) {
     if (!mayHaveHappened(failure)) return refusal(failure);
     try {
-      if (await hasFcv(admin(context, as), version)) return done({ version });
+      if (readable && (await hasFcv(admin(context, as), version))) return done({ version });
     } catch {
       // Not answering now; what happened will show later.
     }
@@ -124,10 +126,10 @@ export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Pr
   }
 }
 
-/** Half-raised it has a target besides, and is to be raised again. A router has no such parameter and simply asks again. */
+/** An interrupted upgrade leaves a `targetVersion`, and the command must run again. */
 async function hasFcv(db: Db, version: string): Promise<boolean> {
-  const reply = await unless([72], db.command({ getParameter: 1, featureCompatibilityVersion: 1 }));
-  const stored = reply?.['featureCompatibilityVersion'] as
+  const reply = await db.command({ getParameter: 1, featureCompatibilityVersion: 1 });
+  const stored = reply['featureCompatibilityVersion'] as
     | { readonly version?: unknown; readonly targetVersion?: unknown }
     | undefined;
   return stored?.version === version && stored.targetVersion === undefined;
