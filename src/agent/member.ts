@@ -1,4 +1,5 @@
 /** One member on this host: its snapshot, its process, its database, and what is reported of them. */
+
 import { createHash, X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError } from '../base/error.ts';
@@ -11,6 +12,7 @@ import { seriesOf } from '../model/index.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
 import { runCommand } from './commands/run.ts';
+import { readEnforced } from './enforced.ts';
 import type { Executables } from './executables.ts';
 import {
   atomicWrite,
@@ -59,6 +61,7 @@ export class Member {
   #certificate: MemberFacts['certificate'] = null;
   #volume: VolumeFacts | null = null;
   #foreign: string | null = null;
+  #enforced: MemberFacts['enforced'];
   #observedPid: number | null = null;
   #observedVersion = 0;
   #identified: string | null = null;
@@ -128,6 +131,7 @@ export class Member {
       certificate: this.#certificate,
       volume: this.#volume,
       newestRun: this.#newestRun,
+      ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
   }
 
@@ -307,6 +311,7 @@ export class Member {
     const snapshot = this.#snapshot;
     if (pid !== this.#observedPid) {
       this.#observedPid = pid;
+      this.#enforced = pid === null ? undefined : readEnforced(this.#options.paths.config);
       this.#clients.clear();
       if (pid === null || !snapshot) this.#observer.stop();
       else this.#observer.start(snapshot, this.#isAdopted);

@@ -1,7 +1,10 @@
 /** The server's configuration file, from a snapshot and the paths of its service. Pure. */
+
 import { stringify } from 'yaml';
 import type { MemberSnapshot } from '../clusters/snapshot.ts';
 import { nestConfig } from '../model/managedKeys.ts';
+import { enforcedMechanisms } from '../model/mechanisms.ts';
+import { mapAt } from '../model/paths.ts';
 import type { ServicePaths } from './layout.ts';
 
 type Tree = Record<string, unknown>;
@@ -20,7 +23,7 @@ export function renderConfig(
   const config =
     snapshot.product === 'mongos'
       ? merge(user, managedRouter(snapshot, paths))
-      : merge(merge(defaults(snapshot), user), managed(snapshot, paths, dataPath));
+      : merge(merge(defaults(snapshot, user), user), managed(snapshot, paths, dataPath));
   return stringify(config, { lineWidth: 0 });
 }
 
@@ -30,7 +33,9 @@ function quiesce({ product }: MemberSnapshot, millis: number | null): Tree {
   return millis === null ? {} : { setParameter: { [`${prefix}TimeoutMillisForSignaledShutdown`]: millis } };
 }
 
-function defaults(snapshot: MemberSnapshot): Tree {
+function defaults(snapshot: MemberSnapshot, user: Tree): Tree {
+  // mongod aborts when it is given both cache sizes.
+  if ('cacheSizePct' in mapAt(user, 'storage', 'wiredTiger', 'engineConfig')) return {};
   return { storage: { wiredTiger: { engineConfig: { cacheSizeGB: snapshot.cacheGb } } } };
 }
 
@@ -54,7 +59,9 @@ function managedRouter(snapshot: MemberSnapshot, paths: ServicePaths): Tree {
 }
 
 function common(snapshot: MemberSnapshot, paths: ServicePaths): Tree {
+  const authenticationMechanisms = enforcedMechanisms(snapshot.userConfig);
   return {
+    ...(authenticationMechanisms === null ? {} : { setParameter: { authenticationMechanisms } }),
     systemLog: { destination: 'file', path: paths.log, logAppend: true, logRotate: 'reopen' },
     processManagement: { fork: false },
     net: {

@@ -82,6 +82,7 @@ const member = is.object({
     }),
   ),
   newestRun: is.optional(is.nullable(is.text)),
+  enforced: is.optional(is.object({ authenticationModes: is.truth, resourceLimits: is.truth })),
 });
 
 const host = is.object({

@@ -154,6 +154,8 @@ export interface MemberFacts {
   readonly database: DatabaseFacts | null;
   readonly certificate: { readonly notAfter: Millis; readonly fingerprint: string } | null;
   readonly volume: VolumeFacts | null;
+  /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
+  readonly enforced?: { readonly authenticationModes: boolean; readonly resourceLimits: boolean };
   /**
    * Newest release series (`8.0`) whose process has answered with the data of this member's volume; null: none has. Absent:
    * an agent that cannot tell, for which nothing is proven (S7).

@@ -395,6 +395,7 @@ function started(model: Model, name: string, configVersion: number, desired: Des
     serviceId: memberOf(model.state, name)?.serviceId ?? name,
     configVersion,
     configError: null,
+    enforced: { authenticationModes: true, resourceLimits: true },
     process: { kind: 'running', pid: 1, since: model.observed.at, adopted: false },
     database: { ...UNINITIATED, binaryVersion: binaryOf(model, name, desired) },
     certificate: null,

@@ -182,6 +182,7 @@ export class FakeFleet implements Agents {
         serviceId,
         configVersion: runtime.runs?.configVersion ?? 0,
         configError: null,
+        enforced: { authenticationModes: true, resourceLimits: true },
         process: isUp(runtime) ? { kind: 'running', pid: 1, since, adopted: false } : { kind: 'absent' },
         database: isUp(runtime) ? this.#database(runtime) : null,
         certificate: null,

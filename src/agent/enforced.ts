@@ -1,0 +1,11 @@
+import type { MemberFacts } from '../clusters/facts.ts';
+import { readText } from './files.ts';
+import { serviceManager } from './launch.ts';
+
+/** Reads the file that the process was started with, because an adopted process may predate this agent. */
+export function readEnforced(configFile: string): NonNullable<MemberFacts['enforced']> {
+  return {
+    authenticationModes: /^ {2}authenticationMechanisms: /m.test(readText(configFile) ?? ''),
+    resourceLimits: serviceManager() !== null,
+  };
+}
