@@ -63,3 +63,9 @@ test('A13.1 a line that begins with a member names it once; how an operation end
     '  state   Waiting   orders-3 copies the data',
   ]);
 });
+
+test('a replica set stays initiated while it has no primary', () => {
+  const status = { replicaSets: [{ name: 'orders', stage: 'ready' }] };
+  const object = { kind: 'MongoDB', metadata: { name: 'orders' }, status } as unknown as ApiObject;
+  expect(progressLines(object)[0]).toContain('✔ initiated  ✔ users');
+});

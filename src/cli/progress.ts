@@ -47,7 +47,10 @@ export function progressLines(object: ApiObject): readonly string[] {
 }
 
 function setLine(set: SetRow, name: string, width: number): string {
-  const initiated = set.term === undefined ? '· initiated' : `✔ initiated (term ${set.term})`;
+  // The term comes from the primary, so it is missing during an election.
+  const term = set.term === undefined ? '' : ` (term ${set.term})`;
+  const initiated =
+    term !== '' || set.stage === 'users' || set.stage === 'ready' ? `✔ initiated${term}` : '· initiated';
   const users = set.stage === 'ready' ? '✔ users 5/5' : '· users';
   const shard = set.role !== 'shard' ? '' : set.registered === true ? '  ✔ a shard' : '  · a shard';
   return `  ${name.padEnd(width)}   ${initiated}  ${users}${shard}`;

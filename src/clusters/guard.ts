@@ -307,7 +307,8 @@ function guardDisruption(
   const isOfSet = desired.sharded !== null && view.member.role !== 'router';
   if (isOfSet && !isDown(view) && state.balancer?.confirmed !== true)
     return no('BalancerRuns', 'the balancer was not stopped yet');
-  if (!isHealthy(view, members)) {
+  // A member that only some peers cannot reach may still serve, so it gets the checks of a healthy one.
+  if (!isHealthy(view, members) && doubterOf(view, members) === null) {
     // One that is handing over takes no writes for a while and may lead on after all.
     if (stateOf(view) === 'PRIMARY' && members.length > 1 && !leadsAlone(view, members))
       return no('NotSecondary', `${member} is primary: it hands over first (S3)`);
@@ -322,15 +323,8 @@ function guardDisruption(
   if (view.database?.writablePrimary)
     return no('NotSecondary', `${member} is primary: it hands over first (S3)`);
   const { left, needed, healthyVoters, voters } = votesWithout(view, members);
-  // One that its own set does not count on yet is not there for the others either (ROL-07).
-  const doubted = members.filter(
-    (v) => v !== view && isHealthy(v, members) && doubterOf(v, members) !== null,
-  ).length;
-  if (left - doubted < needed)
-    return no(
-      'WouldLoseMajority',
-      `healthy voters ${healthyVoters - doubted} of ${voters}, majority ${needed}`,
-    );
+  if (left < needed)
+    return no('WouldLoseMajority', `healthy voters ${healthyVoters} of ${voters}, majority ${needed}`);
   return null;
 }
 

@@ -198,3 +198,31 @@ test('DEL-06 no volume goes while a runtime is left, also when hosts of others c
   const p = plan(o, deleting, some, 0);
   expect([p.act, p.waits.every((w) => w.on === 'AgentNotConnected')]).toEqual([null, true]);
 });
+
+/** Member `at` lists the given members as unreachable. */
+const losing = (o: Observed, at: number, lost: readonly number[], as: MemberStateName = 'DOWN'): Observed =>
+  changed(o, at, ({ peers }) => ({
+    peers: peers.map((p, i) => (lost.includes(i) ? { ...p, healthy: false, state: as, lagMillis: null } : p)),
+  }));
+
+test('S1 a member that the primary cannot reach is unhealthy, and its view of the others is ignored', () => {
+  const cut = losing(seen(state, d, HEALTHY), 0, [2]);
+  expect(healthy(cut)).toEqual([true, true, false]);
+  expect(healthy(losing(cut, 2, [0, 1]))).toEqual([true, true, false]);
+});
+
+test('S1 a secondary’s view counts once it has tried a heartbeat', () => {
+  expect(healthy(losing(seen(state, d, HEALTHY), 1, [0]))).toEqual([false, true, true]);
+  expect(healthy(losing(seen(state, d, HEALTHY), 1, [2], 'UNKNOWN'))).toEqual([true, true, true]);
+});
+
+test('S15 a primary of an older term is unhealthy, also when its successor is not reported', () => {
+  const two = changed(seen(state, d, ['PRIMARY', 'PRIMARY', 'SECONDARY']), 1, () => ({ term: 2 }));
+  expect(healthy(two)).toEqual([false, true, true]);
+  const unreported = changed(seen(state, d, ['PRIMARY', null, 'SECONDARY']), 2, ({ peers }) => ({
+    term: 2,
+    primary: peers[1]?.host ?? null,
+  }));
+  expect(healthy(unreported)[0]).toBe(false);
+  expect(primaryOf(views(state, unreported))).toBeNull();
+});

@@ -138,14 +138,22 @@ export const isStopping = ({ facts }: MemberView): boolean =>
   facts?.process.kind === 'running' && facts.process.stopping === true;
 
 /**
- * S1: PRIMARY, or SECONDARY within the lag limit. Unknown lag of a secondary counts as unhealthy. A router is healthy when
- * it answers and reaches its config servers. Whoever is being stopped is not.
+ * The one definition of health, for status, planners and maintenance: the member's own report is good, and its peers
+ * reach it. The report alone is not enough, because the last report of a partitioned host stays good.
  */
 export function isHealthy(view: MemberView, all: readonly MemberView[]): boolean {
+  return reportsHealthy(view, all) && doubterOf(view, all) === null;
+}
+
+/**
+ * The primary of the newest term, a secondary with a known lag within the limit, or a router that reaches its config
+ * servers; in each case not being stopped.
+ */
+function reportsHealthy(view: MemberView, all: readonly MemberView[]): boolean {
   if (isStopping(view)) return false;
   if (view.member.role === 'router') return view.database?.router?.configReachable === true;
   const state = stateOf(view);
-  if (state === 'PRIMARY') return view.database?.writablePrimary === true;
+  if (state === 'PRIMARY') return setOf(view, all).primary?.member.name === view.member.name;
   if (state !== 'SECONDARY') return false;
   const lag = lagOf(view, all);
   return lag !== null && lag <= LAG_LIMIT + delayOf(view, all);
@@ -157,11 +165,9 @@ function delayOf(view: MemberView, all: readonly MemberView[]): number {
   return row === null || row.votes === 1 ? 0 : (row.secondaryDelaySecs ?? 0) * SECOND;
 }
 
-/**
- * ROL-07: the first of its healthy peers that calls this member unhealthy; null: none does. A process that runs is not yet
- * one its set counts on.
- */
+/** A peer that cannot reach this member although the member's own report is good; otherwise null. */
 export function doubterOf(view: MemberView, all: readonly MemberView[]): MemberView | null {
+  if (!reportsHealthy(view, all)) return null;
   const { members } = setOf(view, all);
   const host = memberHost(view.member);
   const found = doubted.get(members) ?? doubtsAmong(members);
@@ -176,18 +182,44 @@ const doubted = new WeakMap<readonly MemberView[], Doubts>();
 function doubtsAmong(members: readonly MemberView[]): Doubts {
   const found = new Map<string, MemberView[]>();
   for (const peer of members) {
-    if (!isHealthy(peer, members)) continue;
-    for (const { host, healthy } of peer.database?.peers ?? [])
-      if (!healthy) found.set(host, [...(found.get(host) ?? []), peer]);
+    if (!isWitness(peer, members)) continue;
+    for (const { host, healthy, state } of peer.database?.peers ?? []) {
+      // A secondary that has just started lists its peers as UNKNOWN until the first heartbeat.
+      if (healthy || (state === 'UNKNOWN' && stateOf(peer) !== 'PRIMARY')) continue;
+      found.set(host, [...(found.get(host) ?? []), peer]);
+    }
   }
   return found;
 }
 
-/** The one writable primary of the newest term among the members of one set, or null. An old primary that has not noticed yet loses by term. */
+/** Only the views of the primary and of voters it reaches count: an isolated member lists all the others as down. */
+function isWitness(view: MemberView, members: readonly MemberView[]): boolean {
+  const reached = setOf(view, members).peers.get(memberHost(view.member) ?? '')?.healthy !== false;
+  return reached && configRowOf(view, members)?.votes !== 0 && reportsHealthy(view, members);
+}
+
+/** Whether a peer follows another primary in a newer term. That primary's own report may be missing. */
+function isDeposed({ member, database }: MemberView, members: readonly MemberView[]): boolean {
+  const term = database?.term ?? Number.POSITIVE_INFINITY;
+  return members.some(
+    ({ member: peer, database: seen }) =>
+      seen?.primary != null &&
+      (seen.term ?? -1) > term &&
+      peer.replicaSet === member.replicaSet &&
+      seen.replicaSetId === database?.replicaSetId &&
+      seen.primary !== memberHost(member),
+  );
+}
+
+/** The member's last report says that it takes writes, but another member has been elected since. */
+export const isStalePrimary = (view: MemberView, all: readonly MemberView[]): boolean =>
+  view.database?.writablePrimary === true && setOf(view, all).primary?.member.name !== view.member.name;
+
+/** The writable primary of the newest term among the members of one set, or null. */
 export function primaryOf(members: readonly MemberView[]): MemberView | null {
   let best: MemberView | null = null;
   for (const candidate of members) {
-    if (!candidate.database?.writablePrimary) continue;
+    if (!candidate.database?.writablePrimary || isDeposed(candidate, members)) continue;
     if (best === null || (candidate.database.term ?? -1) > (best.database?.term ?? -1)) best = candidate;
   }
   return best;

@@ -1,11 +1,11 @@
 /** What the record learns from readings. Pure reducers; they replace every field they own (A2.5, A7.5). */
+
 import { unreachable } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import { presentsItsCertificate } from './certificates.ts';
 import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
-  doubterOf,
   initiated,
   isAboutToRestart,
   isHealthy,
@@ -20,6 +20,7 @@ import {
 import { holdsMembership, learnOperations } from './operations/index.ts';
 import { learnRefusals } from './refusals.ts';
 import { learnReplacements } from './replacements.ts';
+import { trackResume } from './resume.ts';
 import { goalOf } from './snapshotInputs.ts';
 import {
   everyMember,
@@ -76,6 +77,7 @@ function learn(state: State, desired: Desired, observed: Observed, now: Millis):
   next = learnReplicaSets(next, observed);
   next = learnReplacements(next, observed);
   next = learnGoal(next, desired, observed);
+  next = trackResume(next, desired, observed, now);
   next = learnPhase(next, desired, observed);
   next = learnOperations(next, desired, observed, now);
   next = learnRefusals(next, desired, observed);
@@ -433,7 +435,6 @@ function learnGone(state: State, observed: Observed): State {
 /** A8.1, A9.4: it runs the binary and the snapshot it was given, has caught up, and its peers count on it. */
 function isBack(view: MemberView, all: readonly MemberView[]): boolean {
   const members = all.filter((v) => v.member.replicaSet === view.member.replicaSet);
-  if (doubterOf(view, members) !== null) return false;
   const binary =
     view.member.deployedVersion === null || view.database?.binaryVersion === view.member.deployedVersion;
   return (

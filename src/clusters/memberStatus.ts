@@ -2,7 +2,16 @@
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../model/kinds/mongodbStatus.ts';
 import type { Plan, Step } from './decisions.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from './facts.ts';
-import { configRowOf, isHealthy, lagOf, type MemberView, primaryOf, quorumOf } from './interpret.ts';
+import {
+  configRowOf,
+  isHealthy,
+  isStalePrimary,
+  isStopping,
+  lagOf,
+  type MemberView,
+  primaryOf,
+  quorumOf,
+} from './interpret.ts';
 import { holderOf, maintenanceText } from './maintained.ts';
 import { withoutClock } from './planners/planner.ts';
 import { pendingOf } from './state.ts';
@@ -36,15 +45,7 @@ export function memberStatus(
   const row = configRowOf(view, all) ?? shownRow(view, all);
   const lag = lagOf(view, all);
   const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
-  const shown =
-    database?.state ??
-    (facts === null
-      ? null
-      : facts.process.kind !== 'running'
-        ? 'DOWN'
-        : isRouter(member)
-          ? 'ROUTER'
-          : 'STARTUP');
+  const shown = shownState(view, all);
   const message =
     holder !== null && health !== 'healthy' ? maintenanceText(holder) : memberMessage(view, plan);
   return {
@@ -77,6 +78,17 @@ export function memberStatus(
       ? { lastSeen: new Date(view.observed.observedAt).toISOString() }
       : {}),
   };
+}
+
+/** The member's replica set state, or the state of its process when that says more. */
+function shownState(view: MemberView, all: readonly MemberView[]): string | null {
+  const { member, database, facts } = view;
+  if (facts === null) return null;
+  if (isStalePrimary(view, all)) return 'UNKNOWN';
+  if (database?.state != null) return database.state;
+  if (isStopping(view)) return 'STOPPING';
+  if (facts.process.kind !== 'running') return 'DOWN';
+  return isRouter(member) ? 'ROUTER' : 'STARTUP';
 }
 
 /** From the transaction of the intent on: admission must know of it before anything is there (A6.5). */

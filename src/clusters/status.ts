@@ -1,4 +1,5 @@
 /** Status, phase, message and conditions: computed here from one reading and one plan, never set by a step (A7.4). */
+
 import type { Millis } from '../base/units.ts';
 import type { MongoDBStatus } from '../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../model/meta.ts';
@@ -11,6 +12,7 @@ import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { operationsTold } from './operations/told.ts';
 import { saidOf, withoutClock } from './planners/planner.ts';
 import { workingRouter } from './planners/routers.ts';
+import { isPlannedOutage } from './resume.ts';
 import { promisedTooMuch, spaceOf } from './space.ts';
 import { leftBehind, placementWarnings } from './statusWarnings.ts';
 import { connectionString, isRouter, isSubstitute, wantedMember, wantedMembers } from './topology.ts';
@@ -129,6 +131,7 @@ function phaseOf(input: StatusInput, all: readonly MemberView[]): Phase {
   const ran =
     state.replicaSets.every((r) => r.stage === 'ready') && own.every((v) => !STARTING.has(v.member.stage));
   if (ran) {
+    if (isPlannedOutage(state, desired) && plan.blocks.length === 0) return 'Reconciling';
     if (isLeaderless(input, all)) return 'Degraded';
     // A member that restarts because we asked for it is work in progress, unless it does not come back.
     const sick = own.filter((v) => !isHealthy(v, all) && !isOnItsWayOut(v, all));
@@ -188,7 +191,8 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
  */
 export function causedByUs(input: StatusInput): ReadonlySet<string> {
   const all = views(input.state, input.observed);
-  const ours = all.filter((v) => RESTARTED.has(v.member.stage) || isElecting(input, v, all));
+  const planned = isPlannedOutage(input.state, input.desired);
+  const ours = all.filter((v) => planned || RESTARTED.has(v.member.stage) || isElecting(input, v, all));
   return new Set(ours.map((v) => v.member.name));
 }
 const RESTARTED: ReadonlySet<string> = new Set(['reloading', 'upgrading']);
@@ -229,12 +233,20 @@ function degradedSet(all: readonly MemberView[], state: State): string {
       ? `no primary is ${unknown === 0 ? 'elected' : 'known'}, so writes ${unknown === 0 ? 'are stopped' : 'may be stopped'}`
       : spare < 0
         ? spare + unknown < 0
-          ? 'writes are stopped'
+          ? withoutHealthyMajority(all, q.needed)
           : `${unknown} not known, so nothing can be said of writes`
         : spare === 0
           ? 'one more loss stops writes'
           : `${spare} more may be lost`;
   return `${q.healthyVoters} of ${q.voters || state.members.length} voters healthy, majority ${q.needed}: ${next}`;
+}
+
+/** Secondaries that lag still keep the primary elected and acknowledge writes, only late. */
+function withoutHealthyMajority(all: readonly MemberView[], needed: number): string {
+  const following = all.filter((v) => stateOf(v) === 'SECONDARY' && configRowOf(v, all)?.votes === 1);
+  return primaryOf(all) !== null && following.length + 1 >= needed
+    ? 'majority writes may be delayed'
+    : 'writes are stopped';
 }
 
 /** What is being done, blocked or waited for, in a few words. Times that change by themselves are left out. */

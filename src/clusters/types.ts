@@ -284,6 +284,8 @@ export interface State {
   readonly retries: readonly RetryState[];
   readonly users: readonly AppliedUser[];
   readonly suspended: boolean;
+  /** When the suspension ended; present while the members start and catch up. */
+  readonly resumingSince?: Millis;
   readonly secretsDeleted: boolean;
   /** A8.3, S14: we stopped the balancer, or found it off; null: it is nobody's business now. */
   readonly balancer: BalancerRest | null;

@@ -349,6 +349,7 @@ function memberAdvice(
 /** What its agent does about a member that is not well, or a person can. */
 function unwell(cluster: string, { name, state = 'DOWN' }: MemberRow): string {
   if (state === 'DOWN') return 'is DOWN: the agent starts it again by itself';
+  if (state === 'STOPPING') return 'is shutting down';
   if (state !== 'STARTUP') return `runs as ${state} and is not well`;
   return `runs and does not answer; if it stays so: belay replace ${cluster} ${name}`;
 }

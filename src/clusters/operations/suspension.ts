@@ -49,7 +49,8 @@ function endOf({ state, desired }: Scene, { work }: RunningOperation, suspend: b
     return state.suspended
       ? { state: 'Succeeded' as const, message: 'suspended; data and credentials are kept' }
       : null;
-  return state.phase === 'running' ? { state: 'Succeeded' as const, message: 'it runs again' } : null;
+  const resumed = state.phase === 'running' && state.resumingSince === undefined;
+  return resumed ? { state: 'Succeeded' as const, message: 'it runs again' } : null;
 }
 
 /** Sets `spec.suspend` for an operation whose turn it is. */

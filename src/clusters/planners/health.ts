@@ -1,6 +1,16 @@
 import { formatDuration } from '../../base/units.ts';
 import type { Decision } from '../decisions.ts';
-import { isHealthy, isOut, isStopping, lagOf, type MemberView, primaryOf, stateOf } from '../interpret.ts';
+import {
+  doubterOf,
+  isHealthy,
+  isOut,
+  isStalePrimary,
+  isStopping,
+  lagOf,
+  type MemberView,
+  primaryOf,
+  stateOf,
+} from '../interpret.ts';
 import { isRouter, stayingMembers, wantedMembers } from '../topology.ts';
 import { noPrimary } from './bootstrap.ts';
 import { type Planner, type Scene, soon, verdict, wait } from './planner.ts';
@@ -14,7 +24,8 @@ export const planHealth: Planner = (scene) => {
     const members = scene.all.filter((v) => v.member.replicaSet === set.name);
     if (members.some((v) => v.database) && primaryOf(members) === null)
       decisions.push(noPrimary(scene, set, members));
-    const lost = lostQuorum(members);
+    // The first member to start after a suspension finds the others down.
+    const lost = scene.state.resumingSince === undefined ? lostQuorum(members) : null;
     if (lost !== null) decisions.push(quorumLost(scene, set.name, lost));
     for (const view of members) decisions.push(...notHealthyYet(scene, view, members));
   }
@@ -43,6 +54,10 @@ function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberV
     wait('WaitingForMembers', soon(scene), `${name} ${what}`, name),
   ];
   if (isStopping(view)) return waiting('is being stopped');
+  if (isStalePrimary(view, members))
+    return waiting('last reported PRIMARY, but another member has been elected');
+  const doubter = doubterOf(view, members);
+  if (doubter !== null) return waiting(`is unreachable from ${doubter.member.name}`);
   if (state === 'STARTUP2') {
     const percent = view.database.initialSyncPercent;
     const far = percent === null ? '' : ` ${Math.round(percent)} %`;

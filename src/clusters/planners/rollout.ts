@@ -277,7 +277,7 @@ function settling(scene: Scene, view: MemberView, members: readonly MemberView[]
     return wait('DisruptionInProgress', soon(scene), `${name} restarts; ${others}`, name);
   if (!presentsItsCertificate(view))
     return wait('DisruptionInProgress', soon(scene), `${name} presents another certificate; ${others}`, name);
-  const doubter = isHealthy(view, members) ? doubterOf(view, members) : null;
+  const doubter = doubterOf(view, members);
   if (doubter !== null) {
     const detail = `${name} is back, but ${doubter.member.name} does not see it yet; ${others}`;
     return wait('DisruptionInProgress', soon(scene), detail, name);

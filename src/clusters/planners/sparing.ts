@@ -46,9 +46,7 @@ export function votesWithout(view: MemberView, members: readonly MemberView[]) {
 export function unwellBeside(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
   const config = configOf(members);
   const isIn = (v: MemberView): boolean => config === null || configRowOf(v, members) !== null;
-  return members.filter(
-    (v) => v !== view && isIn(v) && (!isHealthy(v, members) || doubterOf(v, members) !== null),
-  );
+  return members.filter((v) => v !== view && isIn(v) && !isHealthy(v, members));
 }
 
 /** Who is waited for, each with what it lacks: among healthy voters a name alone would not say (L3). */
@@ -60,7 +58,7 @@ function lackOf(view: MemberView, members: readonly MemberView[]): string {
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
   if (view.database === null) return 'not answering';
-  const doubter = isHealthy(view, members) ? doubterOf(view, members) : null;
+  const doubter = doubterOf(view, members);
   if (doubter !== null) return `${doubter.member.name} does not see it yet`;
   if (isRouter(view.member)) return 'does not reach the config servers';
   return stateOf(view) === 'SECONDARY' ? 'not caught up' : (stateOf(view) ?? 'state unknown');
