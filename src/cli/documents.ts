@@ -1,26 +1,21 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+/** Reads the files, directories and standard input named by `-f`. */
+import { createReadStream, existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { BelayError } from '../base/error.ts';
-import { parseDocuments, type SourceDocument, type SourceProblem } from '../model/index.ts';
+import { INPUT_LIMITS } from '../model/input/limits.ts';
+import { type ParsedFile, parseDocuments } from '../model/yaml.ts';
+import type { Io } from './io.ts';
 
-export interface Sources {
-  readonly documents: readonly SourceDocument[];
-  readonly problems: readonly SourceProblem[];
-}
-
-/** Reads `-f FILE|DIR|-` (several): every document with its place, every unreadable one with line and column. */
-export async function readSources(files: readonly string[], stdin: () => Promise<string>): Promise<Sources> {
-  const documents: SourceDocument[] = [];
-  const problems: SourceProblem[] = [];
-  for (const file of files.flatMap(expand)) {
-    const parsed = parseDocuments(file === '-' ? await stdin() : read(file), file);
-    documents.push(...parsed.documents);
-    problems.push(...parsed.problems);
-  }
+/** All documents of the given sources, and a problem with line and column for each unreadable one. */
+export async function readSources(files: readonly string[], stdin: Io['stdin']): Promise<ParsedFile> {
+  const parsed: ParsedFile[] = [];
+  for (const file of files.flatMap(expand)) parsed.push(parseDocuments(await read(file, stdin), file));
+  const documents = parsed.flatMap((file) => file.documents);
+  const problems = parsed.flatMap((file) => file.problems);
   if (documents.length === 0 && problems.length === 0) {
-    throw new BelayError('Usage', `nothing to read in ${files.join(', ')}`, {
+    throw new BelayError('Usage', `no documents found in ${files.join(', ')}`, {
       retry: 'never',
-      fix: 'name a file with at least one document',
+      fix: 'pass a file with at least one document',
     });
   }
   return { documents, problems };
@@ -31,24 +26,32 @@ function expand(file: string): readonly string[] {
   if (!existsSync(file))
     throw new BelayError('Usage', `${file} does not exist`, {
       retry: 'never',
-      fix: 'give a file, a folder or - for standard input with -f',
+      fix: 'pass -f a file, a directory, or - for standard input',
     });
   if (!statSync(file).isDirectory()) return [file];
-  const inside = readdirSync(file)
+  const names = readdirSync(file)
     .filter((name) => /\.(ya?ml|json)$/.test(name))
     .sort();
-  if (inside.length === 0)
-    throw new BelayError('Usage', `${file} holds no .yaml, .yml or .json file`, { retry: 'never' });
-  return inside.map((name) => path.join(file, name));
+  if (names.length === 0)
+    throw new BelayError('Usage', `${file} contains no .yaml, .yml or .json file`, { retry: 'never' });
+  return names.map((name) => path.join(file, name));
 }
 
-function read(file: string): string {
+/** Stops just past the size limit, which the parser then reports. A pipe has no size to check beforehand. */
+async function read(file: string, stdin: Io['stdin']): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
   try {
-    return readFileSync(file, 'utf8');
+    for await (const chunk of file === '-' ? stdin() : createReadStream(file)) {
+      chunks.push(chunk);
+      size += chunk.length;
+      if (size > INPUT_LIMITS.fileBytes) break;
+    }
   } catch (cause) {
     throw new BelayError('Usage', `${file} cannot be read: ${(cause as Error).message}`, {
       retry: 'never',
       cause,
     });
   }
+  return Buffer.concat(chunks);
 }

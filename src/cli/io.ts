@@ -9,7 +9,7 @@ export interface Io {
   readonly errIsTty: boolean;
   readonly columns: number;
   readonly rows: number;
-  readonly stdin: () => Promise<string>;
+  readonly stdin: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Asks a person; null: there is nobody to ask. */
   readonly ask: ((question: string) => Promise<boolean>) | null;
   /** Aborted by Ctrl-C, once somebody looks at it; until then Ctrl-C ends the process. */
@@ -40,7 +40,7 @@ export function realIo(): Io {
     errIsTty: stderr.isTTY === true && process.env['TERM'] !== 'dumb',
     columns: stderr.columns ?? 100,
     rows: stderr.rows ?? 24,
-    stdin: readAll,
+    stdin: () => stdin,
     ask: stdin.isTTY === true ? askOnTerminal : null,
     interrupted,
     insisted,
@@ -49,12 +49,6 @@ export function realIo(): Io {
     now: () => Date.now(),
     fetch: (...args) => fetch(...args),
   };
-}
-
-async function readAll(): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks).toString('utf8');
 }
 
 async function askOnTerminal(question: string): Promise<boolean> {

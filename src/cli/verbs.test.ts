@@ -119,14 +119,14 @@ test('text that cannot be read says file, line and column, and nothing is applie
   const bad = cli.file('bad.yaml', 'kind: MongoDB\nspec: [1, 2\nmembers: 3\n');
   const { code, out, err } = await cli.belay(['apply', '-f', good, '-f', bad]);
   expect({ code, out }).toEqual({ code: 4, out: '' });
-  expect(err).toMatch(/^\S*bad\.yaml:\d+:\d+ {2}is not valid YAML: /);
+  expect(err).toMatch(/^\S*bad\.yaml:\d+:\d+ {2}not valid YAML: /);
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('');
   expect((await cli.belay(['apply', '-f', cli.file('empty.yaml', '# nothing\n')])).code).toBe(2);
   const missing = await cli.belay(['apply', '-f', 'nowhere.yaml']);
   expect(missing).toEqual({
     code: 2,
     out: '',
-    err: 'error Usage: nowhere.yaml does not exist\nfix: give a file, a folder or - for standard input with -f\n',
+    err: 'error Usage: nowhere.yaml does not exist\nfix: pass -f a file, a directory, or - for standard input\n',
   });
   expect((await cli.belay(['apply'])).err).toContain('name a file, a folder or - with -f');
 });

@@ -4,7 +4,8 @@ import { isMap } from './paths.ts';
 export const REDACTED = '***';
 
 const SECRET_KEY = /(passw|pwd$|passphrase|token$|apikey|api_key|privatekey|secretkey|secret$|accesskey)/i;
-const URI_PASSWORD = /([a-z][a-z0-9+.-]*:\/\/[^:@/\s]+:)[^@/\s]+@/gi;
+// The scheme length is bounded to keep matching linear on long words.
+const URI_PASSWORD = /([a-z][a-z0-9+.-]{0,31}:\/\/[^:@/\s]+:)[^@/\s]+@/gi;
 
 /**
  * A copy of any value in which texts under secret-sounding names and passwords inside addresses are hidden (S8).

@@ -38,7 +38,7 @@ test('keys with dots are found, dotted, nested and mixed', () => {
 });
 
 test.each([
-  ['kind: A\nkind: B\n', 2, 1, /given twice/],
+  ['kind: A\nkind: B\n', 2, 1, /duplicate key/],
   ['kind: A\nspec:\n\tx: 1\n', 3, 1, /tabs are not allowed/],
   ['kind: "A\n', 2, 1, /not valid YAML/],
   ['- a\n- b\n', 1, 1, /must be a map/],

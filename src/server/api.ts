@@ -4,8 +4,9 @@ import type { RequestListener, Server } from 'node:http';
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { BelayError } from '../base/error.ts';
 import { MIB } from '../base/units.ts';
-import { findKind, KINDS, parseDocuments } from '../model/index.ts';
+import { findKind, KINDS } from '../model/index.ts';
 import { accessRoutes } from './accessRoutes.ts';
+import { addBodyParsers } from './bodies.ts';
 import type { ApiDeps } from './deps.ts';
 import { maintenanceRoutes } from './maintenanceRoutes.ts';
 import { objectRoutes } from './objectRoutes.ts';
@@ -41,7 +42,7 @@ export function buildApi(
       ? {}
       : { serverFactory: (handler: RequestListener) => serverFactory(handler) }),
   });
-  addParsers(app);
+  addBodyParsers(app);
   app.setErrorHandler((error, request, reply) => sendProblem(reply, request, error, deps.log));
   app.setNotFoundHandler((request, reply) => sendProblem(reply, request, nothingThere(request), deps.log));
   app.addHook('onRequest', async (request, reply) => {
@@ -61,38 +62,6 @@ function audit(deps: ApiDeps, request: FastifyRequest, status: number): void {
   const { method, id } = request;
   const who = identityOf(request)?.name ?? null;
   deps.log.info('request', { id, who, method, path: request.url.split('?')[0], status });
-}
-
-function addParsers(app: FastifyInstance): void {
-  app.removeContentTypeParser('text/plain');
-  app.addContentTypeParser(
-    'application/merge-patch+json',
-    { parseAs: 'string' },
-    app.getDefaultJsonParser('error', 'error'),
-  );
-  app.addContentTypeParser(
-    ['application/yaml', 'application/x-yaml', 'text/yaml'],
-    { parseAs: 'string' },
-    async (_: unknown, text: string | Buffer) => oneDocument(String(text)),
-  );
-}
-
-function oneDocument(text: string): unknown {
-  const { documents, problems } = parseDocuments(text, 'body');
-  if (problems.length > 0) {
-    throw new BelayError('Malformed', 'the body is not readable as YAML', {
-      retry: 'never',
-      problems: problems.map(({ position, message }) => ({
-        path: `${position.line}:${position.column}`,
-        message,
-      })),
-    });
-  }
-  if (documents.length === 1) return documents[0]?.value;
-  throw new BelayError('Malformed', `the body holds ${documents.length} documents`, {
-    retry: 'never',
-    fix: 'send one document a request; belay apply -f sends a whole file',
-  });
 }
 
 function nothingThere(request: FastifyRequest): BelayError {

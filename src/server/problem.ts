@@ -1,5 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { asBelayError, BelayError } from '../base/error.ts';
+import { MIB } from '../base/units.ts';
 import type { Log } from '../engine/ports.ts';
 
 /** HTTP status of each code; codes not named here are 503 when they may pass and 400 when not. */
@@ -69,12 +70,14 @@ export function problemDocument(failure: unknown, log: Log, id: string): Problem
 }
 
 /** Fastify's own failures (bad JSON, too large a body) in our words. */
-export function fromFastify(failure: unknown): unknown {
+export function fromFastify(failure: unknown, bodyLimit: number): unknown {
   const code = (failure as { code?: string }).code;
   const status = (failure as { statusCode?: number }).statusCode;
   if (failure instanceof BelayError || status === undefined || status >= 500) return failure;
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
-    return new BelayError('TooLarge', 'the request body is larger than 1 MiB', { retry: 'never' });
+    return new BelayError('TooLarge', `the request body is larger than ${bodyLimit / MIB} MiB`, {
+      retry: 'never',
+    });
   if (status === 415)
     return new BelayError('UnsupportedMediaType', 'a body of this content type is not understood here', {
       retry: 'never',
@@ -89,7 +92,7 @@ export function fromFastify(failure: unknown): unknown {
 
 /** Sends a failure. */
 export function sendProblem(reply: FastifyReply, request: FastifyRequest, failure: unknown, log: Log): void {
-  const document = problemDocument(fromFastify(failure), log, request.id);
+  const document = problemDocument(fromFastify(failure, request.routeOptions.bodyLimit), log, request.id);
   if (document.status === 401) void reply.header('www-authenticate', 'Bearer realm="belay"');
   if (document.status === 503) void reply.header('retry-after', String(RETRY_AFTER_SECONDS));
   void reply.status(document.status).type('application/problem+json').send(document);

@@ -13,7 +13,7 @@ export interface Ran {
 }
 export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
-  readonly stdin?: string;
+  readonly stdin?: string | Iterable<Uint8Array>;
   /** Both outputs are terminals. */
   readonly tty?: boolean;
   readonly ask?: (question: string) => Promise<boolean>;
@@ -47,7 +47,7 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     errIsTty: options.tty === true,
     columns: 120,
     rows: 40,
-    stdin: async () => options.stdin ?? '',
+    stdin: () => (typeof options.stdin === 'string' ? [Buffer.from(options.stdin)] : (options.stdin ?? [])),
     ask: options.ask ?? null,
     interrupted: () => options.signal ?? never,
     insisted: () => options.insist ?? never,
