@@ -125,6 +125,7 @@ const user = is.object({
   db: is.text,
   password: is.nullable(is.text),
   roles: roleRefs,
+  options: is.optional(is.map),
 });
 const config = is.object({ _id: is.text, version: is.number, members: is.list(is.map, 50) });
 
@@ -171,6 +172,8 @@ const commandShape = is.byKind({
       }),
     ),
     users: is.list(user),
+    dropRoles: is.optional(roleRefs),
+    invalidateCache: is.optional(is.truth),
     drop: is.list(is.object({ user: is.text, db: is.text })),
   }),
   verifyLogin: is.object({ as: login }),

@@ -196,7 +196,6 @@ export type BlockReason =
   /** A member's volume is not on its host any more; it is never made anew under the same name (S6). */
   | 'VolumeLost'
   | 'DiskFull'
-  | 'UserPasswordMissing'
   | 'WouldInterrupt'
   | 'FcvTooOld'
   /** The database or a host refused a step for good, in its own words. */
@@ -232,6 +231,10 @@ export interface Plan {
   readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
   readonly blocks: readonly Extract<Decision, { kind: 'blocked' }>[];
   readonly converged: boolean;
+  /** The database itself has converged; `act` only changes MongoDBUsers. */
+  readonly usersOnly?: boolean;
+  /** When a failed MongoDBUser is next retried. */
+  readonly retryAt?: Millis;
 }
 
 /** What became of a step; `unknown` (sent, no answer) is followed by observing, never by a blind retry. */

@@ -385,7 +385,7 @@ test('USR-08 USR-10 a renamed user is made under the new name first, then the ol
     passwordFingerprint: 'f1',
     deleting: false,
   };
-  const reading = (users: readonly (typeof user)[]): Observed => ({
+  const reading = (users: Parameters<typeof plan>[0]['users']): Observed => ({
     ...seen(s0, d, ['PRIMARY', 'SECONDARY', 'SECONDARY']),
     users,
   });
@@ -402,9 +402,8 @@ test('USR-08 USR-10 a renamed user is made under the new name first, then the ol
     { kind: 'dropUser', via: 'orders-0', uid: 'u1', username: 'app', db: 'admin' },
   ]);
   expect(plan(reading([]), d, s1, 0).act?.steps[0]?.kind).toBe('dropUser');
-  expect(
-    plan(reading([{ ...user, passwordFingerprint: null as unknown as string }]), d, s0, 0).blocks[0]?.by,
-  ).toBe('UserPasswordMissing');
+  expect(plan(reading([{ ...user, passwordFingerprint: null }]), d, s0, 0).converged).toBe(true);
+  expect(plan(reading([{ ...renamed, skipped: true }]), d, s1, 0).converged).toBe(true);
 });
 
 test('TLS-08 clients use TLS once every member accepts it and while any demands it', () => {

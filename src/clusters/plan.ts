@@ -29,7 +29,7 @@ import { planForcedReconfig } from './planners/quorum.ts';
 import { planDeletion, planSuspend } from './planners/removal.ts';
 import { planRollout } from './planners/rollout.ts';
 import { planBalancer, planShards } from './planners/sharding.ts';
-import { planSystemUsers, planUsers } from './planners/users.ts';
+import { planSystemUsers, planUsers, userWork } from './planners/users.ts';
 import { planVolumes } from './planners/volumes.ts';
 import type { Desired, Observed, State } from './types.ts';
 
@@ -76,7 +76,10 @@ export function plan(observed: Observed, desired: Desired, state: State, now: Mi
     decisions.push(...verdict.decisions);
     if (verdict.barrier) break;
   }
-  return collect(decisions.map((decision) => asMaintenance(observed, decision)));
+  return {
+    ...collect(decisions.map((decision) => asMaintenance(observed, decision))),
+    ...userWork(scene, decisions),
+  };
 }
 
 const hands = (desired: Desired): Decision =>

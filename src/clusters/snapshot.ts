@@ -58,6 +58,8 @@ export interface ManagedUser {
   readonly db: string;
   readonly password: Secret<string> | null;
   readonly roles: readonly { readonly role: string; readonly db: string }[];
+  /** Further fields of `createUser`. If present, the agent overwrites the user without trying to log in as it. */
+  readonly options?: Readonly<Record<string, unknown>>;
 }
 export interface ManagedRole {
   readonly role: string;
@@ -78,6 +80,9 @@ export type MemberCommand =
       readonly roles: readonly ManagedRole[];
       readonly users: readonly ManagedUser[];
       readonly drop: readonly { readonly user: string; readonly db: string }[];
+      readonly dropRoles?: ManagedRole['roles'];
+      /** Ends with `invalidateUserCache`, and reports `cacheInvalidated`. */
+      readonly invalidateCache?: boolean;
     }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
   /** The running process takes the certificates of this snapshot; done when it was seen to present them. */

@@ -177,13 +177,15 @@ export function withFailure(
     : backoff(failures, RETRY_FIRST, RETRY_CAP);
   // A3.2: infrastructure is tried without end; only what a database or an agent refuses for good waits for a change.
   const refused = repair && retry === 'never';
+  // A user is often refused only because its role or password is applied a moment later.
+  const refusedWait = isUserAction(action) ? backoff(failures, REPAIR_FIRST, RETRY_CAP) : RETRY_CAP;
   const next: RetryState = {
     action,
     member: target,
     failures,
     code,
     message,
-    nextTryAt: now + (refused ? RETRY_CAP : wait),
+    nextTryAt: now + (refused ? refusedWait : wait),
     ...(refused ? { refused: { on: null } } : {}),
   };
   return {
@@ -203,3 +205,6 @@ const INFRASTRUCTURE: ReadonlySet<string> = new Set<InfrastructureAction>([
 
 /** Kinds of steps that are under way as long as the record has them pending. */
 export const isInfrastructure = (kind: string): boolean => INFRASTRUCTURE.has(kind);
+
+/** Steps on one MongoDBUser. Their failures belong to that user's status, not the database's. */
+export const isUserAction = (action: string): boolean => action === 'applyUser' || action === 'dropUser';

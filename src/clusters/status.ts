@@ -14,6 +14,7 @@ import { saidOf, withoutClock } from './planners/planner.ts';
 import { workingRouter } from './planners/routers.ts';
 import { isPlannedOutage } from './resume.ts';
 import { promisedTooMuch, spaceOf } from './space.ts';
+import { isUserAction } from './state.ts';
 import { leftBehind, placementWarnings } from './statusWarnings.ts';
 import { connectionString, isRouter, isSubstitute, wantedMember, wantedMembers } from './topology.ts';
 import type { Desired, Observed, ReplicaSetState, State } from './types.ts';
@@ -342,7 +343,9 @@ function blockedCondition(input: StatusInput): Draft {
     const all = input.plan.blocks.map((b) => `${b.detail}; ${b.fix}`).join(' · ');
     return { type: 'Blocked', status: 'True', reason: block.by, message: all };
   }
-  const failing = input.state.retries.find((r) => r.failures >= RETRY_KEEPS_FAILING);
+  const failing = input.state.retries.find(
+    (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action),
+  );
   if (failing) {
     const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${saidOf(failing)}`;
     return { type: 'Blocked', status: 'True', reason: 'KeepsFailing', message };

@@ -17,6 +17,7 @@ import { isSubstitute, memberHost } from './topology.ts';
 import type {
   AppliedUser,
   BalancerRest,
+  DesiredUser,
   InfrastructureAction,
   MemberState,
   OperationWork,
@@ -118,7 +119,7 @@ export function startStep(state: State, step: Step, stepId: string, now: Millis)
         : { ...state, balancer: { ...state.balancer, confirmed: false, again: true, waking: true } };
     case 'applyUser': {
       // Once it is sent the database may know it: a document that goes before the answer came must not leave it there.
-      if (state.users.some((u) => isUser(u, step.user))) return state;
+      if (state.users.some((u) => isUser(u, step.user))) return withOptionsSent(state, step.user);
       return { ...state, users: [...state.users, { ...appliedUser(step), hash: UNCONFIRMED }] };
     }
     case 'import':
@@ -320,7 +321,7 @@ function applyDone(state: State, step: Step, stepId: string, result: StepResult,
     case 'applyUser':
       return { ...state, users: [...state.users.filter((u) => !isUser(u, step.user)), appliedUser(step)] };
     case 'dropUser':
-      return { ...state, users: state.users.filter((u) => !isUser(u, step)) };
+      return withoutUser(state, step);
     case 'deleteSecrets':
       return { ...state, secretsDeleted: true };
     case 'forget':
@@ -451,8 +452,23 @@ const appliedUser = (step: Extract<Step, { kind: 'applyUser' }>): AppliedUser =>
   username: step.user.username,
   db: step.user.db,
   ...(step.user.connectionSecret === undefined ? {} : { connectionSecret: step.user.connectionSecret }),
+  ...(step.user.options === undefined ? {} : { options: Object.keys(step.user.options) }),
   hash: step.hash,
 });
+
+function withOptionsSent(state: State, user: DesiredUser): State {
+  const sent = Object.keys(user.options ?? {});
+  if (sent.length === 0) return state;
+  const users = state.users.map((u) =>
+    isUser(u, user) ? { ...u, options: [...new Set([...(u.options ?? []), ...sent])] } : u,
+  );
+  return { ...state, users };
+}
+
+function withoutUser(state: State, step: Extract<Step, { kind: 'dropUser' }>): State {
+  const next = { ...state, users: state.users.filter((u) => !isUser(u, step)) };
+  return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
+}
 
 const isUser = (
   applied: AppliedUser,

@@ -84,6 +84,10 @@ export interface DesiredUser {
   readonly username: string;
   readonly db: string;
   readonly roles: readonly { readonly role: string; readonly db: string }[];
+  /** The optional `createUser` fields that the document sets; absent if it sets none. */
+  readonly options?: Readonly<Record<string, unknown>>;
+  /** The document cannot be applied as it is, so the database user stays unchanged. */
+  readonly skipped?: boolean;
   /** Which sealed secret holds the password, and a fingerprint of its value, so that a change is seen. */
   readonly passwordRef: string | null;
   readonly passwordFingerprint: string | null;
@@ -255,6 +259,8 @@ export interface AppliedUser {
   readonly db: string;
   /** The secret its connection strings were written to, where its document named one. */
   readonly connectionSecret?: string;
+  /** Names of the options that Belay may have set. They are reset when the document omits them. */
+  readonly options?: readonly string[];
   /** What was applied; `UNCONFIRMED` while no answer has told that it was. */
   readonly hash: string;
 }

@@ -194,7 +194,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
       const result = await this.#rest(pass, subject, observed, plan);
       const { object, state } = subject;
       // Taken before the reading: what changed while it was taken shows at the next look.
-      if (plan.converged && basis !== null)
+      if (plan.converged && plan.retryAt === undefined && basis !== null)
         pass.memory.rest = { object, state, basis, until: this.#steady() + REST_LIMIT };
       return result;
     }
@@ -305,6 +305,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
 
   #lookAgain(pass: Pass<State, Step>, plan: AnyPlan<Step>, now: Millis): Millis {
     const times = [now + (plan.converged ? restOf(pass.uid) : REQUEUE_PENDING)];
+    if (plan.retryAt !== undefined) times.push(plan.retryAt);
     for (const wait of plan.waits) if (wait.until > now) times.push(wait.until);
     for (const step of plan.act?.steps ?? []) times.push(this.#heldUntil(pass, step));
     return Math.min(...times);

@@ -25,6 +25,8 @@ export interface AnyPlan<Step extends AnyStep> {
   readonly waits: readonly { readonly on: string; readonly until: Millis; readonly detail: string }[];
   readonly blocks: readonly { readonly by: string; readonly detail: string }[];
   readonly converged: boolean;
+  /** When to plan again for a dependent object, even if this one has converged. */
+  readonly retryAt?: Millis;
 }
 
 /** One reconciled object with what belongs to it at this moment. */

@@ -25,6 +25,7 @@ export type {
 export { MAX_SET_NAME_LENGTH, MAX_SHARDED_NAME_LENGTH, NO_ARBITERS } from './kinds/mongodbRules.ts';
 export * from './kinds/mongodbStatus.ts';
 export * from './kinds/operation.ts';
+export { inheritanceOrder } from './kinds/roleRules.ts';
 export * from './kinds/security.ts';
 export { healthProblems, START_AHEAD, startProblems } from './kinds/topologyRules.ts';
 export * from './kinds/user.ts';

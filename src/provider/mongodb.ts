@@ -37,7 +37,7 @@ import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTA
 import { basis, expecting, type ObserveDeps, observe, type Pending, type Reading } from './observe.ts';
 import { askedBy, requestOf } from './operationObjects.ts';
 import type { UserObject } from './userObjects.ts';
-import { userStatus } from './userStatus.ts';
+import { userStatus, userWarnings } from './userStatus.ts';
 
 export interface MongoDBProvider extends Provider<Desired, State, Reading, Step> {
   /** A reading for plans and admission: hosts that carry nothing yet are part of it. */
@@ -131,8 +131,12 @@ function report(
 ): Report {
   const was = knownStatus(before);
   const planned = decided as Plan;
-  const warnings = warningsOf(object);
-  const input = { observed: reading, desired, state, plan: planned, now, warnings, before: was };
+  const warnings = [...warningsOf(object), ...userWarnings(reading.userObjects, state)];
+  // Changing a MongoDBUser does not take a Ready database out of Ready.
+  const staysReady =
+    planned.usersOnly === true && was?.phase === 'Ready' && was.observedGeneration === desired.generation;
+  const shown = staysReady ? { ...planned, act: null, converged: true } : planned;
+  const input = { observed: reading, desired, state, plan: shown, now, warnings, before: was };
   const is = status(input);
   const regarding = { kind: 'MongoDB', name: desired.name, uid: object.metadata.uid };
   const events = eventsFor(was, is, now, causedByUs(input)).map(

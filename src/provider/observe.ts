@@ -30,7 +30,13 @@ import type { Credentials } from './credentials.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import type { Returning } from './returning.ts';
 import type { ServiceLists } from './services.ts';
-import { type UserIndex, type UserObject, type UserSecrets, userObjects } from './userObjects.ts';
+import {
+  plannedUser,
+  type UserIndex,
+  type UserObject,
+  type UserSecrets,
+  userObjects,
+} from './userObjects.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 
 /** The planner's reading, and the documents behind its users. */
@@ -94,7 +100,7 @@ export async function observe(
     services: platform?.ours ?? null,
     operations,
     hosts: readHosts(deps, cluster, platform?.lists ?? null, placing),
-    users: users.filter((user) => user.refused === null).map((user) => user.desired),
+    users: users.flatMap(plannedUser),
     capabilities: deps.platform.capabilities,
     userObjects: users,
     operationObjects: wanted,

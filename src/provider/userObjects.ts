@@ -56,6 +56,23 @@ export function passwordSecret(user: StoredObject): string | null {
     : namedSecret(user.metadata.namespace, reference.name, reference.key);
 }
 
+function optionsOf({
+  authenticationRestrictions,
+  mechanisms,
+  customData,
+}: UserSpec): Pick<DesiredUser, 'options'> {
+  const set = Object.entries({ authenticationRestrictions, mechanisms, customData }).filter(
+    ([, value]) => value !== undefined,
+  );
+  return set.length === 0 ? {} : { options: Object.fromEntries(set) };
+}
+
+/** The planner drops a database user that it is not given. A clash of secret names must not cause that. */
+export function plannedUser({ desired, refused }: UserObject): readonly DesiredUser[] {
+  if (refused === null) return [desired];
+  return refused.reason === 'SecretNotOurs' ? [{ ...desired, skipped: true }] : [];
+}
+
 /** Finds the users of a cluster without asking anybody. */
 export class UserIndex {
   readonly #byCluster = new Map<string, Map<string, StoredObject>>();
@@ -125,6 +142,7 @@ export class UserSecrets {
       username: spec.username,
       db: spec.db,
       roles: spec.roles.map((role) => ({ role: role.name, db: role.db })),
+      ...optionsOf(spec),
       passwordRef: reference,
       passwordFingerprint: reference === null ? null : await this.#fingerprint(reference, fresh, generated),
       ...(spec.connectionStringSecretName === undefined

@@ -41,24 +41,12 @@ const sameName = (applied: AppliedUser, user: UserObject): boolean =>
 function standing(user: UserObject, applied: AppliedUser | null, cluster: UserCluster, plan: Plan): Standing {
   const { state } = cluster;
   const { desired } = user;
+  const problem = problemOf(user, state);
+  if (problem !== null) return problem;
   if (desired.deleting)
     return { phase: 'Deleting', reason: 'Deleting', message: 'is dropped from the database' };
-  if (user.refused !== null) return { phase: 'Failed', ...user.refused };
   if (applied?.hash === userHash(desired, cluster)) {
     return { phase: 'Ready', reason: 'Applied', message: 'the database knows the user as declared' };
-  }
-  if (desired.passwordRef !== null && desired.passwordFingerprint === null) {
-    const message = `password secret ${desired.passwordRef} does not exist`;
-    return { phase: 'Pending', reason: 'UserPasswordMissing', message };
-  }
-  const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
-  if (retry !== undefined) {
-    const message = `failed ${retry.failures === 1 ? 'once' : `${retry.failures} times`}: ${retry.message}`;
-    return {
-      phase: retry.code === 'CredentialRepairRequired' ? 'Failed' : 'Pending',
-      reason: retry.code,
-      message,
-    };
   }
   const ready = state.replicaSets.every((set) => set.stage === 'ready');
   if (ready && plan.act?.because === 'UserChanged') {
@@ -68,6 +56,35 @@ function standing(user: UserObject, applied: AppliedUser | null, cluster: UserCl
     ? { phase: 'Pending', reason: 'WaitingForPrimary', message: 'waits for a primary of the cluster' }
     : { phase: 'Pending', reason: 'WaitingForCluster', message: 'waits for the cluster to become ready' };
 }
+
+function problemOf(user: UserObject, state: State): Standing | null {
+  const { desired, refused } = user;
+  const names = state.users
+    .filter((u) => u.uid === desired.uid && (desired.deleting || !sameName(u, user)))
+    .map((u) => `${u.db}.${u.username}`);
+  const drop = state.retries.find((r) => r.action === 'dropUser' && names.includes(r.member));
+  if (drop !== undefined) {
+    const message = `${drop.member} could not be dropped: ${drop.message}`;
+    return { phase: desired.deleting ? 'Deleting' : 'Pending', reason: drop.code, message };
+  }
+  if (desired.deleting) return null;
+  if (refused !== null) return { phase: 'Failed', ...refused };
+  if (desired.passwordRef !== null && desired.passwordFingerprint === null) {
+    const message = `password secret ${desired.passwordRef} does not exist`;
+    return { phase: 'Pending', reason: 'UserPasswordMissing', message };
+  }
+  const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
+  if (retry === undefined) return null;
+  const phase = retry.code === 'CredentialRepairRequired' ? 'Failed' : 'Pending';
+  return { phase, reason: retry.code, message: retry.message };
+}
+
+/** Warnings for the database's status, one for each MongoDBUser with a problem. */
+export const userWarnings = (users: readonly UserObject[], state: State): readonly string[] =>
+  users.flatMap((user) => {
+    const problem = problemOf(user, state);
+    return problem === null ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${problem.message}`];
+  });
 
 /** The status of a user whose MongoDB is not there. */
 export const orphanStatus = (user: StoredObject, message: string): Readonly<Record<string, unknown>> =>

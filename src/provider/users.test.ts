@@ -33,7 +33,7 @@ async function ready() {
   return { ...rig, control, status, reason };
 }
 
-test('B3.2 B3.3 URI-02 URI-04 a user is created, confirmed by its own login, and gets its connection string', async () => {
+test('B3.2 B3.3 URI-02 URI-04 a user is created and gets its connection string', async () => {
   const { clock, store, fleet, control, status } = await ready();
   await create(
     store,
@@ -57,27 +57,42 @@ test('B3.2 B3.3 URI-02 URI-04 a user is created, confirmed by its own login, and
   expect(decodeURIComponent(uri.password)).toBe(await text('password'));
   expect(uri.searchParams.get('authSource')).toBe('admin');
   expect(await text('username')).toBe('a@b/c %');
-  expect(fleet.done.slice(-2)).toEqual(['reconcileUsers orders-0', 'verifyLogin orders-0']);
+  expect(fleet.done.at(-1)).toBe('reconcileUsers orders-0');
   await control.close();
 });
 
-test('URI-04 B3.3 a user whose own login does not work yet gets no connection string, says so, and is tried again', async () => {
+test('a user with restrictions is not created through an agent that would ignore them', async () => {
+  const { clock, store, fleet, control, reason } = await ready();
+  await create(
+    store,
+    'MongoDBUser',
+    'app',
+    appUser({ authenticationRestrictions: [{ clientSource: ['::1'] }] }),
+  );
+  await clock.advance(1 * SECOND);
+  expect(await reason('app')).toBe('AgentTooOld');
+  expect(fleet.users('orders-0')).not.toContain('admin.app');
+  await control.close();
+});
+
+test('URI-04 B3.3 a refused user gets no connection string and is retried while the database stays Ready', async () => {
   const { clock, store, fleet, control, status, reason } = await ready();
   const refusal = {
     kind: 'refused',
-    code: 18,
-    codeName: 'AuthenticationFailed',
-    message: 'Authentication failed.',
-    class: 'credentials',
+    code: 31,
+    codeName: 'RoleNotFound',
+    message: 'Could not find role',
+    class: 'permanent',
   } as const;
-  fleet.hooks = { refuse: (command) => (command.kind === 'verifyLogin' ? refusal : null) };
+  const before = (await statusOf(store, 'orders'))?.conditions;
+  fleet.hooks = { refuse: (command) => (command.kind === 'reconcileUsers' ? refusal : null) };
   await create(store, 'MongoDBUser', 'app', appUser({ connectionStringSecretName: 'app-uri' }));
-  await clock.advance(1 * SECOND);
-  expect([(await status('app'))?.phase, await reason('app')]).toEqual(['Pending', 'LoginNotConfirmed']);
+  await clock.advance(40 * MINUTE);
+  expect([(await status('app'))?.phase, await reason('app')]).toEqual(['Pending', 'RoleNotFound']);
   expect(await control.secrets.get('users/default/app-uri/connectionString.standard')).toBeNull();
-  expect((await statusOf(store, 'orders'))?.phase).not.toBe('Failed');
+  expect((await statusOf(store, 'orders'))?.conditions).toEqual(before);
   fleet.hooks = {};
-  await clock.advance(5 * SECOND);
+  await clock.advance(10 * MINUTE);
   expect(await reason('app')).toBe('Applied');
   expect(await control.secrets.get('users/default/app-uri/connectionString.standard')).not.toBeNull();
   await control.close();

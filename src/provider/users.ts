@@ -2,7 +2,7 @@
 
 import type { Secret } from '../base/secret.ts';
 import type { Desired, ManagedRole, ManagedUser } from '../clusters/index.ts';
-import { majorOf, type SYSTEM_USERNAMES } from '../model/index.ts';
+import { inheritanceOrder, majorOf, type SYSTEM_USERNAMES } from '../model/index.ts';
 
 export type SystemUsername = (typeof SYSTEM_USERNAMES)[number];
 
@@ -72,8 +72,18 @@ const SYSTEM_ROLES: readonly ManagedRole[] = [
 /** All roles a set must have: those of system users, then the spec's own. */
 export const managedRoles = (desired: Pick<Desired, 'roles'>): readonly ManagedRole[] => [
   ...SYSTEM_ROLES,
-  ...desired.roles,
+  // Roles in a cycle come last, for the server to reject.
+  ...new Set([...inheritanceOrder(desired.roles), ...desired.roles]),
 ];
+
+/** Roles that were applied with `usersHash` (see `systemUsersHash`) and are no longer declared. */
+export function removedRoles(usersHash: string | null, desired: Pick<Desired, 'roles'>): readonly RoleRef[] {
+  const { roles = [] } = JSON.parse(usersHash ?? '{}') as { readonly roles?: readonly RoleRef[] };
+  const kept = managedRoles(desired);
+  return roles
+    .filter((old) => !kept.some(({ role, db }) => role === old.role && db === old.db))
+    .map(({ role, db }) => ({ role, db }));
+}
 
 /** One system user with its password. */
 export const systemUser = (user: SystemUsername, version: string, password: Secret<string>): ManagedUser => ({

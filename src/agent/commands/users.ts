@@ -10,7 +10,7 @@ import type {
 } from '../../clusters/snapshot.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { admin, type CommandContext, done, notPrimary, tryLogin, unless } from './context.ts';
-import { refused } from './refusals.ts';
+import { type Refusal, refused } from './refusals.ts';
 
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
@@ -18,6 +18,7 @@ const USER_EXISTS = 51003;
 const ROLE_EXISTS = 51002;
 const USER_NOT_FOUND = 11;
 const ROLE_NOT_FOUND = 31;
+const INVALID_NAMESPACE = 73;
 
 const loginOf = (user: ManagedUser): Login | null =>
   user.password === null ? null : { user: user.user, db: user.db, password: user.password };
@@ -57,15 +58,15 @@ export async function createFirstUser(context: CommandContext, user: ManagedUser
 type Reconcile = Extract<MemberCommand, { kind: 'reconcileUsers' }>;
 
 /**
- * Makes users and roles equal to the wanted ones and writes only what differs: roles are compared without order
- * (percona.md 1.9), a password by logging in with it. Users and roles not named are never touched (USR-08).
+ * Makes users and roles equal to the wanted ones. Roles and system users are written only if they differ; users with
+ * `options` are always written. Users and roles that the command does not name are never touched.
  */
 export async function reconcileUsers(context: CommandContext, command: Reconcile): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
   const db = admin(context, command.as);
   const changes: Changes = { created: [], updated: [], dropped: [] };
-  for (const role of command.roles) await reconcileRole(context, db, role, changes);
+  const rejected = await reconcileRoles(context, db, command, changes);
   const present = await usersPresent(db, command.users);
   const work = command.users.map((user) =>
     reconcileUser(context, db, user, present.get(key(user)) ?? null, command.as, changes),
@@ -73,7 +74,10 @@ export async function reconcileUsers(context: CommandContext, command: Reconcile
   const failed = (await Promise.allSettled(work)).find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
   for (const user of command.drop) await dropUser(context, db, user, changes);
-  return done({ ...changes });
+  if (rejected !== null) return rejected;
+  if (command.invalidateCache !== true) return done({ ...changes });
+  await db.command({ invalidateUserCache: 1 });
+  return done({ ...changes, cacheInvalidated: true });
 }
 
 interface Changes {
@@ -86,6 +90,37 @@ const key = (named: { readonly db: string; readonly user?: string; readonly role
   `${named.db}.${named.user ?? named.role}`;
 
 // ── roles ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Returns the first rejection. A rejected role does not hold up other roles or the system users. */
+async function reconcileRoles(
+  context: CommandContext,
+  db: Db,
+  command: Reconcile,
+  changes: Changes,
+): Promise<Refusal | null> {
+  let rejected: Refusal | null = null;
+  for (const role of command.roles) {
+    try {
+      await reconcileRole(context, db, role, changes);
+    } catch (failure) {
+      const cause = refusal(failure);
+      if (cause.code === null || cause.class !== 'permanent') throw failure;
+      rejected ??= {
+        ...cause,
+        codeName: 'RoleRejected',
+        message: `MongoDB rejected role ${key(role)}: ${cause.message}`,
+      };
+    }
+  }
+  // The rejected role may be the replacement of a removed one.
+  if (rejected !== null) return rejected;
+  for (const role of command.dropRoles ?? []) {
+    context.signal.throwIfAborted();
+    const gone = await unless([ROLE_NOT_FOUND], db.client.db(role.db).command({ dropRole: role.role }));
+    if (gone) changes.dropped.push(key(role));
+  }
+  return null;
+}
 
 async function reconcileRole(
   context: CommandContext,
@@ -176,7 +211,7 @@ async function reconcileUser(
   if (!present) {
     const made = await unless(
       [USER_EXISTS],
-      inDb.command({ createUser: user.user, ...pwd, roles: [...user.roles] }),
+      inDb.command({ createUser: user.user, ...user.options, ...pwd, roles: [...user.roles] }),
     );
     if (made) {
       changes.created.push(key(user));
@@ -185,8 +220,8 @@ async function reconcileUser(
     present = {};
   }
   const roles = sameRefs(present['roles'], user.roles) ? {} : { roles: [...user.roles] };
-  const password = (await passwordFits(context, user, as)) ? {} : pwd;
-  const change = { ...roles, ...password };
+  const password = user.options === undefined && (await passwordFits(context, user, as)) ? {} : pwd;
+  const change = { ...user.options, ...roles, ...password };
   if (Object.keys(change).length === 0) return;
   context.signal.throwIfAborted();
   await inDb.command({ updateUser: user.user, ...change });
@@ -218,7 +253,7 @@ async function dropUser(
 ): Promise<void> {
   context.signal.throwIfAborted();
   const gone = await unless(
-    [USER_NOT_FOUND, ROLE_NOT_FOUND],
+    [USER_NOT_FOUND, ROLE_NOT_FOUND, INVALID_NAMESPACE],
     db.client.db(user.db).command({ dropUser: user.user }),
   );
   if (gone) changes.dropped.push(key(user));

@@ -1,24 +1,14 @@
 import { formatCount } from '../../base/units.ts';
-import type { Decision, Step } from '../decisions.ts';
+import type { Decision, Plan, Step } from '../decisions.ts';
 import { primaryOf } from '../interpret.ts';
 import { UNCONFIRMED } from '../limits.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
-import { retryOf } from '../state.ts';
+import { stable } from '../snapshotInputs.ts';
+import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
 import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
 import { noPrimary } from './bootstrap.ts';
-import {
-  act,
-  backingOff,
-  blocked,
-  isDue,
-  type Planner,
-  type Scene,
-  soon,
-  together,
-  verdict,
-  wait,
-} from './planner.ts';
+import { act, blocked, isDue, type Planner, type Scene, soon, together, verdict, wait } from './planner.ts';
 import { workingRouter } from './routers.ts';
 
 /** The oldest binary among the members: what users and roles must fit while an upgrade is under way. */
@@ -69,6 +59,8 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
       `set the userAdmin password of ${set.name} back, or restore its secret; it is tried again at any change, at the latest in ten minutes`,
     );
   }
+  if (retry?.code === 'RoleRejected' && !isDue(retry, scene.now))
+    return blocked('Refused', 'spec', retry.message, 'correct the role in spec.security.roles');
   if (retry !== null && !isDue(retry, scene.now))
     return wait('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
   const step: Step = { kind: 'reconcileSystemUsers', replicaSet: set.name, via: primary.member.name };
@@ -92,11 +84,18 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
     connectionString(cluster.state, cluster.desired),
     // Only where there is one: users that were applied before stay applied.
     ...(user.connectionSecret === undefined ? [] : [user.connectionSecret]),
+    ...(user.options === undefined ? [] : [stable(user.options)]),
+    // Dropping a role revokes it, so the user is applied again when one of its roles is removed or added.
+    ...user.roles
+      .filter((held) => cluster.desired.roles.some((r) => r.role === held.role && r.db === held.db))
+      .map((r) => `${r.db}.${r.role}`)
+      .sort(),
   ]);
 
 /**
  * MongoDBUser documents (B3, USR-08, USR-10): changed ones are applied; a changed name is a new user first and the old
- * one dropped after; removed ones are dropped. Users nobody declared are never touched.
+ * one dropped after; removed ones are dropped. Users nobody declared are never touched. A user that cannot
+ * be applied adds no wait or block to the plan: its own status reports the problem.
  */
 export const planUsers: Planner = (scene) => {
   if (
@@ -105,96 +104,71 @@ export const planUsers: Planner = (scene) => {
     scene.state.replicaSets.some((r) => r.stage !== 'ready')
   )
     return null;
-  const work = [...applies(scene), ...drops(scene)];
-  if (work.length === 0) return null;
+  const mayTry = (action: string, target: string): boolean => {
+    const retry = retryOf(scene.state, action, target);
+    return retry === null || isDue(retry, scene.now);
+  };
+  const changed = scene.observed.users.filter((u) => needsApply(scene, u) && mayTry('applyUser', u.uid));
+  const removed = drops(scene).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
+  if (changed.length + removed.length === 0) return null;
   // A sharded cluster keeps its users on the config servers and speaks of them through its routers.
   const door = scene.desired.sharded === null ? primaryOf(scene.all) : workingRouter(scene.all);
   if (door === null) return verdict([noDoor(scene)], false);
-  const decisions: Decision[] = [];
-  const steps: Step[] = [];
-  for (const item of work) {
-    if ('by' in item) decisions.push(item);
-    else {
-      const step: Step =
-        item.kind === 'apply'
-          ? { kind: 'applyUser', via: door.member.name, user: item.user, hash: userHash(item.user, scene) }
-          : {
-              kind: 'dropUser',
-              via: door.member.name,
-              uid: item.uid,
-              username: item.username,
-              db: item.db,
-            };
-      const held = backingOff(
-        scene,
-        step.kind,
-        item.kind === 'apply' ? item.user.uid : `${item.db}.${item.username}`,
-      );
-      if (held) decisions.push(held);
-      else steps.push(step);
-    }
-  }
-  if (steps.length > 0)
-    decisions.unshift(
-      act(
-        steps.some((s) => s.kind === 'applyUser') ? 'UserChanged' : 'UserRemoved',
-        steps,
-        formatCount(steps.length, 'user'),
-      ),
-    );
-  return verdict(decisions, false);
+  const via = door.member.name;
+  const steps = [
+    ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, scene) })),
+    ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
+  ];
+  const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
+  return verdict([act(because, steps, formatCount(steps.length, 'user'))], false);
 };
+
+/** The plan's fields about MongoDBUsers. */
+export function userWork(
+  { state, now }: Scene,
+  decisions: readonly Decision[],
+): Pick<Plan, 'usersOnly' | 'retryAt'> {
+  const times = state.retries.filter((r) => isUserAction(r.action) && !isDue(r, now)).map((r) => r.nextTryAt);
+  const usersOnly =
+    decisions.length > 0 &&
+    decisions.every((d) => d.kind === 'act' && d.steps.every((step) => isUserAction(step.kind)));
+  return {
+    ...(usersOnly ? { usersOnly } : {}),
+    ...(times.length > 0 ? { retryAt: Math.min(...times) } : {}),
+  };
+}
 
 const noDoor = (scene: Scene): Decision =>
   scene.desired.sharded === null
     ? noPrimary(scene, scene.state.replicaSets[0]!, scene.all)
     : wait('WaitingForRouter', soon(scene), 'users are changed when a router reaches the config servers');
 
-type Work =
-  | { readonly kind: 'apply'; readonly user: DesiredUser }
-  | { readonly kind: 'drop'; readonly uid: string; readonly username: string; readonly db: string }
-  | Extract<Decision, { kind: 'blocked' }>;
-
-function applies(scene: Scene): readonly Work[] {
-  const work: Work[] = [];
-  for (const user of scene.observed.users) {
-    const applied = scene.state.users.find(
-      (u) => u.uid === user.uid && u.username === user.username && u.db === user.db,
-    );
-    if (user.deleting || applied?.hash === userHash(user, scene)) continue;
-    if (user.passwordFingerprint === null && user.db !== '$external') {
-      work.push(
-        blocked(
-          'UserPasswordMissing',
-          'person',
-          `MongoDBUser ${user.name} refers to password ${user.passwordRef ?? '(none)'}, which does not exist`,
-          'give the user a password',
-        ) as Extract<Decision, { kind: 'blocked' }>,
-      );
-      continue;
-    }
-    work.push({ kind: 'apply', user });
-  }
-  return work;
+function needsApply(scene: Scene, user: DesiredUser): boolean {
+  if (user.deleting || user.skipped === true) return false;
+  if (user.passwordFingerprint === null && user.db !== '$external') return false;
+  // A failed attempt may have changed the user, even if the document has been reverted since.
+  if (retryOf(scene.state, 'applyUser', user.uid) !== null) return true;
+  const applied = scene.state.users.find(
+    (u) => u.uid === user.uid && u.username === user.username && u.db === user.db,
+  );
+  return applied?.hash !== userHash(user, scene);
 }
 
-function drops(scene: Scene): readonly Work[] {
-  return scene.state.users
-    .filter((applied) => {
-      const wanted = scene.observed.users.find((u) => u.uid === applied.uid);
-      if (wanted === undefined || wanted.deleting) return true;
-      const renamed = wanted.username !== applied.username || wanted.db !== applied.db;
-      // The new name comes first, so that the application is never without a login.
-      return (
-        renamed &&
-        scene.state.users.some(
-          (u) =>
-            u.uid === wanted.uid &&
-            u.username === wanted.username &&
-            u.db === wanted.db &&
-            u.hash !== UNCONFIRMED,
-        )
-      );
-    })
-    .map((u) => ({ kind: 'drop', uid: u.uid, username: u.username, db: u.db }) as const);
+function drops(scene: Scene): State['users'] {
+  return scene.state.users.filter((applied) => {
+    const wanted = scene.observed.users.find((u) => u.uid === applied.uid);
+    if (wanted === undefined || wanted.deleting) return true;
+    const renamed = wanted.username !== applied.username || wanted.db !== applied.db;
+    // The new name comes first, so that the application is never without a login.
+    return (
+      renamed &&
+      scene.state.users.some(
+        (u) =>
+          u.uid === wanted.uid &&
+          u.username === wanted.username &&
+          u.db === wanted.db &&
+          u.hash !== UNCONFIRMED,
+      )
+    );
+  });
 }

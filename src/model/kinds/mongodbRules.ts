@@ -19,6 +19,7 @@ import {
   VOTING_COUNTS,
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
+import { checkRoles } from './roleRules.ts';
 
 const STATUS = mongodbSchema.shape.status;
 const BY_TYPE: Readonly<Record<string, z.ZodType>> = {
@@ -250,31 +251,6 @@ function checkAuthentication(spec: Loose, problems: Problem[]): void {
   if (mode === 'disabled' || mode === 'allowTLS') {
     const message = `X509 needs spec.security.tls.mode preferTLS or requireTLS, not ${mode}`;
     problems.push({ path: 'spec.security.authentication.modes', message });
-  }
-}
-
-function checkRoles(spec: Loose, problems: Problem[]): void {
-  const seen = new Map<string, number>();
-  for (const [index, role] of listAt(spec, 'security', 'roles').entries()) {
-    const path = `spec.security.roles[${index}]`;
-    const id = `${textAt(role, 'db')}.${textAt(role, 'role')}`;
-    const first = seen.get(id);
-    if (first !== undefined)
-      problems.push({ path, message: `is the same role as spec.security.roles[${first}]` });
-    else seen.set(id, index);
-    for (const [at, privilege] of listAt(role, 'privileges').entries()) {
-      const resource = mapAt(privilege, 'resource');
-      const where = `${path}.privileges[${at}].resource`;
-      const named = resource['db'] !== undefined || resource['collection'] !== undefined;
-      if (resource['cluster'] === false)
-        problems.push({ path: `${where}.cluster`, message: 'must be true, or be left out' });
-      if (resource['cluster'] === true && named) {
-        problems.push({ path: where, message: 'takes either cluster: true, or db and collection' });
-      }
-      if (isMap(privilege) && resource['cluster'] === undefined && !named) {
-        problems.push({ path: where, message: 'needs cluster: true, or db and collection' });
-      }
-    }
   }
 }
 

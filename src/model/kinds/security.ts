@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import { checkedText, type DeepReadonly, nameText, someText } from '../fields.ts';
+import { checkedText, type DeepReadonly, nameText } from '../fields.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
+import { roleSchema } from './role.ts';
 
 /** Modes of TLS, from none to only. The safe way from one to another goes through every mode between (A9.3). */
 export const TLS_MODES = ['disabled', 'allowTLS', 'preferTLS', 'requireTLS'] as const;
@@ -49,49 +50,6 @@ const authenticationSchema = z.strictObject({
     .default(['SCRAM-SHA-256'])
     .describe('Ways in which clients prove who they are: SCRAM-SHA-256, SCRAM-SHA-1, X509.'),
 });
-
-const resourceSchema = z.strictObject({
-  db: z.string().optional().describe('Database; empty for all.'),
-  collection: z.string().optional().describe('Collection; empty for all.'),
-  cluster: z.boolean().optional().describe('The cluster as a whole; excludes db and collection.'),
-});
-
-/** A role with its own privileges. */
-export const roleSchema = z.strictObject({
-  role: someText().describe('Name of the role.'),
-  db: someText().describe('Database the role is defined in.'),
-  privileges: z
-    .array(
-      z.strictObject({
-        actions: z
-          .array(someText())
-          .min(1, { error: 'must name at least one action' })
-          .describe('Permitted actions.'),
-        resource: resourceSchema.describe('What they may be done to.'),
-      }),
-    )
-    .default([])
-    .describe('What the role permits.'),
-  roles: z
-    .array(
-      z.strictObject({
-        role: someText().describe('Name of the role.'),
-        db: someText().describe('Its database.'),
-      }),
-    )
-    .default([])
-    .describe('Roles whose privileges it includes.'),
-  authenticationRestrictions: z
-    .array(
-      z.strictObject({
-        clientSource: z.array(z.string()).optional().describe('Addresses or ranges clients come from.'),
-        serverAddress: z.array(z.string()).optional().describe('Addresses or ranges clients connect to.'),
-      }),
-    )
-    .default([])
-    .describe('From where, and to where, holders of the role may connect.'),
-});
-export type MongoDBRole = DeepReadonly<z.output<typeof roleSchema>>;
 
 /** TLS, authentication and roles of a cluster. */
 export const securitySchema = z.strictObject({

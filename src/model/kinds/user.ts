@@ -8,6 +8,7 @@ import {
   timestampText,
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
+import { restrictionsSchema } from './role.ts';
 
 /** Database of users whose identity is kept outside, such as X.509 subjects. */
 export const EXTERNAL_DB = '$external';
@@ -31,6 +32,15 @@ export const userSpecSchema = z.strictObject({
       'Where the password is kept. Without it one is generated and kept in the connection-string secret.',
     ),
   roles: z.array(userRoleSchema).default([]).describe('What the user may do.'),
+  authenticationRestrictions: restrictionsSchema
+    .optional()
+    .describe('Addresses from which and to which the user may connect; one entry must match.'),
+  mechanisms: z
+    .array(z.enum(['SCRAM-SHA-256', 'SCRAM-SHA-1']))
+    .min(1, { error: 'must name at least one mechanism, or be left out' })
+    .optional()
+    .describe('SCRAM mechanisms to create credentials for; by default all that the server offers.'),
+  customData: z.record(z.string(), z.unknown()).optional().describe('Any data to store with the user.'),
   connectionStringSecretName: nameText('orders-app')
     .optional()
     .describe('Secret to write connection strings, user name and password to.'),

@@ -1,5 +1,6 @@
 import type { Problem } from '../../base/error.ts';
 import { type Loose, listAt, mapAt, textAt } from '../paths.ts';
+import { checkRestrictions, isDatabaseName } from './roleRules.ts';
 import { EXTERNAL_DB, SYSTEM_USERNAMES } from './user.ts';
 
 /** Rules about several fields of a MongoDBUser. */
@@ -18,16 +19,20 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
   }
   if (username.includes('\0'))
     problems.push({ path: 'spec.username', message: 'must not contain the character NUL' });
-  if (/[\s/\\."$]/.test(db) && db !== EXTERNAL_DB) {
+  if (/\p{Surrogate}/u.test(username))
+    problems.push({ path: 'spec.username', message: 'must be valid Unicode' });
+  if (!isDatabaseName(db) && db !== EXTERNAL_DB) {
     problems.push({ path: 'spec.db', message: `must be the name of a database, or ${EXTERNAL_DB}` });
   }
-  if (db === EXTERNAL_DB && spec['passwordSecretKeyRef'] !== undefined) {
+  for (const field of ['passwordSecretKeyRef', 'mechanisms']) {
+    if (db !== EXTERNAL_DB || spec[field] === undefined) continue;
     const message = `users of ${EXTERNAL_DB} prove themselves with a certificate and have no password; leave it out`;
-    problems.push({ path: 'spec.passwordSecretKeyRef', message });
+    problems.push({ path: `spec.${field}`, message });
   }
   if (db === 'local')
     problems.push({ path: 'spec.db', message: 'local is not replicated, users cannot be kept in it' });
   checkRoles(spec, problems, warnings);
+  checkRestrictions(spec, 'spec', problems);
   return { problems, warnings };
 }
 

@@ -3,9 +3,10 @@ import { type MemberCommand, oldestVersion, type Step, systemUsersHash } from '.
 import type { Effect } from '../../engine/provider.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
 import { stagedPasswords } from '../names.ts';
-import { managedRoles, type SystemUsername, systemUser, USER_ADMIN } from '../users.ts';
+import { managedRoles, removedRoles, type SystemUsername, systemUser, USER_ADMIN } from '../users.ts';
 import { command, commandAs } from './commands.ts';
-import { done, type Work } from './work.ts';
+import { invalidateRouterCaches } from './userCaches.ts';
+import { done, member, type Work } from './work.ts';
 
 export async function createFirstUser(work: Work, via: string): Promise<Effect> {
   const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
@@ -21,14 +22,24 @@ export async function reconcileSystemUsers(work: Work, via: string): Promise<Eff
     ),
   );
   const as = await credentials.login(state.uid);
+  const set = state.replicaSets.find(({ name }) => name === member(work, via).replicaSet);
   const what: MemberCommand = {
     kind: 'reconcileUsers',
     as,
     roles: managedRoles(desired),
+    dropRoles: removedRoles(set?.usersHash ?? null, desired),
     users,
     drop: [],
   };
-  return command(work, via, what, { usersHash: systemUsersHash({ desired, state }) });
+  const effect = await command(work, via, what, { usersHash: systemUsersHash({ desired, state }) });
+  if (set?.stage === 'ready') await refreshRouters(work, via, effect);
+  return effect;
+}
+
+/** Best effort: a router that misses the invalidation refreshes its cache by itself. */
+async function refreshRouters(work: Work, via: string, { outcome }: Effect): Promise<void> {
+  if (outcome.kind === 'done' && member(work, via).role === 'configServer')
+    await invalidateRouterCaches(work, via);
 }
 
 /** A13.4: one set; after a crash or a lost answer userAdmin itself may have the old password or the new one. */
@@ -43,13 +54,16 @@ export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotat
       return systemUser(user, version, next.password);
     }),
   );
-  return commandAs(work, step.via, USER_ADMIN, (as) => ({
+  const effect = await commandAs(work, step.via, USER_ADMIN, (as) => ({
     kind: 'reconcileUsers',
     as,
     roles: [],
     users,
     drop: [],
   }));
+  // A router may accept only the old userAdmin password, which the next step discards.
+  await refreshRouters(work, step.via, effect);
+  return effect;
 }
 
 export async function keepLogins({ credentials, state }: Work, users: readonly string[]): Promise<Effect> {

@@ -1,0 +1,54 @@
+/** User-defined roles, and the authentication restrictions that roles and users share. */
+import { z } from 'zod';
+import { someText } from '../fields.ts';
+
+export const restrictionsSchema = z.array(
+  z.strictObject({
+    clientSource: z.array(z.string()).optional().describe('Client IP addresses or CIDR ranges.'),
+    serverAddress: z.array(z.string()).optional().describe('Server IP addresses or CIDR ranges.'),
+  }),
+);
+
+const resourceSchema = z.strictObject({
+  db: z.string().optional().describe('Database; empty for all.'),
+  collection: z.string().optional().describe('Collection; empty for all.'),
+  system_buckets: z
+    .string()
+    .optional()
+    .describe('The buckets of this time series collection; empty for all. Replaces collection.'),
+  cluster: z.boolean().optional().describe('The cluster as a whole; excludes the other fields.'),
+  anyResource: z
+    .boolean()
+    .optional()
+    .describe('Every resource, including system collections; excludes the other fields.'),
+});
+
+/** A role with its own privileges. */
+export const roleSchema = z.strictObject({
+  role: someText().describe('Name of the role.'),
+  db: someText().describe('Database the role is defined in.'),
+  privileges: z
+    .array(
+      z.strictObject({
+        actions: z
+          .array(someText())
+          .min(1, { error: 'must name at least one action' })
+          .describe('Permitted actions.'),
+        resource: resourceSchema.describe('What they may be done to.'),
+      }),
+    )
+    .default([])
+    .describe('What the role permits.'),
+  roles: z
+    .array(
+      z.strictObject({
+        role: someText().describe('Name of the role.'),
+        db: someText().describe('Its database.'),
+      }),
+    )
+    .default([])
+    .describe('Roles whose privileges it includes.'),
+  authenticationRestrictions: restrictionsSchema
+    .default([])
+    .describe('From where, and to where, holders of the role may connect.'),
+});
