@@ -3,6 +3,8 @@ import { parseArgs } from 'node:util';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import type { ApiObject } from '../../src/cli/client.ts';
 import { replicaSet, user } from '../support/documents.ts';
+import { crashControlPlane } from '../support/hosts.ts';
+import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';
 import { MajorityWriter } from '../support/writer.ts';
 
@@ -29,8 +31,6 @@ export interface LifeResult {
   readonly stepDownGapMillis: number;
 }
 
-const OLD = '7.0.43-23';
-const NEW = '8.0.32-14';
 /** Kills fall into this long after a change was asked for. */
 const KILL_WINDOW_MILLIS = 2_500;
 
@@ -54,7 +54,7 @@ const CHANGES: readonly Change[] = [
   { name: 'replace', operation: { type: 'Replace', member: 'first' } },
   { name: 'TLS off', spec: { security: { tls: { mode: 'disabled' } } } },
   { name: 'TLS on', spec: { security: { tls: { mode: 'requireTLS' } } } },
-  { name: 'upgrade', spec: { version: NEW } },
+  { name: 'upgrade', spec: { version: MONGODB_8 } },
   { name: 'raise FCV', operation: { type: 'RaiseFCV' } },
   { name: 'rotate TLS', operation: { type: 'RotateTLS' } },
   { name: 'rotate users', operation: { type: 'RotateUsers' } },
@@ -66,7 +66,7 @@ const SHARDED_CHANGES: readonly Change[] = [
   { name: 'cache', spec: { resources: { memory: '2Gi' } } },
   { name: 'restart', operation: { type: 'Restart' } },
   { name: 'replace a config server', operation: { type: 'Replace', member: 'first' } },
-  { name: 'upgrade', spec: { version: NEW } },
+  { name: 'upgrade', spec: { version: MONGODB_8 } },
   { name: 'raise FCV', operation: { type: 'RaiseFCV' } },
   { name: 'rotate TLS', operation: { type: 'RotateTLS' } },
   { name: 'rotate users', operation: { type: 'RotateUsers' } },
@@ -83,11 +83,10 @@ const SHARDED: Readonly<Record<string, unknown>> = {
 
 /** Plays the rounds; throws at the first change that does not end as it must. */
 export async function life(options: LifeOptions): Promise<LifeResult> {
-  const stack = await Stack.start({ agents: [] });
+  const stack = await Stack.start();
   stack.patience = PATIENCE_MILLIS;
   const totals: Totals = { changes: 0, kills: 0, acknowledged: 0, stepDown: 0, gaps: {} };
   try {
-    await stack.startAgent('local', { binDir: stack.builds([OLD, NEW]) });
     for (let round = 0; round < options.rounds; round++)
       await new Round(stack, makeRng(options.seed + round), `life${round}`, options, totals).play();
     const { changes, kills, acknowledged, stepDown, gaps } = totals;
@@ -119,7 +118,7 @@ class Round {
   readonly #name: string;
   readonly #options: LifeOptions;
   readonly #totals: Totals;
-  #spec: Record<string, unknown> = { version: OLD, security: { tls: { mode: 'requireTLS' } } };
+  #spec: Record<string, unknown> = { version: MONGODB_7, security: { tls: { mode: 'requireTLS' } } };
 
   constructor(stack: Stack, rng: Rng, name: string, options: LifeOptions, totals: Totals) {
     this.#stack = stack;
@@ -169,7 +168,7 @@ class Round {
   }
 
   async #writer(): Promise<MajorityWriter> {
-    return MajorityWriter.start(await this.#stack.connect(this.#name, `${this.#name}-app`));
+    return MajorityWriter.start(await this.#stack.connect(this.#name, `${this.#name}-app`), 20);
   }
 
   async #change(change: Change): Promise<void> {
@@ -244,11 +243,7 @@ class Round {
   async #killTheControlPlane(): Promise<number> {
     const moment = this.#rng.below(KILL_WINDOW_MILLIS);
     await new Promise((resolve) => setTimeout(resolve, moment));
-    const { process } = this.#stack.server;
-    const gone = new Promise((resolve) => process.once('exit', resolve));
-    process.kill('SIGKILL');
-    await gone;
-    this.#stack.server = await this.#stack.startServer('server');
+    await crashControlPlane(this.#stack);
     this.#totals.kills++;
     return moment;
   }

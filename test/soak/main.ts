@@ -1,226 +1,94 @@
 /**
- * `npm run soak -- [--rounds N] [--seed S]`: a new set each round; any mongod, the agent and the control plane are killed
- * at random moments of its creation; a writer notes every acknowledged majority write. Each round must end Ready, with
- * one initiation, one set of users, every acknowledged write there and no process too many. Ends with a line of numbers.
+ * `npm run soak -- [--rounds N] [--seed S]`. Each round creates a replica set and kills members, the agent and the
+ * control plane at random moments, during creation and under a majority writer. It must end Ready, initiated once, with
+ * the expected users and processes and every acknowledged write.
  */
-import type { MongoClient } from 'mongodb';
+import assert from 'node:assert/strict';
+import { setTimeout } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
-import type { ApiObject } from '../../src/cli/client.ts';
-import { replicaSet, user } from '../support/documents.ts';
-import { commandOf, kill, Stack } from '../support/stack.ts';
+import { Database } from '../support/database.ts';
+import { user } from '../support/documents.ts';
+import { crashControlPlane, killChild } from '../support/hosts.ts';
+import { MONGODB_8 } from '../support/mongodb.ts';
+import { kill, Stack } from '../support/stack.ts';
+
+type Victim = 'mongod' | 'agent' | 'server';
 
 export interface SoakResult {
   readonly rounds: number;
-  readonly kills: Readonly<Record<string, number>>;
-  readonly acknowledged: number;
-  readonly lost: number;
-  readonly slowestReadyMillis: number;
+  readonly kills: Readonly<Record<Victim, number>>;
+  readonly written: number;
 }
 
 const MEMBERS = 3;
-/** Kills fall into this long after the document was applied; creation takes about as long. */
-const KILL_WINDOW_MILLIS = 6_000;
+/** Three such pauses cover the creation of a replica set. */
+const MAX_PAUSE_MILLIS = 3_000;
 
-/** Plays the rounds; throws at the first that does not end as it must. */
-export async function soak(rounds: number, seed: number, say: (line: string) => void): Promise<SoakResult> {
+/** Throws at the first round that fails. */
+export async function soak(rounds: number, seed: number, log: (line: string) => void): Promise<SoakResult> {
   const stack = await Stack.start();
-  const kills: Record<string, number> = { mongod: 0, agent: 0, server: 0 };
-  let acknowledged = 0;
-  let slowest = 0;
+  const kills = { mongod: 0, agent: 0, server: 0 };
+  let written = 0;
   try {
     for (let round = 0; round < rounds; round++) {
-      const started = Date.now();
-      const result = await playRound(stack, makeRng(seed + round), `soak${round}`, kills);
-      acknowledged += result.acknowledged;
-      slowest = Math.max(slowest, result.readyMillis);
-      say(
-        `round ${round + 1}/${rounds} seed ${seed + round}: Ready after ${result.readyMillis} ms, ${result.acknowledged} writes kept, ${result.killed.join(' ') || 'nothing'} killed, ${Date.now() - started} ms`,
-      );
+      const rng = makeRng(seed + round);
+      const db = new Database(stack, `soak${round}`, {
+        type: 'ReplicaSet',
+        members: MEMBERS,
+        version: MONGODB_8,
+      });
+      const disturb = async (): Promise<void> => {
+        await setTimeout(rng.below(MAX_PAUSE_MILLIS));
+        const victim = await killOne(stack, rng);
+        kills[victim]++;
+        log(`round ${round + 1}/${rounds}, seed ${seed + round}: killed ${victim}`);
+      };
+      await db.apply({});
+      await stack.apply(user(db.name));
+      for (let left = 1 + rng.below(3); left > 0; left--) await disturb();
+      await db.ready();
+      await stack.untilPhase(`${db.name}-app`, 'Ready', 'default', 'mongodbusers');
+      await db.underWrites(disturb);
+      await verify(db);
+      written += await db.countWrites();
+      await db.delete();
     }
-    return { rounds, kills, acknowledged, lost: 0, slowestReadyMillis: slowest };
+    return { rounds, kills, written };
   } finally {
     await stack.stop();
   }
 }
 
-async function playRound(
-  stack: Stack,
-  rng: Rng,
-  name: string,
-  kills: Record<string, number>,
-): Promise<{ acknowledged: number; readyMillis: number; killed: string[] }> {
-  const started = Date.now();
-  await stack.apply(replicaSet(name));
-  await stack.apply(user(name));
-  const killed = await killAtRandom(stack, rng, name, kills);
-  await stack.untilReady(name);
-  const readyMillis = Date.now() - started;
-  await stack.untilPhase(`${name}-app`, 'Ready', 'default', 'mongodbusers');
-  const writer = new Writer(await stack.connect(name, `${name}-app`));
-  await writer.start();
-  killed.push(...(await killOne(stack, rng, name, kills)));
-  await new Promise((resolve) => setTimeout(resolve, 1_000));
-  const acknowledged = await writer.stop();
-  await stack.untilReady(name);
-  await verify(stack, name, acknowledged);
-  await stack.server.api.request('DELETE', `/api/v1/namespaces/default/mongodb/${name}`);
-  await stack.server.api.request('DELETE', `/api/v1/namespaces/default/mongodbusers/${name}-app`);
-  await stack.untilGone(name);
-  return { acknowledged, readyMillis, killed };
-}
-
-// ── faults ─────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-async function killAtRandom(
-  stack: Stack,
-  rng: Rng,
-  name: string,
-  kills: Record<string, number>,
-): Promise<string[]> {
-  const moments = Array.from({ length: 1 + rng.below(3) }, () => rng.below(KILL_WINDOW_MILLIS)).sort(
-    (a, b) => a - b,
-  );
-  const begun = Date.now();
-  const killed: string[] = [];
-  for (const moment of moments) {
-    await new Promise((resolve) => setTimeout(resolve, Math.max(0, begun + moment - Date.now())));
-    killed.push(...(await killOne(stack, rng, name, kills)).map((what) => `${what}@${moment}`));
-  }
-  return killed;
-}
-
-async function killOne(
-  stack: Stack,
-  rng: Rng,
-  name: string,
-  kills: Record<string, number>,
-): Promise<string[]> {
-  const what = rng.pick(['mongod', 'mongod', 'agent', 'server'] as const);
-  if (what === 'mongod') {
-    const own = membersOf(stack, name);
-    if (own.length === 0) return [];
-    kill(rng.pick(own));
-  } else if (what === 'agent') {
-    await ended(stack.agents.get('local'));
+async function killOne(stack: Stack, rng: Rng): Promise<Victim> {
+  const victim = rng.pick(['mongod', 'mongod', 'agent', 'server'] as const);
+  if (victim === 'mongod') {
+    await stack.until(() => stack.mongods().length > 0, 'a member to kill');
+    kill(rng.pick(stack.mongods()));
+  } else if (victim === 'agent') {
+    await killChild(stack.agents.get('local'));
     await stack.startAgent('local');
-  } else {
-    await ended(stack.server.process);
-    stack.server = await stack.startServer('server');
-  }
-  kills[what] = (kills[what] ?? 0) + 1;
-  return [what];
+  } else await crashControlPlane(stack);
+  return victim;
 }
 
-function ended(child: Stack['server']['process'] | undefined): Promise<void> {
-  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return Promise.resolve();
-  return new Promise((resolve) => {
-    child.once('exit', () => resolve());
-    child.kill('SIGKILL');
-  });
-}
-
-/** Processes of this cluster: their configuration file names the set. */
-const membersOf = (stack: Stack, name: string): readonly number[] => {
-  void name;
-  return stack.mongods().filter((pid) => commandOf(pid).length > 0);
-};
-
-// ── what must hold ─────────────────────────────────────────────────────────────────────────────────────────────────
-
-class Writer {
-  readonly #client: MongoClient;
-  #acknowledged = 0;
-  #next = 0;
-  #stopped = false;
-  #done: Promise<void> = Promise.resolve();
-
-  constructor(client: MongoClient) {
-    this.#client = client;
-  }
-
-  async start(): Promise<void> {
-    const collection = this.#client
-      .db('soak')
-      .collection<{ _id: number }>('writes', { writeConcern: { w: 'majority' } });
-    await collection.insertOne({ _id: this.#next++ });
-    this.#acknowledged = 1;
-    this.#done = (async () => {
-      while (!this.#stopped) {
-        const id = this.#next++;
-        try {
-          await collection.insertOne({ _id: id });
-          acknowledgedIds.add(id);
-        } catch (error) {
-          // Not acknowledged: it may or may not be there. A duplicate means that an earlier, unanswered try was kept.
-          if ((error as { code?: number }).code === 11000) acknowledgedIds.add(id);
-        }
-      }
-    })();
-    acknowledgedIds.clear();
-    acknowledgedIds.add(0);
-  }
-
-  async stop(): Promise<number> {
-    this.#stopped = true;
-    await this.#done;
-    await this.#client.close();
-    this.#acknowledged = acknowledgedIds.size;
-    return this.#acknowledged;
-  }
-}
-const acknowledgedIds = new Set<number>();
-
-async function verify(stack: Stack, name: string, acknowledged: number): Promise<void> {
-  const client = await stack.connect(name, `${name}-app`);
-  const admin = await stack.connect(name, 'userAdmin');
-  const cluster = await stack.connect(name, 'clusterAdmin');
-  try {
-    const rows = await client
-      .db('soak')
-      .collection<{ _id: number }>('writes', { readConcern: { level: 'majority' } })
-      .find()
-      .project<{ _id: number }>({ _id: 1 })
-      .toArray();
-    const there = new Set(rows.map((r) => r._id));
-    const lost = [...acknowledgedIds].filter((id) => !there.has(id));
-    must(
-      lost.length === 0,
-      `${lost.length} of ${acknowledged} acknowledged majority writes are lost: ${lost.slice(0, 5).join(' ')}`,
-    );
-    const { users } = await admin.db('admin').command({ usersInfo: { forAllDBs: true } });
-    const names = (users as { user: string }[]).map((u) => u.user).sort();
-    must(
-      names.join() === 'app,backup,clusterAdmin,clusterMonitor,databaseAdmin,userAdmin',
-      `users are ${names.join()}`,
-    );
-    const { config } = await cluster.db('admin').command({ replSetGetConfig: 1 });
-    must(config.members.length === MEMBERS, `the set has ${config.members.length} members`);
-    must(
-      stack.mongods().length === MEMBERS,
-      `${stack.mongods().length} mongod processes for ${MEMBERS} members`,
-    );
-  } finally {
-    await Promise.all([client.close(), admin.close(), cluster.close()]);
-  }
-  const journal = await stack.server.api.get<{ items: { step: string; outcome: { kind: string } | null }[] }>(
-    `/api/v1/namespaces/default/mongodb/${name}/operations`,
-    { limit: '1000' },
+async function verify(db: Database): Promise<void> {
+  await db.commandOnEach({ ping: 1 });
+  assert.equal((await db.ready()).observedGeneration, 1);
+  const { users } = await db.withClient(
+    (c) => c.db('admin').command({ usersInfo: { forAllDBs: true } }),
+    'userAdmin',
   );
-  const initiations = journal.items.filter((i) => i.step === 'initiate' && i.outcome?.kind === 'done').length;
-  must(initiations <= 1, `${initiations} initiations are recorded as done`);
-  const object = (await stack.object('mongodb', name)) as ApiObject;
-  must(object.metadata.generation === 1, 'the document was changed');
-}
-
-function must(condition: boolean, what: string): void {
-  if (!condition) throw new Error(what);
+  const names = (users as { user: string }[]).map((u) => u.user).sort();
+  assert.deepEqual(names, ['app', 'backup', 'clusterAdmin', 'clusterMonitor', 'databaseAdmin', 'userAdmin']);
+  assert.equal((await db.replicaSetConfig()).members.length, MEMBERS);
+  assert.equal(db.stack.mongods().length, MEMBERS);
+  assert.ok((await db.journal()).filter((entry) => entry.step === 'initiate').length <= 1, 'initiated twice');
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const option = (name: string, otherwise: number): number => {
-    const at = process.argv.indexOf(`--${name}`);
-    return at < 0 ? otherwise : Number(process.argv[at + 1]);
-  };
-  const result = await soak(option('rounds', 100), option('seed', 1), (line) => console.log(line));
-  console.log(JSON.stringify(result));
+  const { values } = parseArgs({
+    options: { rounds: { type: 'string', default: '100' }, seed: { type: 'string', default: '1' } },
+  });
+  console.log(JSON.stringify(await soak(Number(values.rounds), Number(values.seed), console.log)));
 }

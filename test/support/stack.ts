@@ -97,6 +97,39 @@ export class Stack {
     }
   }
 
+  /** Runs `belay up`, which holds the control plane and the agent in one process. */
+  static async up(args: readonly string[]): Promise<Stack> {
+    const stack = new Stack({});
+    try {
+      const [api, agents] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
+      const child = stack.spawn([
+        'up',
+        '--data',
+        stack.dir,
+        '--listen',
+        api,
+        '--agent-listen',
+        agents,
+        ...args,
+      ]);
+      const url = `http://${api}`;
+      await lineOf(child, url);
+      const token = readFileSync(path.join(stack.dir, 'server', 'admin.token'), 'utf8').trim();
+      stack.server = {
+        process: child,
+        url,
+        agentUrl: `https://${agents}`,
+        token,
+        api: new ApiClient(url, new Secret(token)),
+      };
+      await stack.#configureHost('local', 0);
+      return stack;
+    } catch (error) {
+      await stack.stop();
+      throw error;
+    }
+  }
+
   /** Starts (or starts again) a control plane with its own data folder; its ports stay the same. */
   async startServer(name: string, options: ServerStart = {}): Promise<Server> {
     const data = path.join(this.dir, name);
@@ -169,6 +202,12 @@ export class Stack {
     }
     const child = this.spawn(args, env);
     this.agents.set(name, child);
+    await this.#configureHost(name, options.portsFrom ?? 0);
+    return child;
+  }
+
+  /** Waits for the host to connect and gives it ports of this stack. */
+  async #configureHost(name: string, portsFrom: number): Promise<void> {
     await this.until(async () => {
       const host = await this.server.api
         .get<ApiObject>(objectPath('hosts', 'default', name))
@@ -180,10 +219,9 @@ export class Stack {
         apiVersion: 'belay.dev/v1',
         kind: 'Host',
         metadata: { name },
-        spec: { firstPort: this.#firstPort + (options.portsFrom ?? 0) },
+        spec: { firstPort: this.#firstPort + portsFrom },
       },
     });
-    return child;
   }
 
   /** A folder in which the simulator stands in for these versions, as if they were installed. */

@@ -1,14 +1,16 @@
-/** S8: secrets are looked for in every place where they must not be. */
+/** Secrets are looked for in every place where they must not be. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { loadMasterKey } from '../src/security/master-key.ts';
-import { openSecrets } from '../src/security/secrets.ts';
-import { systemClock } from '../src/server/clock.ts';
-import { openStore } from '../src/store/open.ts';
-import { replicaSet } from './support/documents.ts';
-import { kill, LONG, Stack } from './support/stack.ts';
+import { loadMasterKey } from '../../src/security/master-key.ts';
+import { openSecrets } from '../../src/security/secrets.ts';
+import { systemClock } from '../../src/server/clock.ts';
+import { openStore } from '../../src/store/open.ts';
+import { Database } from '../support/database.ts';
+import { replicaSet } from '../support/documents.ts';
+import { killChild } from '../support/hosts.ts';
+import { LONG, Stack } from '../support/stack.ts';
 
 /** Holds every character that quoting, encoding or a regular expression could stumble over. */
 const CANARY = `p@ss:/%41 "q' \\ü$&#?+canary-7f3a`;
@@ -22,7 +24,7 @@ beforeAll(async () => {
     metadata: { name: 'app-password' },
     stringData: { password: CANARY },
   });
-  await stack.apply(replicaSet('canary'));
+  await stack.apply(replicaSet('canary', { members: 1 }));
   await stack.apply({
     apiVersion: 'belay.dev/v1',
     kind: 'MongoDBUser',
@@ -38,14 +40,15 @@ beforeAll(async () => {
   await stack.untilReady('canary');
   await stack.untilPhase('canary-app', 'Ready', 'default', 'mongodbusers');
   // Make noise: restarts, a failed login, a lost agent, all of which are logged.
-  kill(stack.mongods()[0] ?? 0);
+  const db = new Database(stack, 'canary', {});
+  await db.crash(await db.member({}));
   await stack
     .connect('canary', 'canary-app', {
       auth: { username: 'näme:/@x', password: `${CANARY}x` },
       serverSelectionTimeoutMS: 3000,
     })
     .catch(() => null);
-  stack.agents.get('local')?.kill('SIGKILL');
+  await killChild(stack.agents.get('local'));
   await stack.startAgent('local');
   await stack.untilReady('canary');
 }, LONG);

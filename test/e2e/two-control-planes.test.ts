@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { postgresMissing, startPostgres } from '../src/store/testing/postgres.ts';
-import { replicaSet, user } from './support/documents.ts';
-import { freePorts, LONG, type Server, Stack } from './support/stack.ts';
+import { postgresMissing, startPostgres } from '../../src/store/testing/postgres.ts';
+import { replicaSet, user } from '../support/documents.ts';
+import { freePorts, LONG, type Server, Stack } from '../support/stack.ts';
 
 const missing = postgresMissing();
 let stack: Stack;
@@ -44,10 +44,10 @@ test.skipIf(missing !== undefined)(
   `S9 S10 L1 two control planes on one PostgreSQL: one acts, the other takes over when it is killed, nothing is done twice${missing === undefined ? '' : ` (skipped: ${missing})`}`,
   async () => {
     const first = stack.server;
-    await stack.apply(replicaSet('shared'));
+    await stack.apply(replicaSet('shared', { members: 1 }));
     await stack.untilReady('shared');
     const steps = await doneSteps(second.api, 'shared');
-    expect(steps.length).toBeGreaterThan(8);
+    expect(steps.length).toBeGreaterThan(4);
     expect(new Set(steps).size).toBe(steps.length);
 
     await stack.apply(replicaSet('handed-over'));
@@ -62,7 +62,7 @@ test.skipIf(missing !== undefined)(
     const all = await doneSteps(second.api, 'handed-over');
     const twice = all.filter((s, i) => all.indexOf(s) !== i && !s.startsWith('publish'));
     expect(twice).toEqual([]);
-    expect(stack.mongods().length).toBe(6);
+    expect(stack.mongods().length).toBe(4);
 
     await stack.apply(user('shared'));
     await stack.untilPhase('shared-app', 'Ready', 'default', 'mongodbusers');

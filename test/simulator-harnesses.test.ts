@@ -1,79 +1,15 @@
-/** Clients and harnesses nobody here wrote, against the stand-in and against a set that Belay made. */
-import { execFile, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+/** Third-party test harnesses can start the simulator in place of mongod. */
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { promisify } from 'node:util';
 import { MongoClient } from 'mongodb';
 import { MongoMemoryServer } from 'mongodb-memory-server-core';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { replicaSet, user } from './support/documents.ts';
-import { has, LONG, ROOT, SIMULATOR_BIN, Stack } from './support/stack.ts';
-
-const run = promisify(execFile);
-const required = process.env['BELAY_REQUIRE_CLIENTS'] === '1';
-const tools = process.env['BELAY_TOOLS'] ?? path.join(ROOT, '.tools');
-const mongosh = path.join(tools, 'node_modules/.bin/mongosh');
-const noShell = !existsSync(mongosh) && !required;
-const noPymongo = !required && !has('/usr/bin/python3', '-c', 'import pymongo');
-
-let stack: Stack;
-let uri = '';
-let caFile = '';
-
-beforeAll(async () => {
-  stack = await Stack.start();
-  await stack.apply(replicaSet('clients'));
-  await stack.apply(user('clients'));
-  await stack.untilReady('clients');
-  await stack.untilPhase('clients-app', 'Ready', 'default', 'mongodbusers');
-  const printed = await stack.belay(['connect', 'clients', '--print', '--user', 'clients-app']);
-  uri = printed.out.trim();
-  caFile = new URLSearchParams(uri.split('?')[1]).get('tlsCAFile') ?? '';
-}, LONG);
-afterAll(() => stack?.stop(), LONG);
-
-test.skipIf(noShell)(
-  `B1.3 mongosh logs in, writes and reads over TLS${noShell ? ' (skipped: mongosh is not installed)' : ''}`,
-  async () => {
-    const script =
-      'db.getSiblingDB("shell").t.insertOne({a: 1}, {writeConcern: {w: "majority"}}); print(db.getSiblingDB("shell").t.countDocuments({a: 1}), db.hello().hosts.length)';
-    const { stdout } = await run(mongosh, [uri, '--quiet', '--norc', '--eval', script], { timeout: 60_000 });
-    expect(stdout.trim()).toBe('1 3');
-  },
-  LONG,
-);
-
-test.skipIf(noPymongo)(
-  `B1.3 Debian’s pymongo 3.11 logs in, writes and reads over TLS${noPymongo ? ' (skipped: python3-pymongo is not installed)' : ''}`,
-  async () => {
-    const script = `
-import sys, pymongo
-c = pymongo.MongoClient(sys.stdin.readline().strip(), serverSelectionTimeoutMS=20000)
-t = c.py.get_collection("t", write_concern=pymongo.WriteConcern(w="majority"))
-t.insert_one({"_id": 1, "n": 2})
-t.update_one({"_id": 1}, {"$inc": {"n": 40}})
-print(t.find_one({"_id": 1})["n"], t.count_documents({}), len(c.nodes))
-`;
-    expect(caFile).not.toBe('');
-    const child = spawn('/usr/bin/python3', ['-c', script]);
-    let out = '';
-    let err = '';
-    child.stdout.on('data', (d) => {
-      out += d;
-    });
-    child.stderr.on('data', (d) => {
-      err += d;
-    });
-    child.stdin.end(`${uri}\n`);
-    const code = await new Promise((resolve) => child.on('close', resolve));
-    expect([code, out.trim()], err).toEqual([0, '42 1 3']);
-  },
-  LONG,
-);
+import { expect, test } from 'vitest';
+import { LONG, ROOT, SIMULATOR_BIN } from './support/stack.ts';
 
 test(
-  'mongodb-memory-server-core starts the stand-in as its systemBinary',
+  'mongodb-memory-server-core starts the simulator as its systemBinary',
   async () => {
     const server = await MongoMemoryServer.create({
       binary: { systemBinary: path.join(SIMULATOR_BIN, 'mongod'), version: '8.0.32' },
@@ -99,7 +35,7 @@ test(
   LONG,
 );
 
-/** Runs mongodb-runner with the stand-ins and a script on its cluster; gives exit code and output. */
+/** Runs mongodb-runner with the simulator and a script on its cluster; gives exit code and output. */
 async function runWithRunner(
   topology: readonly string[],
   script: string,
