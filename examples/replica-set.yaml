@@ -7,7 +7,7 @@ metadata:
   name: orders
 spec:
   type: ReplicaSet
-  version: 8.0.32-14
+  version: "8.0"
   members: 3
   security:
     tls:

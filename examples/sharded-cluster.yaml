@@ -7,7 +7,7 @@ metadata:
   name: events
 spec:
   type: ShardedCluster
-  version: 8.0.32-14
+  version: "8.0"
   shardCount: 2
   mongodsPerShardCount: 3
   configServerCount: 3

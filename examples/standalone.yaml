@@ -6,6 +6,6 @@ metadata:
   name: scratch
 spec:
   type: Standalone
-  version: 8.0.32-14
+  version: "8.0"
   maintenance:
     interruption: Allowed

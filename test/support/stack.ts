@@ -4,15 +4,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import {
-  createWriteStream,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
+import { createWriteStream, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -47,6 +39,7 @@ export interface ServerStart {
 }
 
 export interface StackOptions {
+  readonly executable?: string;
   readonly server?: ServerStart;
   readonly storeUrl?: string;
   readonly agents?: readonly string[];
@@ -65,11 +58,14 @@ export class Stack {
   readonly #ports = new Map<string, { api: number; agents: number }>();
   /** How long a wait may take; more where many members change one after the other. */
   patience = PATIENCE;
+  /** The `belay` that new processes run. */
+  executable: string;
   server!: Server;
   agents = new Map<string, ChildProcess>();
 
   private constructor(options: StackOptions) {
     this.#options = options;
+    this.executable = options.executable ?? BELAY;
     this.dir = mkdtempSync(path.join(os.tmpdir(), 'belay-test-'));
     this.#env = {
       ...process.env,
@@ -224,17 +220,6 @@ export class Stack {
     });
   }
 
-  /** A folder in which the simulator stands in for these versions, as if they were installed. */
-  builds(versions: readonly string[]): string {
-    const bin = path.join(this.dir, 'bin');
-    for (const version of versions) {
-      mkdirSync(path.join(bin, version, 'bin'), { recursive: true });
-      for (const program of readdirSync(SIMULATOR_BIN))
-        symlinkSync(path.join(SIMULATOR_BIN, program), path.join(bin, version, 'bin', program));
-    }
-    return bin;
-  }
-
   /** Asks for an operation as `belay` does; gives its name. */
   async operate(spec: Readonly<Record<string, unknown>>, cluster: string): Promise<string> {
     const body = {
@@ -252,7 +237,7 @@ export class Stack {
   }
 
   spawn(args: readonly string[], env: Readonly<Record<string, string>> = {}): ChildProcess {
-    const child = spawn(BELAY, args, { env: { ...this.#env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(this.executable, args, { env: { ...this.#env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
     // Logs are kept with the scratch folder, which BELAY_KEEP=1 leaves behind for a look.
     const log = createWriteStream(path.join(this.dir, `${args[0]}-${this.#spawned++}.log`));
     child.stdout?.pipe(log, { end: false });
@@ -266,7 +251,7 @@ export class Stack {
   belay(args: readonly string[], input?: string): Promise<{ code: number | null; out: string; err: string }> {
     return new Promise((resolve) => {
       const env = { ...this.#env, BELAY_SERVER: this.server.url, BELAY_TOKEN: this.server.token };
-      const child = spawn(BELAY, args, { env, stdio: ['pipe', 'pipe', 'pipe'] });
+      const child = spawn(this.executable, args, { env, stdio: ['pipe', 'pipe', 'pipe'] });
       let out = '';
       let err = '';
       child.stdout.on('data', (d) => {

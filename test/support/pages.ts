@@ -1,0 +1,73 @@
+/** Runs the commands of a documentation page as a reader would: in a shell, against `belay up`. */
+import { exec } from 'node:child_process';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { commandsOf, filesOf, missingLines, trackedFiles } from './markdown.ts';
+import { MONGODB_DIR } from './mongodb.ts';
+import { ROOT, Stack } from './stack.ts';
+
+export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
+  (name) => name.endsWith('.md') && !name.startsWith('docs/reference/'),
+);
+export const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8');
+
+/** Commands that run until they are stopped, or need a terminal or a stopped control plane. */
+export const SPELLING_ONLY: RegExp =
+  /belay (up|demo|server|agent|key)\b|belay get .*(-w|--watch)\b|belay connect (?!.*--print)/;
+
+/** The program of a command line, after any variable assignments. */
+export const firstWord = (text: string): string =>
+  text.replace(/^(?:[A-Z_]+=(?:\$\([^)]*\)|\S+)\s+)+/, '').split(' ')[0] as string;
+
+export const isRun = (text: string): boolean =>
+  !SPELLING_ONLY.test(text) && (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
+
+/** A new installation that ends with the current test. */
+export async function installation(): Promise<Stack> {
+  const stack = await Stack.up(['--bin-dir', MONGODB_DIR]);
+  onTestFinished(() => stack.stop());
+  return stack;
+}
+
+function shell(
+  stack: Stack,
+  home: string,
+  command: string,
+): Promise<{ code: number | null; output: string }> {
+  const env = {
+    ...process.env,
+    NO_COLOR: '1',
+    HOME: home,
+    XDG_CONFIG_HOME: path.join(home, 'config'),
+    XDG_CACHE_HOME: path.join(home, 'cache'),
+    PATH: `${path.join(ROOT, 'bin')}:${process.env['PATH']}`,
+    BELAY_SERVER: stack.server.url,
+    BELAY_TOKEN: stack.server.token,
+    BELAY_INSTALL_DIR: MONGODB_DIR,
+    BELAY_INSTALL_SOURCES: 'none',
+  };
+  return new Promise((resolve) => {
+    const child = exec(command, { cwd: home, env }, (_error, out, err) =>
+      resolve({ code: child.exitCode, output: `${out}\n${err}` }),
+    );
+    child.stdin?.end();
+  });
+}
+
+/** Checks the exit code of each command, and that it prints the lines the page shows. */
+export async function expectPageToRun(page: string): Promise<void> {
+  const stack = await installation();
+  const home = path.join(stack.dir, 'home');
+  mkdirSync(home);
+  for (const name of ['examples', 'simulator']) symlinkSync(path.join(ROOT, name), path.join(home, name));
+  for (const [name, text] of filesOf(read(page))) writeFileSync(path.join(home, name), text);
+  const commands = commandsOf(read(page)).filter(({ text }) => isRun(text));
+  expect(commands).not.toEqual([]);
+  for (const { line, text, exit, output } of commands) {
+    const run = await shell(stack, home, text);
+    const context = `${page}:${line} $ ${text}\n${run.output}`;
+    if (exit !== 'any') expect(run.code, context).toBe(exit);
+    expect.soft(missingLines(output, run.output), context).toEqual([]);
+  }
+}
