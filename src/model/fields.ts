@@ -36,8 +36,9 @@ const parsed =
 
 /** A size in bytes, `10Gi`. */
 export const bytesText = (): z.ZodString => checkedText('10Gi', parsed(parseBytes));
-/** Processors, `500m` or `2`. */
-export const cpuText = (): z.ZodString => checkedText('500m', parsed(parseCpuMillis));
+/** A CPU quantity, `500m` or `2`. The JSON Schema also allows numbers, which validation turns into strings. */
+export const cpuText = (): z.ZodString =>
+  checkedText('500m', parsed(parseCpuMillis)).meta({ type: ['string', 'number'] });
 /** A duration, `1h30m`. */
 export const durationText = (): z.ZodString => checkedText('2h', parsed(parseDuration));
 /** A duration within bounds; `text` says which. */

@@ -82,8 +82,12 @@ function ownMessage(issue: Issue): string | undefined {
 function typeSentence(issue: Issue & { code: 'invalid_type' }, value: unknown): string {
   const wanted = WANTED[issue.expected] ?? String(issue.expected);
   if (value === undefined) return `is required: ${wanted}`;
-  return ownMessage(issue) ?? `must be ${wanted}, not ${describe(value)}`;
+  const message = ownMessage(issue) ?? `must be ${wanted}, not ${describe(value)}`;
+  const quoted = typeof value === 'string' && LITERALS[issue.expected]?.test(value) === true;
+  return quoted ? `${message}; remove the quotes` : message;
 }
+
+const LITERALS: Readonly<Record<string, RegExp>> = { number: /^-?\d+(\.\d+)?$/, boolean: /^(true|false)$/ };
 
 const WANTED: Readonly<Record<string, string>> = {
   string: 'text',

@@ -3,6 +3,7 @@ import { passedOver, readSecretDocument, type SecretDocument } from './frontdoor
 import type { Foreign, ReportEntry } from './frontdoor/foreign.ts';
 import { convertMongodbCom, MONGODB_COM } from './frontdoor/mongodbCom.ts';
 import { convertPercona, PERCONA_COM } from './frontdoor/percona.ts';
+import { withCpuStrings } from './input/numericCpu.ts';
 import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './meta.ts';
 import { isMap, type Loose, textAt, withoutNulls } from './paths.ts';
 import { describe, problemsFromIssues, type Warning } from './problems.ts';
@@ -125,7 +126,7 @@ function metadataProblems(document: Loose): Problem[] {
 }
 
 function checkKind(document: Loose, info: KindInfo, options: ValidateOptions): Validation {
-  const { status: _, ...wanted } = withoutNulls(document) as Loose;
+  const { status: _, ...wanted } = withCpuStrings(withoutNulls(document) as Loose);
   const schema = info.inputSchema?.(wanted) ?? info.schema;
   const parsed = schema.safeParse(wanted);
   const structural = parsed.success

@@ -1,6 +1,7 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
+import { isResolvedInBatch } from '../batchReferences.ts';
 import type { ApiObject } from '../client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
@@ -68,7 +69,10 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
       throw new Exit(EXIT.refused);
     }
     answers.push(result.answer);
-    await say(context, document, result.answer, options.dryRun ? ' (dry run)' : '');
+    const warnings = result.answer.warnings.filter(
+      (warning) => !isResolvedInBatch(warning, documents, context.namespace),
+    );
+    await say(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
   }
   const objects = answers.flatMap((answer) => answer.objects);
   const format = structured(context);

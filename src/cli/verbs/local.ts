@@ -1,6 +1,14 @@
 /** Verbs that need no control plane: explain, catalog, convert. */
-import { BelayError } from '../../base/error.ts';
-import { CATALOG, convertMongodbCom, explain, KINDS, MONGODB_COM, validate } from '../../model/index.ts';
+import { BelayError, type Problem } from '../../base/error.ts';
+import {
+  CATALOG,
+  convertMongodbCom,
+  explain,
+  KINDS,
+  MONGODB_COM,
+  type Validation,
+  validate,
+} from '../../model/index.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -80,16 +88,27 @@ export async function convert(context: Context, files: readonly string[]): Promi
       });
       continue;
     }
-    const notes =
-      result.report.length > 0 ? result.report : result.warnings.map((w) => ({ kind: 'warning', ...w }));
+    const notes = conversionNotes(result);
     if (!context.quiet) for (const note of notes) context.terminal.err(noteText(document, note.kind, note));
-    if (result.object !== undefined) converted.push(inOurWords(document.value));
+    if (result.object !== undefined) converted.push(toBelayDocument(document.value));
   }
   await report(context, reports);
   if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));
   else if (converted.length > 0)
     context.terminal.out(await documentsText(converted, context.output === 'json'));
   if (reports.length > 0) throw new Exit(EXIT.refused);
+}
+
+/** The conversion report, followed by the warnings that are not part of it. */
+function conversionNotes({ report, warnings, secret }: Validation): readonly (Problem & { kind: string })[] {
+  if (secret !== undefined) {
+    const message = `Secret ${secret.name} is omitted from the output; it needs no conversion, so apply the original`;
+    return [{ kind: 'warning', path: 'kind', message }];
+  }
+  const id = ({ path, message }: Problem): string => `${path} ${message}`;
+  const reported = new Set(report.map(id));
+  const others = warnings.filter((warning) => !reported.has(id(warning)));
+  return [...report, ...others.map((warning) => ({ ...warning, kind: 'warning' }))];
 }
 
 async function documentsText(documents: readonly unknown[], json: boolean): Promise<string> {
@@ -104,7 +123,7 @@ async function nameOf(document: unknown): Promise<string> {
 }
 
 /** Without the defaults a person did not write. */
-function inOurWords(value: unknown): unknown {
+function toBelayDocument(value: unknown): unknown {
   const foreign = (value as { apiVersion?: unknown }).apiVersion === MONGODB_COM;
   return foreign ? convertMongodbCom(value as Readonly<Record<string, unknown>>).document : value;
 }

@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import { isResolvedInBatch } from '../batchReferences.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -57,7 +58,10 @@ export async function plan(context: Context, files: readonly string[]): Promise<
         body: document.value,
         query: { namespace: context.namespace, dryRun: 'plan' },
       });
-      answers.push(answer);
+      const warnings = answer.warnings.filter(
+        (warning) => !isResolvedInBatch(warning, documents, context.namespace),
+      );
+      answers.push({ ...answer, warnings });
     } catch (error) {
       if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
       reports.push({
