@@ -10,6 +10,7 @@ import { type Desired, desiredFrom, type State, userHash } from '../src/clusters
 import type { Store, StoredObject } from '../src/engine/ports.ts';
 import { type MongoDBSpec, validate } from '../src/model/index.ts';
 import { Credentials } from '../src/provider/credentials.ts';
+import { singleCa } from '../src/provider/databaseCas.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/provider/names.ts';
 import { UserSecrets } from '../src/provider/userObjects.ts';
 import { openCertificateAuthority } from '../src/security/ca.ts';
@@ -122,7 +123,7 @@ export async function fillStore(dataDir: string, size: FleetSize, url: string): 
       store,
       spec,
       userSpec: admitted(userDocument(0, ['read'])) as Record<string, unknown>,
-      credentials: new Credentials(secrets, ca),
+      credentials: new Credentials(secrets, singleCa(ca)),
       userSecrets: new UserSecrets(secrets),
     };
     await each(size.hosts, async (i) => {

@@ -14,15 +14,7 @@ import { systemClock } from './clock.ts';
 import { type Executables, openExecutables } from './executables.ts';
 import { readJson, writeJson } from './files.ts';
 import { readHostFacts } from './hostFacts.ts';
-import {
-  hasEnded,
-  type IdentityKeeper,
-  identityFacts,
-  join,
-  keepRenewed,
-  loadMembership,
-  type Membership,
-} from './identity.ts';
+import { type IdentityKeeper, identityFacts, keepRenewed, loadOrJoin, type Membership } from './identity.ts';
 import { Inventory } from './inventory.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
@@ -121,7 +113,7 @@ class Agent implements RunningAgent {
     this.#operations.resume();
     void this.#inventory.emptyTrash().catch((failure) => this.#log.warn('trash', { error: String(failure) }));
     await this.#readHost();
-    this.#membership = this.#kept() ?? (await this.#join());
+    this.#membership = await this.#join();
     await this.#readHost();
     await this.#firstLooks();
     this.#connect(this.#membership);
@@ -139,18 +131,11 @@ class Agent implements RunningAgent {
     cancel();
   }
 
-  /** An identity that ended while the agent was away is no use, but a new token can replace it. */
-  #kept(): Membership | null {
-    const kept = loadMembership(this.#layout.identity);
-    const ended = kept !== null && hasEnded(kept.identity.certificatePem, this.#clock.now());
-    return ended && this.#options.joinToken ? null : kept;
-  }
-
   #join(): Promise<Membership> {
     const { name, urls, joinToken = null, caFingerprint = null } = this.#options;
     const { signal } = this.#abort;
     const [clock, log, path] = [this.#clock, this.#log, this.#layout.identity];
-    return join({ path, name, urls, joinToken, caFingerprint, clock, log, signal });
+    return loadOrJoin({ path, name, urls, joinToken, caFingerprint, clock, log, signal });
   }
 
   #connect(membership: Membership): void {

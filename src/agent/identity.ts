@@ -6,6 +6,7 @@ import type { Secret } from '../base/secret.ts';
 import {
   type AgentConnection,
   type AgentIdentity,
+  isRejected,
   joinHost,
   makeSigningRequest,
   RENEW_BELOW,
@@ -37,6 +38,22 @@ export interface JoinOptions {
 export function loadMembership(path: string): Membership | null {
   const kept = readJson(path) as Membership | null;
   return kept?.identity?.keyPem ? kept : null;
+}
+
+/** Uses the stored identity. With a join token, joins again if that identity has expired or the control plane rejects it. */
+export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
+  const stored = loadMembership(options.path);
+  if (stored === null) return join(options);
+  if (options.joinToken === null) return stored;
+  if (hasEnded(stored.identity.certificatePem, options.clock.now())) return join(options);
+  const rejected = await Promise.all(options.urls.map((url) => isRejected(url, stored.identity)));
+  if (!rejected.includes(true)) return stored;
+  // The token may be left over from the first join, and the rejection temporary.
+  return join(options).catch((failure: unknown) => {
+    if (options.signal.aborted) throw failure;
+    options.log.warn('cannot join again', { error: asBelayError(failure).message });
+    return stored;
+  });
 }
 
 /**

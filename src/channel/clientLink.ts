@@ -1,4 +1,5 @@
 /** One control plane as the agent holds it: connect, report, answer, reconnect. */
+
 import { WebSocket } from 'ws';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
@@ -25,6 +26,7 @@ import {
   type ServerMessage,
 } from './protocol.ts';
 import { disconnected, Requests } from './requests.ts';
+import { checkControlPlaneIdentity } from './serverIdentity.ts';
 import { misfit } from './shape.ts';
 
 export class ControlPlaneLink {
@@ -40,6 +42,7 @@ export class ControlPlaneLink {
   #heard = false;
   #silent = 0;
   #closed = false;
+  #rejected = false;
   #flushing = false;
   #cancelReconnect: () => void = () => {};
   #cancelWatch: () => void = () => {};
@@ -68,9 +71,14 @@ export class ControlPlaneLink {
     ws.on('message', (data) => this.#take(String(data)));
     ws.on('ping', () => this.#alive());
     ws.on('pong', () => this.#alive());
-    ws.on('error', (error) =>
-      this.#options.log.debug('control plane', { url: this.url, error: error.message }),
-    );
+    ws.on('error', (error) => {
+      const { log } = this.#options;
+      if (isUnauthorized(error) && !this.#rejected) {
+        const fix = 'if the host was deleted, start the agent with a new join token';
+        log.warn('the control plane rejects the certificate of this host', { url: this.url, fix });
+      } else log.debug('control plane', { url: this.url, error: error.message });
+      this.#rejected = isUnauthorized(error);
+    });
     ws.on('close', (code, reason) => this.#lost(ws, code, String(reason)));
   }
 
@@ -250,17 +258,32 @@ export class ControlPlaneLink {
   }
 }
 
+/** Whether a control plane answers and rejects this identity. */
+export function isRejected(url: string, identity: AgentIdentity): Promise<boolean> {
+  return new Promise((resolve) => {
+    const ws = new WebSocket(channelUrl(url), tlsOptions(identity));
+    ws.on('error', (error) => resolve(isUnauthorized(error)));
+    ws.on('open', () => {
+      resolve(false);
+      ws.terminate();
+    });
+  });
+}
+
+const isUnauthorized = (error: Error): boolean => error.message === 'Unexpected server response: 401';
+
 function channelUrl(url: string): string {
   const target = new URL('/agent/v1', url);
   target.protocol = 'wss:';
   return target.href;
 }
 
-function tlsOptions(identity: AgentIdentity): WebSocket.ClientOptions & Record<string, unknown> {
+function tlsOptions(identity: AgentIdentity): Record<string, unknown> {
   return {
     ca: identity.caPem,
     cert: identity.certificatePem,
     key: identity.keyPem,
+    checkServerIdentity: checkControlPlaneIdentity,
     minVersion: 'TLSv1.2',
     perMessageDeflate: false,
     maxPayload: MAX_MESSAGE,

@@ -7,6 +7,7 @@ export {
   type ConnectOptions,
   connectAgent,
 } from './client.ts';
+export { isRejected } from './clientLink.ts';
 export { makeSigningRequest } from './csr.ts';
 export type { MemberItem } from './facts.ts';
 export { FenceGate, type FenceMemory } from './fence.ts';

@@ -9,6 +9,7 @@ import type { Secret } from '../base/secret.ts';
 import type { AgentIdentity } from './client.ts';
 import { makeSigningRequest } from './csr.ts';
 import { JOIN_TIMEOUT, MAX_JOIN_BODY } from './limits.ts';
+import { checkControlPlaneIdentity } from './serverIdentity.ts';
 import * as is from './shape.ts';
 
 export interface JoinRequest {
@@ -129,6 +130,7 @@ function call(url: URL, options: CallOptions): Promise<unknown> {
       method: body === undefined ? 'GET' : 'POST',
       agent: false,
       timeout: JOIN_TIMEOUT,
+      checkServerIdentity: checkControlPlaneIdentity,
       rejectUnauthorized: !options.insecure,
       ...(options.ca ? { ca: options.ca } : {}),
       headers:

@@ -1,4 +1,5 @@
 /** The control plane's end of the agent channel: it keeps the last reports in memory and asks agents to act. */
+import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Server } from 'node:https';
 import type { Duplex } from 'node:stream';
@@ -36,8 +37,9 @@ import { disconnected } from './requests.ts';
 import { AgentLink } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
 
-/** What the client certificate says; `authorized` was checked before: it comes from the installation's own authority. */
+/** A client whose certificate was issued by the control-plane CA. */
 export interface PeerIdentity {
+  readonly certificate: X509Certificate;
   readonly commonName: string;
   /** `sha256:` and lower-case hex. */
   readonly fingerprint: string;
@@ -48,7 +50,7 @@ export interface AgentServerOptions {
   /** The host this certificate stands for, or null to refuse it. */
   readonly verifyHost: (peer: PeerIdentity) => string | null | Promise<string | null>;
   /** Signs a connected host's new key; absent: this control plane renews no certificates. */
-  readonly renew?: (host: string, csrPem: string) => Promise<RenewedIdentity>;
+  readonly renew?: (host: string, csrPem: string, peer: PeerIdentity) => Promise<RenewedIdentity>;
   readonly clock: Clock;
   readonly log: Log;
   /** Name of this control plane, for the agents' logs. */
@@ -64,6 +66,8 @@ export interface AgentServer extends Agents {
   attachTo(server: Server, path?: string): void;
   /** Asks an agent to get another certificate and bundle; resolves when it has them (S12). */
   renewIdentity(host: string): Promise<void>;
+  /** Verifies a host's open connections again and closes those whose certificate was revoked. */
+  reauthenticate(host: string): void;
   /** Closes a host's connection and forgets it, after its Host object was deleted. */
   forget(host: string): void;
   close(): Promise<void>;
@@ -72,6 +76,11 @@ export interface AgentServer extends Agents {
 /** Makes the control plane's end. It serves nothing until attached to an HTTPS server. */
 export function createAgentServer(options: AgentServerOptions): AgentServer {
   return new ChannelServer(options);
+}
+
+interface Authenticated {
+  readonly host: string;
+  readonly peer: PeerIdentity;
 }
 
 class ChannelServer implements AgentServer {
@@ -83,7 +92,7 @@ class ChannelServer implements AgentServer {
     clientTracking: false,
   });
   readonly #entries = new Map<string, HostEntry>();
-  readonly #links = new Set<AgentLink>();
+  readonly #links = new Map<AgentLink, Authenticated>();
   readonly #listeners = new Set<(change: AgentChange) => void>();
   readonly #detach: (() => void)[] = [];
   #hosts: readonly HostReport[] | null = null;
@@ -200,32 +209,47 @@ class ChannelServer implements AgentServer {
     // Without a listener an error of a socket that nobody owns yet would end the process.
     const ignore = (): void => {};
     socket.on('error', ignore);
-    const host = await this.#identify(request.socket as TLSSocket);
-    if (host === null || this.#closed) {
+    const client = await this.#identify(request.socket as TLSSocket);
+    if (client === null || this.#closed) {
       socket.end('HTTP/1.1 401 Unauthorized\r\nConnection: close\r\nContent-Length: 0\r\n\r\n');
       return;
     }
     this.#sockets.handleUpgrade(request, socket, head, (ws) => {
       socket.off('error', ignore);
-      this.#welcome(host, ws);
+      this.#welcome(client, ws);
     });
   }
 
-  async #identify(socket: TLSSocket): Promise<string | null> {
+  async #identify(socket: TLSSocket): Promise<Authenticated | null> {
     if (!socket.authorized) return null;
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return null;
     const commonName = /^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? '';
     const fingerprint = `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`;
     try {
-      return await this.#options.verifyHost({ commonName, fingerprint, address: socket.remoteAddress ?? '' });
+      const peer = { certificate, commonName, fingerprint, address: socket.remoteAddress ?? '' };
+      const host = await this.#options.verifyHost(peer);
+      return host === null ? null : { host, peer };
     } catch (failure) {
       this.#options.log.warn('agent refused', { commonName, error: asBelayError(failure).message });
       return null;
     }
   }
 
-  #welcome(host: string, ws: WebSocket): void {
+  reauthenticate(host: string): void {
+    for (const [link, client] of this.#links) if (client.host === host) void this.#verify(link, client);
+  }
+
+  async #verify(link: AgentLink, { host, peer }: Authenticated): Promise<void> {
+    try {
+      if ((await this.#options.verifyHost(peer)) !== host)
+        link.end(CLOSE.refused, 'the certificate was revoked');
+    } catch {
+      link.end(CLOSE.shutdown, 'the certificate could not be verified');
+    }
+  }
+
+  #welcome({ host, peer }: Authenticated, ws: WebSocket): void {
     const { clock, log, name = 'belay', renew } = this.#options;
     const link: AgentLink = new AgentLink({
       host,
@@ -241,11 +265,13 @@ class ChannelServer implements AgentServer {
           throw new BelayError('Unsupported', 'this control plane renews no certificates', {
             retry: 'never',
           });
-        return renew(host, csrPem);
+        return renew(host, csrPem, peer);
       },
       closed: () => this.#leave(host, link),
     });
-    this.#links.add(link);
+    this.#links.set(link, { host, peer });
+    // A revocation during the upgrade did not find this link.
+    void this.#verify(link, { host, peer });
     link.expectHello(HELLO_TIMEOUT);
   }
 
@@ -306,7 +332,7 @@ class ChannelServer implements AgentServer {
     const { clock } = this.#options;
     this.#cancelTick = clock.at(clock.now() + PING_INTERVAL / PING_GROUPS, () => {
       this.#pingGroup = (this.#pingGroup + 1) % PING_GROUPS;
-      for (const link of this.#links) if (link.pingGroup === this.#pingGroup) link.ping();
+      for (const link of this.#links.keys()) if (link.pingGroup === this.#pingGroup) link.ping();
       this.#tick();
     });
   }
@@ -315,7 +341,7 @@ class ChannelServer implements AgentServer {
     this.#closed = true;
     this.#cancelTick();
     for (const detach of this.#detach) detach();
-    for (const link of this.#links) link.end(CLOSE.shutdown, 'the control plane stops');
+    for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'the control plane stops');
     this.#links.clear();
     this.#sockets.close();
   }

@@ -186,6 +186,8 @@ export function serverUrl(text: string): string {
 /** Adds a CA to those this process trusts. The platform's own list stays. */
 async function trust(file: string): Promise<void> {
   const [{ readFileSync }, tls] = await Promise.all([import('node:fs'), import('node:tls')]);
+  // fetch takes no TLS options, so the check is set for the process, like the CA.
+  tls.default.checkServerIdentity = (await import('../channel/serverIdentity.ts')).checkControlPlaneIdentity;
   try {
     tls.setDefaultCACertificates([...tls.getCACertificates('default'), readFileSync(file, 'utf8')]);
   } catch (cause) {

@@ -153,18 +153,24 @@ function rotateVerbs(program: Command, operation: MakeOperation): Command {
 
 function authorityVerb(rotate: Command, verb: MakeVerb): void {
   examples(
-    verb(rotate, 'ca', 'a new certificate authority for the whole installation', async (c, o) =>
-      (await import('./verbs/authority.ts')).rotateCa(c, {
-        clientsUpdated: flag(o, 'clientsUpdated'),
-        wait: o['wait'] !== false,
-        timeoutMillis: o['timeout'] as number,
-      }),
+    verb(
+      rotate,
+      'ca [name]',
+      'replace the CA of a database or of the control plane',
+      async (c, o, [database]) =>
+        (await import('./verbs/authority.ts')).rotateCa(c, {
+          database,
+          clientsUpdated: flag(o, 'clientsUpdated'),
+          wait: o['wait'] !== false,
+          timeoutMillis: o['timeout'] as number,
+        }),
     )
       .option('--clients-updated', 'clients have the bundle with both: let the new one issue')
       .option('--no-wait', 'do not wait for members and agents')
       .addOption(timeOption('--timeout <duration>', 'how long to wait', FOLLOW_DEFAULT)),
+    'belay rotate ca orders',
+    'belay rotate ca orders --clients-updated',
     'belay rotate ca',
-    'belay rotate ca --clients-updated',
   );
 }
 

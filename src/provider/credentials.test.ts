@@ -10,6 +10,7 @@ import { masterKeyFrom } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Credentials, type MemberCertificate, newPassword } from './credentials.ts';
+import { singleCa } from './databaseCas.ts';
 import { keyFileSecret } from './names.ts';
 import { admitted, replicaSet } from './testing/rig.ts';
 
@@ -36,7 +37,7 @@ async function scene() {
     requests.push(request);
     return issue(request);
   };
-  return { clock, secrets, requests, ca, credentials: new Credentials(secrets, ca) };
+  return { clock, secrets, requests, ca, credentials: new Credentials(secrets, singleCa(ca)) };
 }
 const parsed = (pem: { reveal(): string }): X509Certificate =>
   new X509Certificate(

@@ -3,7 +3,7 @@
  * and then only read (two callers get the same value), so a step that was interrupted can simply be done again.
  */
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
-import { BelayError } from '../base/error.ts';
+import { asBelayError, BelayError } from '../base/error.ts';
 import { remembered } from '../base/memo.ts';
 import type { Secret } from '../base/secret.ts';
 import { DAY, type Millis } from '../base/units.ts';
@@ -19,6 +19,7 @@ import {
 } from '../clusters/index.ts';
 import type { CertificateAuthority, Secrets } from '../engine/ports.ts';
 import { SYSTEM_USERNAMES } from '../model/index.ts';
+import type { DatabaseCas } from './databaseCas.ts';
 import {
   clusterSecrets,
   keyFileSecret,
@@ -53,19 +54,20 @@ export interface MemberCertificate {
 /** See the head of this file. One per control plane; keeps no secret. */
 export class Credentials {
   readonly #secrets: Secrets;
-  readonly #ca: CertificateAuthority;
+  readonly #cas: DatabaseCas;
   /** Markers whose proof was right, with the cluster they were looked at for: every look would ask again. */
   readonly #genuine = new WeakMap<OwnerMarker, string>();
   /** Proofs by what they prove. A cluster's owner key is made once and never another one (CRD-08). */
   readonly #proofs = new Map<string, string>();
 
-  constructor(secrets: Secrets, ca: CertificateAuthority) {
+  constructor(secrets: Secrets, cas: DatabaseCas) {
     this.#secrets = secrets;
-    this.#ca = ca;
+    this.#cas = cas;
   }
 
   /** A4.1. */
   async ensure(uid: string): Promise<void> {
+    await this.#cas.ensure(uid);
     // At once: the store makes one write of them.
     await Promise.all([
       this.#secrets.ensure(keyFileSecret(uid), () => randomBytes(KEYFILE_BYTES).toString('base64')),
@@ -105,7 +107,8 @@ export class Credentials {
 
   /** The certificate a member was given, whatever is to become of it; the bundle is the present one. */
   async certificateInUse(uid: string, member: string): Promise<MemberCertificate> {
-    return this.#given(read(await this.#existing(memberCertificateSecret(uid, member))), false);
+    const ca = await this.#cas.read(uid);
+    return this.#given(ca, read(await this.#existing(memberCertificateSecret(uid, member))), false);
   }
 
   /** CRD-08: a secret of a cluster that was made is never made again under a running database. */
@@ -118,8 +121,18 @@ export class Credentials {
     });
   }
 
-  get authority(): Authority {
-    return this.#ca.authority;
+  /** The database's CA as last read, or null if it must be read. */
+  cachedAuthority(uid: string): Authority | null {
+    return this.#cas.cached(uid)?.authority ?? null;
+  }
+
+  /** Null if the database has no CA yet or has lost it. Only the steps that need a certificate fail then. */
+  async readAuthority(uid: string): Promise<Authority | null> {
+    await this.#cas.read(uid).catch((failure: unknown) => {
+      if (!['SecretMissing', 'CertificateAuthorityDamaged'].includes(asBelayError(failure).code))
+        throw failure;
+    });
+    return this.cachedAuthority(uid);
   }
 
   /**
@@ -135,26 +148,26 @@ export class Credentials {
     now: Millis,
     successor = false,
   ): Promise<MemberCertificate> {
-    await this.#ca.refresh();
+    const ca = await this.#cas.read(uid);
     const names = certificateNames(desired, member);
     const current = await this.#stored(memberCertificateSecret(uid, member.name));
     const used = member.activated?.certificate?.fingerprint ?? null;
     const again = current !== null && successor && (used === null || printOf(current) === used);
-    const good = current !== null && !again && this.#isGood(current, names, now);
-    if (good && !successor) return this.#given(current, false);
+    const good = current !== null && !again && this.#isGood(ca, current, names, now);
+    if (good && !successor) return this.#given(ca, current, false);
     const staged = await this.#stored(stagedCertificateSecret(uid, member.name));
     // Somebody died between the two halves of taking the old one's place: what is left of it is put in order too.
-    if (good) return this.#given(current, staged !== null);
+    if (good) return this.#given(ca, current, staged !== null);
     if (current === null) {
-      const first = await this.#issue(desired, uid, member, names);
+      const first = await this.#issue(ca, desired, uid, member, names);
       await this.#secrets.put(memberCertificateSecret(uid, member.name), first);
-      return this.#given(read(first), false);
+      return this.#given(ca, read(first), false);
     }
     const other = staged !== null && printOf(staged) !== used;
-    if (other && this.#isGood(staged, names, now)) return this.#given(staged, true);
-    const next = await this.#issue(desired, uid, member, names);
+    if (other && this.#isGood(ca, staged, names, now)) return this.#given(ca, staged, true);
+    const next = await this.#issue(ca, desired, uid, member, names);
     await this.#secrets.put(stagedCertificateSecret(uid, member.name), next);
-    return this.#given(read(next), true);
+    return this.#given(ca, read(next), true);
   }
 
   async #stored(name: string): Promise<Stored | null> {
@@ -170,12 +183,13 @@ export class Credentials {
   }
 
   async #issue(
+    ca: CertificateAuthority,
     desired: Desired,
     uid: string,
     member: MemberState,
     names: readonly string[],
   ): Promise<Secret<string>> {
-    const issued = await this.#ca.issue({
+    const issued = await ca.issue({
       commonName: serviceHostname(desired, member.name),
       organization: 'Belay',
       organizationalUnit: uid,
@@ -186,28 +200,33 @@ export class Credentials {
     return issued.combinedPem;
   }
 
-  #isGood({ part, certificate }: Stored, names: readonly string[], now: Millis): boolean {
+  #isGood(
+    ca: CertificateAuthority,
+    { part, certificate }: Stored,
+    names: readonly string[],
+    now: Millis,
+  ): boolean {
     const ends = certificate.validToDate.getTime();
     // One of an authority that ends soon itself is as good as any (TLS-05).
-    const lasting = ends - now > CERTIFICATE_RENEWAL || this.#ca.authority.notAfter - ends < DAY;
+    const lasting = ends - now > CERTIFICATE_RENEWAL || ca.authority.notAfter - ends < DAY;
     return (
       lasting &&
       ends > now &&
       names.every((name) => covers(certificate, name)) &&
-      this.#ca.issuerOf(part) === this.#ca.authority.issuer
+      ca.issuerOf(part) === ca.authority.issuer
     );
   }
 
-  #given(stored: Stored, staged: boolean): MemberCertificate {
+  #given(ca: CertificateAuthority, stored: Stored, staged: boolean): MemberCertificate {
     const { pem, part, certificate } = stored;
-    const { trust, issuer } = this.#ca.authority;
+    const { trust, issuer } = ca.authority;
     const given = {
       fingerprint: printOf(stored),
       notAfter: certificate.validToDate.getTime(),
-      issuer: this.#ca.issuerOf(part) ?? issuer,
+      issuer: ca.issuerOf(part) ?? issuer,
       trust,
     };
-    return { pem, caPem: this.#ca.caPem, given, staged };
+    return { pem, caPem: ca.caPem, given, staged };
   }
 
   // ── ownership ────────────────────────────────────────────────────────────────────────────────────────────────────

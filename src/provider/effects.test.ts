@@ -155,7 +155,7 @@ describe('what goes', () => {
     expect(also).toEqual({
       releases: [{ key: clusterKey('orders'), uid, finalizer: 'belay.dev/cluster' }],
       forgetState: true,
-      secretPrefixesToDelete: [`clusters/${uid}/`],
+      secretPrefixesToDelete: [`clusters/${uid}/`, `database-cas/${uid}/`],
     });
     const { items } = await s.store.list({ kind: 'Operation' });
     expect(items.map((o) => o.metadata.name)).toEqual(['other']);

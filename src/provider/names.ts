@@ -17,8 +17,11 @@ export const KEPT_ANNOTATION = 'belay.dev/kept-by-delete';
 /** Annotation with a JSON list of sentences found at admission; they are repeated in the status. */
 export const WARNINGS_ANNOTATION = 'belay.dev/warnings';
 
-/** Everything secret of one cluster lies under here and goes with it (A14.3). */
+/** Prefix of a cluster's secrets, except its CA. */
 export const clusterSecrets = (uid: string): string => `clusters/${uid}/`;
+/** Database CAs have their own prefix so that control planes can poll them for changes cheaply. */
+export const DATABASE_CAS = 'database-cas/';
+export const databaseCaSecrets = (uid: string): string => `${DATABASE_CAS}${uid}/`;
 export const keyFileSecret = (uid: string): string => `clusters/${uid}/keyfile`;
 /** HMAC key behind the owner markers (A4.3). */
 export const ownerKeySecret = (uid: string): string => `clusters/${uid}/owner-key`;

@@ -107,7 +107,8 @@ export async function observe(
     requests: wanted.map(requestOf),
     handOvers: handOversOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),
-    authority: deps.credentials.authority,
+    authority:
+      deps.credentials.cachedAuthority(state.uid) ?? (await deps.credentials.readAuthority(state.uid)),
   };
 }
 
@@ -174,7 +175,9 @@ function maintenanceOf({ gate }: ObserveDeps, { desired, state }: Cluster): read
 
 /** Time passes without anybody saying so: what of it matters to certificates, in days (A9.4). */
 function certificateBasis({ credentials, clock }: ObserveDeps, state: State): readonly unknown[] {
-  const { trust, issuer, notAfter } = credentials.authority;
+  const authority = credentials.cachedAuthority(state.uid);
+  if (authority === null) return [null];
+  const { trust, issuer, notAfter } = authority;
   const ends = state.members.map((m) => m.activated?.certificate?.notAfter ?? notAfter);
   const left = Math.floor((Math.min(notAfter, ...ends) - clock.now()) / DAY);
   return [trust, issuer, left * DAY <= CERTIFICATE_RENEWAL ? left : null];

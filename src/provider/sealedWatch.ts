@@ -12,6 +12,8 @@ const LOOK_EVERY: Millis = 30 * SECOND;
 
 export interface SealedWatchOptions {
   readonly store: Pick<Store, 'sealedMarks'>;
+  /** The secrets to watch. Defaults to those named in documents. */
+  readonly prefix?: string;
   readonly clock: Clock;
   readonly log: Log;
   /** Told of every name that came, changed or went since the look before. */
@@ -28,7 +30,7 @@ export function watchSealed(options: SealedWatchOptions): () => void {
   let cancel = (): void => {};
   const look = async (): Promise<void> => {
     try {
-      const marks = await store.sealedMarks(NAMED_SECRETS);
+      const marks = await store.sealedMarks(options.prefix ?? NAMED_SECRETS);
       if (stopped) return;
       if (known === null) ready();
       else for (const name of differences(known, marks)) changed(name);

@@ -5,18 +5,10 @@ import { Executor } from '../engine/executor.ts';
 import type { Gate } from '../engine/gate.ts';
 import type { ObjectChanged } from '../engine/informer.ts';
 import { askedForMore } from '../engine/informer.ts';
-import type {
-  AgentChange,
-  Agents,
-  CertificateAuthority,
-  Clock,
-  Log,
-  Platform,
-  Secrets,
-  Store,
-} from '../engine/ports.ts';
+import type { AgentChange, Agents, Clock, Log, Platform, Secrets, Store } from '../engine/ports.ts';
 import type { Subject } from '../engine/provider.ts';
 import { Credentials } from './credentials.ts';
+import type { DatabaseCas } from './databaseCas.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
 import { OperationIndex, operationTarget } from './operationObjects.ts';
 import { orphanedUsers } from './orphans.ts';
@@ -29,7 +21,7 @@ export interface ProviderOptions {
   readonly engine: Engine;
   readonly store: Store;
   readonly secrets: Secrets;
-  readonly ca: CertificateAuthority;
+  readonly databaseCas: DatabaseCas;
   readonly agents: Agents;
   readonly platform: Platform;
   readonly clock: Clock;
@@ -74,7 +66,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     informer,
     services,
     userSecrets,
-    credentials: new Credentials(secrets, options.ca),
+    credentials: new Credentials(secrets, options.databaseCas),
     userIndex,
     operationIndex,
     returning,

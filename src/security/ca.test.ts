@@ -13,7 +13,7 @@ import { makeSigningRequest } from '../channel/csr.ts';
 import type { CertificateAuthority, Secrets } from '../engine/ports.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { ManualClock } from '../store/testing/clock.ts';
-import { CA_SECRET, inspectCertificate, openCertificateAuthority, splitCombined } from './ca.ts';
+import { inspectCertificate, openCertificateAuthority, splitCombined } from './ca.ts';
 import { masterKeyFrom } from './seal.ts';
 import { openSecrets } from './secrets.ts';
 
@@ -103,7 +103,7 @@ test('names that are no host names, and texts that are no certificates, are refu
 test('S8 the CA key is only in the sealed store, and damage does not show it', async () => {
   expect(ca.caPem).not.toContain('PRIVATE KEY');
   expect(JSON.stringify(await ca.issue(member))).not.toContain('PRIVATE KEY');
-  const { keyPem } = splitCombined((await secrets.get(CA_SECRET))?.reveal() ?? '');
+  const { keyPem } = splitCombined((await secrets.get('installation/ca'))?.reveal() ?? '');
   const damaged = { ...secrets, ensure: async () => ({ reveal: () => keyPem }) as never };
   const failure = await openCertificateAuthority(damaged, clock, { organization: 'acme' }).catch(
     (error) => error,

@@ -21,42 +21,50 @@ type KeyPair = webcrypto.CryptoKeyPair;
 
 x509.cryptoProvider.set(webcrypto);
 
-/** Where the installation's CA is kept: keys and certificates, one PEM. */
-export const CA_SECRET = 'installation/ca';
-/** One that is about to be introduced; gone when it is. */
-const NEXT_CA_SECRET = 'installation/next-ca';
-const FIRST_NAME = 'Belay CA';
+const CONTROL_PLANE = { prefix: 'installation/', commonName: 'Belay CA' };
+
+export interface CaOptions {
+  readonly organization: string;
+  /** Prefix of the CA's sealed secrets, `ca` and `next-ca`. Defaults to the control-plane CA, like `commonName`. */
+  readonly prefix?: string;
+  readonly commonName?: string;
+}
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 /** The CA outlives every cluster's usual life; leaves are renewed long before. */
 const CA_LIFE: Millis = 10 * 365 * DAY;
 const LEAF_LIFE: Millis = 365 * DAY;
 /** Certificates begin a little in the past: hosts' clocks differ. */
-const BACKDATE: Millis = 5 * MINUTE;
+export const BACKDATE: Millis = 5 * MINUTE;
 /** A leaf shorter than this could not be renewed in time; the CA is at its end. */
 const LEAST_LIFE: Millis = HOUR;
 
 const USAGE_OIDS = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
 
 /**
- * The installation's certificate authority, kept as one row `installation/ca` in the sealed store: made once, and replaced
- * in steps that are each one write of that row (S12). Leaves are P-256 with random serials; none outlives its authority
- * (TLS-05). Every issue looks at the row first, so that no control plane issues by an authority that was left.
+ * Opens a CA, creating it if necessary. It is stored as one sealed row, and each rotation phase is one write of that row.
+ * The row is read before every issue, so no control plane issues from a retired CA. No certificate outlives its CA.
  */
 export async function openCertificateAuthority(
   secrets: Secrets,
   clock: Clock,
-  options: { readonly organization: string },
+  given: CaOptions,
 ): Promise<ReplaceableAuthority> {
-  const stored = await secrets.ensure(CA_SECRET, () => makeCa(options.organization, FIRST_NAME, clock.now()));
-  const authority = new InstallationAuthority(secrets, clock, options.organization);
-  await authority.take(stored.reveal());
+  const options = { ...CONTROL_PLANE, ...given };
+  const { prefix, organization, commonName } = options;
+  const stored = await secrets.ensure(`${prefix}ca`, () => makeCa(organization, commonName, clock.now()));
+  const authority = new StoredAuthority(secrets, clock, options);
+  authority.take(stored.reveal());
   return authority;
 }
 
 /** An authority that can be replaced by another, phase by phase. Whether the next phase may come is not decided here. */
 export interface ReplaceableAuthority extends CertificateAuthority {
   readonly phase: AuthorityPhase;
+  /** When this process first read the current phase. */
+  readonly changedAt: Millis;
+  /** Creates another CA in phase `introduced`, rotating away from this one. Does nothing if that CA exists. */
+  fork(options: Required<CaOptions>): Promise<void>;
   /** Called after another bundle or issuer was read; gives a canceller. */
   onChange(listener: () => void): () => void;
   /** `stable` → `introduced`: a new one is made and trusted besides. Elsewhere: nothing (S10). */
@@ -67,28 +75,32 @@ export interface ReplaceableAuthority extends CertificateAuthority {
   retire(): Promise<void>;
 }
 
+/** Kept as text and imported to sign: a control plane holds one for each database. */
 interface KeptAuthority {
-  readonly certificate: x509.X509Certificate;
-  readonly key: Key;
+  readonly certificatePem: string;
+  readonly keyPem: string;
   readonly pem: string;
 }
 
-class InstallationAuthority implements ReplaceableAuthority {
+class StoredAuthority implements ReplaceableAuthority {
   readonly #secrets: Secrets;
   readonly #clock: Clock;
-  readonly #organization: string;
+  readonly #options: Required<CaOptions>;
+  readonly #secretName: string;
   #row = '';
   #issuing: KeptAuthority | null = null;
   #next: KeptAuthority | null = null;
-  #left: readonly x509.X509Certificate[] = [];
+  #left: readonly string[] = [];
   readonly #listeners = new Set<() => void>();
   caPem = '';
+  changedAt: Millis = 0;
   authority: Authority = { trust: '', issuer: '', notAfter: 0, rotating: false };
 
-  constructor(secrets: Secrets, clock: Clock, organization: string) {
+  constructor(secrets: Secrets, clock: Clock, options: Required<CaOptions>) {
     this.#secrets = secrets;
     this.#clock = clock;
-    this.#organization = organization;
+    this.#options = options;
+    this.#secretName = `${options.prefix}ca`;
   }
 
   get phase(): AuthorityPhase {
@@ -101,27 +113,37 @@ class InstallationAuthority implements ReplaceableAuthority {
   }
 
   async refresh(): Promise<void> {
-    const stored = await this.#secrets.get(CA_SECRET);
-    if (stored !== null) await this.take(stored.reveal());
+    const before = this.#row;
+    const stored = await this.#secrets.get(this.#secretName);
+    // A slow read must not undo a phase that was written meanwhile.
+    if (stored !== null && this.#row === before) this.take(stored.reveal());
   }
 
   /** Key and certificate of the one that issues, then of one that is to follow, then certificates of one that was left. */
-  async take(row: string): Promise<void> {
+  take(row: string): void {
     if (row === this.#row) return;
-    const { own, others } = await readRow(row);
+    const { own, others } = readRow(row);
     const [issuing, next = null] = own;
-    if (issuing === undefined) throw damaged();
-    const trusted = [...own.map((kept) => kept.certificate), ...others];
-    const prints = trusted.map((certificate) => fingerprintOf(certificate.rawData));
+    if (issuing === undefined) throw damaged(this.#secretName);
+    const trusted = [...own.map((kept) => kept.certificatePem), ...others];
+    const certificates = trusted.map((pem) => {
+      try {
+        return parse(pem);
+      } catch {
+        throw damaged(this.#secretName);
+      }
+    });
+    const prints = certificates.map((certificate) => fingerprintOf(certificate.raw));
     this.#row = row;
+    this.changedAt = this.#clock.now();
     this.#issuing = issuing;
     this.#next = next;
     this.#left = others;
-    this.caPem = trusted.map(pemOf).join('');
+    this.caPem = trusted.join('');
     this.authority = {
       trust: trustOf(prints),
       issuer: prints[0] as string,
-      notAfter: issuing.certificate.notAfter.getTime(),
+      notAfter: (certificates[0] as X509Certificate).validToDate.getTime(),
       rotating: trusted.length > 1,
     };
     for (const listener of this.#listeners) listener();
@@ -135,41 +157,59 @@ class InstallationAuthority implements ReplaceableAuthority {
   }
 
   async issue(request: CertificateRequest): Promise<IssuedCertificate> {
-    const { certificate, key } = await this.#current();
+    const { certificate, key } = await this.#signer();
     return issue(certificate, key, this.#complete(request), this.#clock.now());
   }
 
   async sign(csrPem: string, request: CertificateRequest): Promise<ReturnType<typeof plain>> {
-    const { certificate, key } = await this.#current();
+    const { certificate, key } = await this.#signer();
     const publicKey = await publicKeyOf(csrPem);
     return plain(await certify(certificate, key, this.#complete(request), publicKey, this.#clock.now()));
   }
 
+  async #signer(): ReturnType<typeof readCa> {
+    const { keyPem, certificatePem } = await this.#current();
+    // The cause is dropped because it could quote the key.
+    return readCa(keyPem, certificatePem).catch(() => Promise.reject(damaged(this.#secretName)));
+  }
+
   async #current(): Promise<KeptAuthority> {
     await this.refresh();
-    if (this.#issuing === null) throw damaged();
+    if (this.#issuing === null) throw damaged(this.#secretName);
     return this.#issuing;
   }
 
   #complete(request: CertificateRequest): CertificateRequest {
-    return { ...request, organization: request.organization ?? this.#organization };
+    return { ...request, organization: request.organization ?? this.#options.organization };
   }
 
   async introduce(): Promise<void> {
     const issuing = await this.#current();
     if (this.phase !== 'stable') return;
     // Two control planes that begin at once make one and the same.
-    const name = `${FIRST_NAME} ${randomBytes(4).toString('hex')}`;
-    const make = (): Promise<string> => makeCa(this.#organization, name, this.#clock.now());
-    const next = await this.#secrets.ensure(NEXT_CA_SECRET, make);
+    const { prefix, organization, commonName } = this.#options;
+    const name = `${commonName} ${randomBytes(4).toString('hex')}`;
+    const next = await this.#secrets.ensure(`${prefix}next-ca`, () =>
+      makeCa(organization, name, this.#clock.now()),
+    );
     await this.#replace(issuing.pem + next.reveal());
-    await this.#secrets.delete(NEXT_CA_SECRET);
+    await this.#secrets.delete(`${prefix}next-ca`);
+  }
+
+  async fork({ prefix, organization, commonName }: Required<CaOptions>): Promise<void> {
+    const { pem } = await this.#current();
+    await this.#secrets.ensure(
+      `${prefix}ca`,
+      async () => pem + (await makeCa(organization, commonName, this.#clock.now())),
+    );
   }
 
   async switchOver(): Promise<void> {
+    // After a crash in `introduce`, the next rotation would introduce the same CA again.
+    await this.#secrets.delete(`${this.#options.prefix}next-ca`);
     const old = await this.#current();
     if (this.#next === null) return;
-    await this.#replace(this.#next.pem + pemOf(old.certificate));
+    await this.#replace(this.#next.pem + old.certificatePem);
   }
 
   async retire(): Promise<void> {
@@ -178,8 +218,8 @@ class InstallationAuthority implements ReplaceableAuthority {
   }
 
   async #replace(row: string): Promise<void> {
-    await this.#secrets.put(CA_SECRET, secret(row));
-    await this.take(row);
+    await this.#secrets.put(this.#secretName, secret(row));
+    this.take(row);
   }
 }
 
@@ -220,23 +260,20 @@ const BLOCKS = /-----BEGIN ([A-Z ]+)-----[\s\S]+?-----END \1-----/g;
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 
 /** Every key belongs to the certificate behind it; certificates without one are trusted only. */
-async function readRow(
-  row: string,
-): Promise<{ readonly own: readonly KeptAuthority[]; readonly others: readonly x509.X509Certificate[] }> {
+function readRow(row: string): {
+  readonly own: readonly KeptAuthority[];
+  readonly others: readonly string[];
+} {
   const own: KeptAuthority[] = [];
-  const others: x509.X509Certificate[] = [];
+  const others: string[] = [];
   let keyPem: string | null = null;
-  try {
-    for (const block of row.match(BLOCKS) ?? []) {
-      if (block.includes('PRIVATE KEY-----')) keyPem = block;
-      else if (keyPem === null) others.push(new x509.X509Certificate(block));
-      else {
-        own.push({ ...(await readCa(keyPem, block)), pem: `${keyPem}\n${block}\n` });
-        keyPem = null;
-      }
+  for (const block of row.match(BLOCKS) ?? []) {
+    if (block.includes('PRIVATE KEY-----')) keyPem = block;
+    else if (keyPem === null) others.push(`${block}\n`);
+    else {
+      own.push({ keyPem, certificatePem: `${block}\n`, pem: `${keyPem}\n${block}\n` });
+      keyPem = null;
     }
-  } catch (cause) {
-    throw damaged(cause);
   }
   return { own, others };
 }
@@ -250,17 +287,11 @@ async function readCa(
   return { certificate: new x509.X509Certificate(certificatePem), key };
 }
 
-const damaged = (cause?: unknown): BelayError =>
-  new BelayError(
-    'CertificateAuthorityDamaged',
-    `the sealed secret ${CA_SECRET} is not a key and a certificate`,
-    {
-      retry: 'never',
-      fix: 'Restore the store from a backup.',
-      // The cause could quote the key (S8).
-      cause: cause instanceof BelayError ? cause : undefined,
-    },
-  );
+const damaged = (name: string): BelayError =>
+  new BelayError('CertificateAuthorityDamaged', `the sealed secret ${name} is not a key and a certificate`, {
+    retry: 'never',
+    fix: 'Restore the store from a backup.',
+  });
 
 async function issue(
   ca: x509.X509Certificate,
@@ -339,14 +370,10 @@ function alternativeName(name: string): { type: 'dns' | 'ip'; value: string } {
 }
 
 const caEnds = (ca: x509.X509Certificate): BelayError =>
-  new BelayError(
-    'CertificateAuthorityExpires',
-    `the installation's CA ends on ${ca.notAfter.toISOString()}`,
-    {
-      retry: 'never',
-      fix: 'Rotate the CA; certificates cannot outlive it.',
-    },
-  );
+  new BelayError('CertificateAuthorityExpires', `the CA ends on ${ca.notAfter.toISOString()}`, {
+    retry: 'never',
+    fix: 'Rotate the CA; certificates cannot outlive it.',
+  });
 
 /** O, OU, CN in the order given; parts without a value are left out. */
 function nameOf(parts: Readonly<Record<string, string | undefined>>): x509.Name {

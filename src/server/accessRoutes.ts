@@ -37,7 +37,7 @@ const seconds = (limit: number) =>
 
 /** Routes of this file. */
 export const accessRoutes = (deps: ApiDeps, caPem: () => string): readonly Route[] => [
-  ...connectionRoutes(deps, caPem),
+  ...connectionRoutes(deps),
   ...secretRoutes(deps),
   ...tokenRoutes(deps),
   joinRoute(deps),
@@ -60,12 +60,12 @@ const CONNECTION = z.strictObject({
   user: z.string({ error: 'is required: name of a MongoDBUser, or of a system user' }),
 });
 
-function connectionRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
+function connectionRoutes(deps: ApiDeps): readonly Route[] {
   const path = '/api/v1/namespaces/{ns}/mongodb/{name}/connection';
   const answers = { 200: { description: 'Connection string, whether it needs TLS, and the CA to trust' } };
   const give = async (call: Call, user: string | undefined): Promise<unknown> => {
     const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
-    return connectionOf(deps, await getObject(deps, key), caPem(), user);
+    return connectionOf(deps, await getObject(deps, key), user);
   };
   const base = { path, tag: 'MongoDB', answers };
   return [

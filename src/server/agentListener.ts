@@ -4,15 +4,13 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { asBelayError, BelayError } from '../base/error.ts';
-import { DAY, type Millis } from '../base/units.ts';
 import { type AgentServer, createJoinHandler, type JoinAnswer } from '../channel/index.ts';
-import type { CertificateAuthority, Clock, Log, Store } from '../engine/ports.ts';
+import type { Clock, Log, Store } from '../engine/ports.ts';
 import type { ReplaceableAuthority } from '../security/ca.ts';
 import type { Tokens } from '../security/tokens.ts';
+import { enrollHost } from './hostKeys.ts';
 import { isWildcard, ownCertificate } from './ownCertificate.ts';
 
-/** Agents' certificates: renewed by themselves at a third of their life. */
-const HOST_CERTIFICATE_LIFE: Millis = 90 * DAY;
 /** Body of a join request. */
 const JOIN_BODY_LIMIT = 64 * 1024;
 
@@ -31,37 +29,6 @@ export interface AgentListener {
   close(): Promise<void>;
 }
 
-const hostKey = (name: string) => ({ kind: 'Host', namespace: 'default', name });
-
-/** A certificate counts only while the host's document is there: deleting it locks the host out. */
-export async function knownHost(store: Store, name: string): Promise<string | null> {
-  return (await store.get(hostKey(name))) === null ? null : name;
-}
-
-/** A certificate for the key a host made itself. */
-export function certifyHost(
-  ca: CertificateAuthority,
-  host: string,
-  csrPem: string,
-): Promise<{ readonly certificatePem: string }> {
-  return ca.sign(csrPem, {
-    commonName: host,
-    organizationalUnit: 'agents',
-    names: [],
-    usages: ['client'],
-    validForMillis: HOST_CERTIFICATE_LIFE,
-  });
-}
-
-/** A host that joins gets a document, unless somebody wrote one for it before. */
-async function rememberHost(store: Store, name: string): Promise<void> {
-  if ((await store.get(hostKey(name))) !== null) return;
-  const spec = { unschedulable: false, failureDomains: {} };
-  await store.create({ ...hostKey(name), spec }).catch((failure: unknown) => {
-    if (asBelayError(failure).code !== 'AlreadyExists') throw failure;
-  });
-}
-
 /** Opens the listener. `PortTaken`, `CannotListen` (never). */
 export async function listenForAgents(
   options: ListenOptions,
@@ -74,7 +41,7 @@ export async function listenForAgents(
     readonly log: Log;
   },
 ): Promise<AgentListener> {
-  const { store, ca, tokens, agents } = parts;
+  const { ca, tokens, agents } = parts;
   const { host, port } = options.agentListen;
   const own = await ownCertificate(parts, {
     commonName: 'belay',
@@ -93,11 +60,7 @@ export async function listenForAgents(
     redeem: async (token, name) => {
       await tokens.useJoinToken(token, name);
     },
-    sign: async (name, csrPem) => {
-      const signed = await certifyHost(ca, name, csrPem);
-      await rememberHost(store, name);
-      return signed;
-    },
+    sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
     caPem: () => ca.caPem,
     urls: () => urls,
   });

@@ -2,16 +2,18 @@ import { expect, test } from 'vitest';
 import { DAY } from '../base/units.ts';
 import type { HostFacts, HostIdentity } from '../clusters/facts.ts';
 import type { HostReport } from '../engine/ports.ts';
+import { keyFileSecret } from '../provider/names.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import { masterKeyFrom } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { ManualClock } from '../store/testing/clock.ts';
 import { AUTHORITY_SETTLES, AuthorityRotation } from './authorityRotation.ts';
+import { StoredDatabaseCas } from './databaseCas.ts';
 
 const key = masterKeyFrom(new Uint8Array(32).fill(1));
 
-/** An installation with one cluster of two members and two hosts; agents renew when they are told to. */
+/** Two hosts and a two-member database that shares the control-plane CA. */
 async function installation() {
   const clock = new ManualClock(Date.UTC(2030, 0, 1));
   const store = openMemoryStore({ clock });
@@ -19,6 +21,11 @@ async function installation() {
     openCertificateAuthority(await openSecrets(store, key), clock, { organization: 'Belay' });
   const ca = await open();
   const cluster = await store.create({ kind: 'MongoDB', namespace: 'default', name: 'orders', spec: {} });
+  const secrets = await openSecrets(store, key);
+  await secrets.ensure(keyFileSecret(cluster.metadata.uid), () => 'keyfile');
+  const openCas = (controlPlaneCa = ca): StoredDatabaseCas =>
+    new StoredDatabaseCas({ secrets, clock, controlPlaneCa, changed: () => {} });
+  const databaseCa = (): Promise<ReplaceableAuthority> => openCas().read(cluster.metadata.uid);
   const hosts = new Map<string, HostReport>();
   const identity = (): HostIdentity => ({ ...ca.authority, notAfter: clock.now() + 90 * DAY });
   const report = (name: string, connected = true): void => {
@@ -34,7 +41,7 @@ async function installation() {
   const follow = async (names: readonly string[] = ['orders-0', 'orders-1']): Promise<void> => {
     const loaded = await store.loadState(cluster.metadata.uid);
     const before = (loaded?.value as { members: { name: string }[] } | undefined)?.members ?? [];
-    const certificate = { fingerprint: 'f', ...ca.authority };
+    const certificate = { fingerprint: 'f', ...(await databaseCa()).authority };
     const given = (name: string) => ({
       name,
       stage: 'active',
@@ -58,9 +65,32 @@ async function installation() {
   };
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   let changes = 0;
-  const start = (authority = ca): AuthorityRotation =>
-    new AuthorityRotation({ ca: authority, store, agents, clock, log, changed: () => changes++ });
-  return { clock, store, ca, open, follow, told, hosts, start, report, changes: () => changes };
+  const start = (authority = ca, databaseCas = openCas(authority)): AuthorityRotation =>
+    new AuthorityRotation({
+      ca: authority,
+      databaseCas,
+      store,
+      agents,
+      clock,
+      log,
+      changed: () => changes++,
+    });
+  return {
+    orders: cluster.metadata,
+    secrets,
+    openCas,
+    databaseCa,
+    clock,
+    store,
+    ca,
+    open,
+    follow,
+    told,
+    hosts,
+    start,
+    report,
+    changes: () => changes,
+  };
 }
 
 test('S12 TLS-02 a new authority is introduced, issues when a person says that clients have it, and is alone when nobody needs the old one', async () => {
@@ -117,6 +147,73 @@ test('S12 A2.7 the phase survives the control plane; another one goes on, and as
   await all.ca.refresh();
   expect(all.ca.authority).toEqual(other.authority);
   second.close();
+});
+
+test('a database moves from the control-plane CA to its own, and later rotations are independent', async () => {
+  const { ca, clock, follow, told, orders, databaseCa, start } = await installation();
+  const rotation = start();
+  const shared = ca.caPem;
+  expect((await rotation.status()).sharedWith).toEqual(['default/orders']);
+  await expect(rotation.switchOver(orders)).rejects.toMatchObject({ code: 'Refused' });
+  expect(await rotation.introduce(orders)).toMatchObject({
+    phase: 'introduced',
+    waiting: 2,
+    fingerprint: `sha256:${ca.authority.issuer}`,
+  });
+  await expect(rotation.introduce()).rejects.toThrow(/orders is moving/);
+  clock.advance(AUTHORITY_SETTLES);
+  await expect(rotation.switchOver(orders)).rejects.toThrow(/orders-0/);
+  await follow();
+  await rotation.switchOver(orders);
+  await follow(['orders-1']);
+  clock.advance(AUTHORITY_SETTLES);
+  await rotation.look();
+  expect((await databaseCa()).caPem).toContain(shared);
+  await follow();
+  await rotation.look();
+  const own = (await databaseCa()).caPem;
+  expect(own).not.toContain(shared);
+  expect([ca.caPem, told]).toEqual([shared, []]);
+  expect(await rotation.introduce()).toMatchObject({ phase: 'introduced', waiting: 0, sharedWith: [] });
+  expect((await databaseCa()).caPem).toBe(own);
+  rotation.close();
+});
+
+test('a database cannot leave or advance a rotation of the control-plane CA', async () => {
+  const { clock, follow, orders, start } = await installation();
+  const rotation = start();
+  await rotation.introduce();
+  await follow();
+  clock.advance(AUTHORITY_SETTLES);
+  await expect(rotation.introduce(orders)).rejects.toThrow(/being rotated/);
+  await expect(rotation.switchOver(orders)).rejects.toMatchObject({ code: 'Refused' });
+  rotation.close();
+});
+
+test('a control plane notices a database rotation that another control plane started', async () => {
+  const { ca, clock, orders, openCas, start } = await installation();
+  const cas = openCas();
+  const [first, second] = [start(), start(ca, cas)];
+  expect(await cas.read(orders.uid)).toBe(ca);
+  await first.introduce(orders);
+  clock.advance(AUTHORITY_SETTLES);
+  await second.look();
+  expect(cas.cached(orders.uid)?.phase).toBe('introduced');
+  first.close();
+  second.close();
+});
+
+test('TLS-06 only a new database gets a new CA, and a lost CA is not replaced', async () => {
+  const { ca, secrets, orders, openCas } = await installation();
+  const cas = openCas();
+  for (const uid of [orders.uid, 'a', 'b']) await cas.ensure(uid);
+  expect(await cas.read(orders.uid)).toBe(ca);
+  expect(new Set([ca, await cas.read('a'), await cas.read('b')].map(({ caPem }) => caPem)).size).toBe(3);
+  await secrets.ensure(keyFileSecret('a'), () => 'keyfile');
+  await secrets.delete('database-cas/a/');
+  const restarted = openCas();
+  await restarted.ensure('a');
+  await expect(restarted.read('a')).rejects.toMatchObject({ code: 'SecretMissing' });
 });
 
 test('S12 a host that is not connected is waited for by name, since it could not be told any more; a deleted one is not', async () => {

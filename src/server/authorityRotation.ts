@@ -1,146 +1,159 @@
 /**
- * Replaces the installation's certificate authority, phase by phase (S12, TLS-02). A person begins it and says when clients
- * have the new bundle; everything else follows by itself: members through their clusters' planner, agents over their
- * channel, listeners of control planes, and the end when nobody needs the old one any more. The phase is in the store, so
- * that every control plane works on it and none is needed for it.
+ * Rotates the control-plane CA or a database's CA. A user starts a rotation and confirms that clients have the new bundle.
+ * Members follow through their planner and agents through the channel. The phase is stored with the CA, so any control
+ * plane can continue a rotation.
  */
 import { asBelayError, BelayError } from '../base/error.ts';
-import { type Millis, SECOND } from '../base/units.ts';
+import { DAY, type Millis, SECOND } from '../base/units.ts';
 import type { AgentServer } from '../channel/index.ts';
 import {
   type AuthorityHolder,
   type AuthorityPhase,
+  CERTIFICATE_RENEWAL,
   holdersOf,
   lackingIn,
   type State,
 } from '../clusters/index.ts';
-import type { Clock, Log, Store } from '../engine/ports.ts';
+import type { Clock, Log, ObjectMetadata, Store, StoredObject } from '../engine/ports.ts';
+import { DATABASE_CAS } from '../provider/names.ts';
+import { watchSealed } from '../provider/sealedWatch.ts';
 import type { ReplaceableAuthority } from '../security/ca.ts';
+import type { StoredDatabaseCas } from './databaseCas.ts';
 
-/** How often the row is read and agents are looked at. */
-const LOOK: Millis = 5 * SECOND;
-/**
- * A phase lasts at least so long: every control plane has read it by then, and what was begun before it has ended (an effect
- * may take thirty seconds).
- */
+const POLL_INTERVAL: Millis = 5 * SECOND;
+/** Minimum length of a phase: every control plane has read it by then, and effects that started before it have ended. */
 export const AUTHORITY_SETTLES: Millis = 40 * SECOND;
+/** Maximum number of names in a list of the status. */
+const LISTED = 20;
 
 export interface AuthorityStatus {
   readonly phase: AuthorityPhase;
-  /** Who still lacks what this phase gives, at most `LISTED` of them. */
+  /** Members and hosts that have not reached this phase. */
   readonly waitsFor: readonly string[];
   readonly waiting: number;
-  /** The next step may be taken: by a person in `introduced`, by itself in `switched`. */
+  /** The next step may be taken: by a user in `introduced`, automatically in `switched`. */
   readonly ready: boolean;
   readonly notAfter: string;
-  /** `sha256:` of the authority that issues: what new agents pin. */
+  /** `sha256:` fingerprint of the issuing CA. */
   readonly fingerprint: string;
+  /** Databases that use the control-plane CA, as `namespace/name`. A database's status lists at most itself. */
+  readonly sharedWith: readonly string[];
 }
 
-/** Names in a status; a thousand of them help nobody. */
-const LISTED = 20;
-
 export interface AuthorityRotationDeps {
+  /** The control-plane CA. */
   readonly ca: ReplaceableAuthority;
+  readonly databaseCas: StoredDatabaseCas;
   readonly store: Store;
   readonly agents: Pick<AgentServer, 'host' | 'hosts' | 'renewIdentity'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Another bundle or issuer: every cluster has to be looked at. */
+  /** Called when the control-plane CA's bundle or issuer has changed. */
   readonly changed: () => void;
 }
 
-/** See the head of this file. */
+type Database = Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'>;
+
+/** Methods with an optional database act on the control-plane CA without one. */
 export class AuthorityRotation {
   readonly #deps: AuthorityRotationDeps;
-  readonly #asked = new Set<string>();
-  #phase: AuthorityPhase;
-  #since: Millis;
+  readonly #renewing = new Set<string>();
+  /** Databases whose CA another control plane may have changed. */
+  readonly #stale = new Set<string>();
+  readonly #subscriptions: readonly (() => void)[];
   #cancel: () => void = () => {};
   #closed = false;
-  readonly #leave: () => void;
+  #warnedAt: Millis = 0;
 
   constructor(deps: AuthorityRotationDeps) {
     this.#deps = deps;
-    this.#phase = deps.ca.phase;
-    this.#since = deps.clock.now();
-    this.#leave = deps.ca.onChange(() => this.#changed());
-    this.#later();
+    this.#subscriptions = [
+      deps.ca.onChange(() => {
+        deps.log.info('certificate authority', { phase: deps.ca.phase });
+        deps.changed();
+      }),
+      watchSealed({
+        ...deps,
+        prefix: DATABASE_CAS,
+        changed: (name) => this.#stale.add(name.split('/')[1] ?? ''),
+        ready: () => {},
+      }),
+    ];
+    this.#schedule();
   }
 
   close(): void {
     this.#closed = true;
     this.#cancel();
-    this.#leave();
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
   }
 
-  #changed(): void {
-    const { ca, clock, log, changed } = this.#deps;
-    if (ca.phase !== this.#phase) {
-      this.#phase = ca.phase;
-      this.#since = clock.now();
-      log.info('certificate authority', { phase: ca.phase });
-    }
-    changed();
-  }
-
-  #later(): void {
+  #schedule(): void {
     const { clock } = this.#deps;
     if (this.#closed) return;
-    this.#cancel = clock.at(clock.now() + LOOK, () => {
-      void this.look()
-        .catch((failure) => {
-          this.#deps.log.warn('certificate authority', { error: asBelayError(failure).message });
-        })
-        .finally(() => this.#later());
-    });
+    this.#cancel = clock.at(
+      clock.now() + POLL_INTERVAL,
+      () => void this.look().finally(() => this.#schedule()),
+    );
   }
 
-  /** One look: what the store says, agents that lag behind, and whether the old authority can go. */
+  /** Takes the automatic steps of all rotations. A failure of one CA does not delay the others. */
   async look(): Promise<void> {
-    const { ca } = this.#deps;
+    const { databaseCas, log } = this.#deps;
+    const warn = (failure: unknown): void =>
+      log.warn('certificate authority', { error: asBelayError(failure).message });
+    await this.#advanceControlPlane().catch(warn);
+    for (const uid of new Set([...this.#stale, ...databaseCas.rotating()]))
+      await this.#advanceDatabase(uid).catch(warn);
+  }
+
+  async #advanceControlPlane(): Promise<void> {
+    const { ca, clock, log } = this.#deps;
     await ca.refresh();
-    this.#askAgents();
-    if (ca.phase !== 'switched' || !this.#settled()) return;
-    if ((await this.#lacking()).length === 0) await ca.retire();
+    this.#renewAgents();
+    if (ca.authority.notAfter - clock.now() <= CERTIFICATE_RENEWAL && clock.now() - this.#warnedAt >= DAY) {
+      this.#warnedAt = clock.now();
+      const notAfter = new Date(ca.authority.notAfter).toISOString();
+      log.warn('the control-plane CA expires soon; run belay rotate ca', { notAfter });
+    }
+    if (ca.phase === 'switched' && this.#settled(ca) && (await this.status()).ready) await ca.retire();
   }
 
-  #settled(): boolean {
-    return this.#deps.clock.now() - this.#since >= AUTHORITY_SETTLES;
+  async #advanceDatabase(uid: string): Promise<void> {
+    const { databaseCas } = this.#deps;
+    const ca = databaseCas.cached(uid) === null ? null : await databaseCas.read(uid);
+    this.#stale.delete(uid);
+    if (ca === this.#deps.ca || ca?.phase !== 'switched' || !this.#settled(ca)) return;
+    if (lackingIn(ca.authority, await this.#members(uid, '')).length === 0) await ca.retire();
   }
 
-  /** Agents that present or trust another one than they should get theirs anew, each once at a time. */
-  #askAgents(): void {
+  #settled(ca: ReplaceableAuthority): boolean {
+    return this.#deps.clock.now() - ca.changedAt >= AUTHORITY_SETTLES;
+  }
+
+  /** Renews the certificate of each agent whose issuer or trust bundle is out of date. */
+  #renewAgents(): void {
     const { ca, agents, log } = this.#deps;
     for (const { facts, connected } of agents.hosts()) {
       const { name, identity } = facts;
-      if (!connected || identity === undefined || this.#asked.has(name)) continue;
+      if (!connected || identity === undefined || this.#renewing.has(name)) continue;
       if (lackingIn(ca.authority, [{ name, ...identity }]).length === 0) continue;
-      this.#asked.add(name);
+      this.#renewing.add(name);
       agents
         .renewIdentity(name)
         .catch((failure) => {
           log.warn('agent keeps its certificate', { host: name, error: asBelayError(failure).message });
         })
-        .finally(() => this.#asked.delete(name));
+        .finally(() => this.#renewing.delete(name));
     }
   }
 
-  async #lacking(): Promise<readonly string[]> {
-    return lackingIn(this.#deps.ca.authority, [...(await this.#members()), ...(await this.#hosts())]);
+  async #members(uid: string, prefix: string): Promise<readonly AuthorityHolder[]> {
+    const state = (await this.#deps.store.loadState(uid))?.value as State | undefined;
+    return state === undefined ? [] : holdersOf(prefix, state);
   }
 
-  async #members(): Promise<readonly AuthorityHolder[]> {
-    const { store } = this.#deps;
-    const holders: AuthorityHolder[] = [];
-    for await (const { metadata } of allOf(store, 'MongoDB')) {
-      const state = (await store.loadState(metadata.uid))?.value as State | undefined;
-      if (state !== undefined) holders.push(...holdersOf(`${metadata.namespace}/`, state));
-    }
-    return holders;
-  }
-
-  /** A host that is not connected is waited for: locked out it could not even be told. Deleting it ends the wait. */
+  /** A disconnected host delays the rotation, which would otherwise lock it out. */
   async #hosts(): Promise<readonly AuthorityHolder[]> {
     const { store, agents } = this.#deps;
     const holders: AuthorityHolder[] = [];
@@ -158,68 +171,125 @@ export class AuthorityRotation {
     return holders;
   }
 
-  // ── what people ask for ────────────────────────────────────────────────────────────────────────────────────────
+  async #databases(matches: (ca: ReplaceableAuthority) => boolean): Promise<readonly Database[]> {
+    const { store, databaseCas } = this.#deps;
+    const found: Database[] = [];
+    for await (const { metadata } of allOf(store, 'MongoDB')) {
+      if (databaseCas.cached(metadata.uid) === null) await databaseCas.read(metadata.uid);
+      const ca = databaseCas.cached(metadata.uid);
+      if (ca !== null && matches(ca)) found.push(metadata);
+    }
+    return found;
+  }
 
-  async status(): Promise<AuthorityStatus> {
-    const { ca } = this.#deps;
-    await ca.refresh();
-    const lacking = await this.#lacking();
-    const { notAfter, issuer } = ca.authority;
+  async #caOf(database: Database | undefined): Promise<ReplaceableAuthority> {
+    const { ca, databaseCas } = this.#deps;
+    if (database === undefined) {
+      await ca.refresh();
+      return ca;
+    }
+    const found = await databaseCas.read(database.uid);
+    if (databaseCas.cached(database.uid) !== null) return found;
+    throw notReady(
+      `${database.name} has no certificate authority yet`,
+      `wait for it: belay wait mongodb ${argumentsOf(database)} --for Ready`,
+    );
+  }
+
+  async status(database?: Database): Promise<AuthorityStatus> {
+    const ca = await this.#caOf(database);
+    const databases = database === undefined ? await this.#databases((used) => used === ca) : [database];
+    const holders: AuthorityHolder[] = [];
+    for (const { uid, namespace } of databases) holders.push(...(await this.#members(uid, `${namespace}/`)));
+    if (database === undefined) holders.push(...(await this.#hosts()));
+    const lacking = lackingIn(ca.authority, holders);
+    const shared = ca === this.#deps.ca;
+    // A rotation of the control-plane CA is not a rotation of the database's own CA.
+    const phase = shared && database !== undefined ? 'stable' : ca.phase;
     return {
-      phase: ca.phase,
+      phase,
       waitsFor: lacking.slice(0, LISTED),
       waiting: lacking.length,
-      ready: lacking.length === 0 && (ca.phase === 'stable' || this.#settled()),
-      notAfter: new Date(notAfter).toISOString(),
-      fingerprint: `sha256:${issuer}`,
+      ready: lacking.length === 0 && (phase === 'stable' || this.#settled(ca)),
+      notAfter: new Date(ca.authority.notAfter).toISOString(),
+      fingerprint: `sha256:${ca.authority.issuer}`,
+      sharedWith: shared ? databases.slice(0, LISTED).map((d) => `${d.namespace}/${d.name}`) : [],
     };
   }
 
-  /** Begins; a replacement that is under way goes on. `NotReady` (later) while the one before has not reached everybody. */
-  async introduce(): Promise<AuthorityStatus> {
-    const { ca } = this.#deps;
-    await ca.refresh();
-    if (ca.phase === 'stable') {
-      const lacking = await this.#lacking();
-      if (lacking.length > 0) throw notReady('the last replacement has not reached', lacking);
-      await ca.introduce();
-      await this.look();
+  /** Starts a rotation unless one is in progress. `NotReady` (later). */
+  async introduce(database?: Database): Promise<AuthorityStatus> {
+    const before = await this.status(database);
+    if (before.phase !== 'stable') return before;
+    if (!before.ready) throw waitingFor('the last replacement has not reached', before, database);
+    const ca = await this.#caOf(database);
+    if (database === undefined) await this.#refuseDuringSeparation();
+    if (database === undefined || ca !== this.#deps.ca) await ca.introduce();
+    else if (ca.phase === 'stable') await this.#deps.databaseCas.separate(database.uid);
+    else {
+      throw notReady(
+        `${database.name} uses the control-plane CA, which is being rotated`,
+        'finish that rotation first: belay rotate ca --clients-updated',
+      );
     }
-    return this.status();
+    await this.look();
+    return this.status(database);
   }
 
-  /** The new one issues from now on; clients must have the bundle. `NotReady` (later), `Refused` (never): none was begun. */
-  async switchOver(): Promise<AuthorityStatus> {
+  /** Clients of a database that is moving to its own CA may still rely on the control-plane bundle. */
+  async #refuseDuringSeparation(): Promise<void> {
     const { ca } = this.#deps;
-    await ca.refresh();
-    if (ca.phase === 'stable') {
+    const [moving] = await this.#databases(
+      (own) => own !== ca && own.authority.issuer === ca.authority.issuer,
+    );
+    if (moving === undefined) return;
+    throw notReady(
+      `${moving.name} is moving from the control-plane CA to its own CA`,
+      `finish that rotation first: ${commandFor(moving)} --clients-updated`,
+    );
+  }
+
+  /** Makes the new CA the issuer. `NotReady` (later), `Refused` (never) if no rotation was started. */
+  async switchOver(database?: Database): Promise<AuthorityStatus> {
+    const before = await this.status(database);
+    if (before.phase === 'switched') return before;
+    if (before.phase === 'stable') {
       throw new BelayError('Refused', 'no replacement of the certificate authority is under way', {
         retry: 'never',
-        fix: 'begin it: belay rotate ca',
+        fix: `begin it: ${commandFor(database)}`,
       });
     }
-    if (ca.phase === 'introduced') {
-      const lacking = await this.#lacking();
-      if (lacking.length > 0) throw notReady('the new authority is not trusted yet by', lacking);
-      if (!this.#settled())
-        throw notReady('the new authority has just become trusted; a moment is left to', []);
-      await ca.switchOver();
-      await this.look();
-    }
-    return this.status();
+    if (!before.ready) throw waitingFor('the new authority is not trusted yet by', before, database);
+    await (await this.#caOf(database)).switchOver();
+    await this.look();
+    return this.status(database);
   }
 }
 
-function notReady(what: string, who: readonly string[]): BelayError {
-  const names = who.length === 0 ? 'all control planes' : who.slice(0, 5).join(', ');
-  const more = who.length > 5 ? ` and ${who.length - 5} more` : '';
-  return new BelayError('NotReady', `${what} ${names}${more}`, {
-    retry: 'later',
-    fix: 'belay rotate ca waits for them; a host that never comes back is deleted with belay delete host NAME',
-  });
+const argumentsOf = ({ namespace, name }: Database): string =>
+  namespace === 'default' ? name : `${name} -n ${namespace}`;
+
+const commandFor = (database: Database | undefined): string =>
+  database === undefined ? 'belay rotate ca' : `belay rotate ca ${argumentsOf(database)}`;
+
+const notReady = (message: string, fix: string): BelayError =>
+  new BelayError('NotReady', message, { retry: 'later', fix });
+
+function waitingFor(
+  what: string,
+  { waitsFor, waiting }: AuthorityStatus,
+  database: Database | undefined,
+): BelayError {
+  const names = waiting === 0 ? 'all control planes' : waitsFor.slice(0, 5).join(', ');
+  const more = waiting > 5 ? ` and ${waiting - 5} more` : '';
+  const hosts = database === undefined ? '; delete a host that is gone with belay delete host NAME' : '';
+  return notReady(
+    `${what} ${names}${more}`,
+    `run ${commandFor(database)} again when they are available${hosts}`,
+  );
 }
 
-async function* allOf(store: Store, kind: string) {
+async function* allOf(store: Store, kind: string): AsyncGenerator<StoredObject> {
   let next: string | null = null;
   do {
     const query: { kind: string; continue?: string } = next === null ? { kind } : { kind, continue: next };

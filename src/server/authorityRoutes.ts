@@ -1,6 +1,8 @@
 /** Routes about the certificate authority: the bundle to trust, and its replacement. */
 import { z } from 'zod';
+import type { ObjectMetadata } from '../engine/ports.ts';
 import type { ApiDeps } from './deps.ts';
+import { getObject } from './objects.ts';
 import type { Call, Json, Route } from './routes.ts';
 
 const STEP = z.strictObject({
@@ -20,27 +22,56 @@ export function authorityRoutes(deps: ApiDeps, caPem: () => string): readonly Ro
       path: '/api/v1/ca',
       id: 'readCertificateAuthority',
       tag,
-      summary: 'Certificate authority of this installation, as PEM; two while it is being replaced',
+      summary:
+        'The control-plane CA as PEM, two during a rotation. A database’s CA comes with its connection',
       role: 'viewer',
       answers: { 200: { description: 'caPem' } },
       handle: () => ({ caPem: caPem() }),
     },
-    {
-      method: 'GET',
+    ...rotationRoutes(deps, {
       path: '/api/v1/ca/rotation',
-      id: 'readCertificateAuthorityRotation',
+      id: 'CertificateAuthority',
       tag,
-      summary: 'How far the replacement of the certificate authority is, and who is waited for',
+      subject: 'the control-plane CA',
+      database: async () => undefined,
+    }),
+    ...rotationRoutes(deps, {
+      path: '/api/v1/namespaces/{ns}/mongodb/{name}/ca/rotation',
+      id: 'DatabaseCertificateAuthority',
+      tag: 'MongoDB',
+      subject: 'a database’s CA',
+      database: async (call) => {
+        const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
+        return (await getObject(deps, key)).metadata;
+      },
+    }),
+  ];
+}
+
+interface RotationTarget extends Pick<Route, 'path' | 'id' | 'tag'> {
+  readonly subject: string;
+  readonly database: (call: Call) => Promise<ObjectMetadata | undefined>;
+}
+
+function rotationRoutes(
+  deps: ApiDeps,
+  { path, id, tag, subject, database }: RotationTarget,
+): readonly Route[] {
+  const base = { path, tag, answers: { 200: { description: 'phase, waitsFor, ready, sharedWith' } } };
+  return [
+    {
+      ...base,
+      method: 'GET',
+      id: `read${id}Rotation`,
+      summary: `Progress of the rotation of ${subject}`,
       role: 'viewer',
-      answers: { 200: { description: 'phase, waitsFor, ready' } },
-      handle: () => deps.caRotation.status(),
+      handle: async (call) => deps.caRotation.status(await database(call)),
     },
     {
+      ...base,
       method: 'POST',
-      path: '/api/v1/ca/rotation',
-      id: 'rotateCertificateAuthority',
-      tag,
-      summary: 'Begin the replacement of the certificate authority, or let the new one issue',
+      id: `rotate${id}`,
+      summary: `Start a rotation of ${subject}, or make the new CA the issuer`,
       role: 'admin',
       body: {
         check: STEP,
@@ -48,11 +79,10 @@ export function authorityRoutes(deps: ApiDeps, caPem: () => string): readonly Ro
         types: ['application/json'],
         schema: z.toJSONSchema(STEP, { io: 'input' }) as Json,
       },
-      answers: { 200: { description: 'phase, waitsFor, ready' } },
-      handle: (call: Call) =>
+      handle: async (call) =>
         (call.body as z.infer<typeof STEP>).step === 'introduce'
-          ? deps.caRotation.introduce()
-          : deps.caRotation.switchOver(),
+          ? deps.caRotation.introduce(await database(call))
+          : deps.caRotation.switchOver(await database(call)),
     },
   ];
 }

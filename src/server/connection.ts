@@ -22,7 +22,6 @@ export interface Connection {
 export async function connectionOf(
   deps: ApiDeps,
   object: StoredObject,
-  caPem: string,
   user: string | undefined,
 ): Promise<Connection> {
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
@@ -35,6 +34,7 @@ export async function connectionOf(
       fix: `wait for it: belay wait mongodb ${object.metadata.name} --for Ready`,
     });
   }
+  const caPem = await deps.databaseCaPem(state.uid);
   const tls = desired.tlsMode !== 'disabled';
   if (user === undefined) return { connectionString: plain, tls, caPem };
   const login = await findLogin(deps, object, user);

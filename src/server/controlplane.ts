@@ -5,6 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { Authority, FLEET_KINDS, InformerFleet } from '../authority/index.ts';
+import { asBelayError } from '../base/error.ts';
 import { type AgentServer, createAgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
 import type { Clock, Log, Secrets, Store } from '../engine/ports.ts';
@@ -15,15 +16,11 @@ import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openTokens, type Tokens } from '../security/tokens.ts';
 import { openStore } from '../store/open.ts';
-import {
-  type AgentListener,
-  certifyHost,
-  knownHost,
-  type ListenOptions,
-  listenForAgents,
-} from './agentListener.ts';
+import { type AgentListener, type ListenOptions, listenForAgents } from './agentListener.ts';
 import { AuthorityRotation } from './authorityRotation.ts';
 import { systemClock } from './clock.ts';
+import { StoredDatabaseCas } from './databaseCas.ts';
+import { authenticateHost, forgetHost, renewHost } from './hostKeys.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
 import { resolveStoredVersions } from './versions.ts';
 
@@ -45,7 +42,9 @@ export interface ControlPlaneOptions extends ListenOptions {
 export interface ControlPlane {
   readonly store: Store;
   readonly secrets: Secrets;
+  /** Signs the certificates of listeners and agents. */
   readonly ca: ReplaceableAuthority;
+  readonly databaseCas: StoredDatabaseCas;
   readonly caRotation: AuthorityRotation;
   /** The one authority that says what may go down now (C1). */
   readonly maintenance: Authority;
@@ -94,18 +93,28 @@ async function compose(
 
   const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS])];
   const engine = new Engine({ store, clock, log, holder: folder.holder, kinds });
-  const agents = createAgentServer({
+  const databaseCas = new StoredDatabaseCas({
+    secrets,
+    clock,
+    controlPlaneCa: ca,
+    changed: (uid) => engine.wake('MongoDB', uid),
+  });
+  const agents: AgentServer = createAgentServer({
     clock,
     log,
     name: installation,
-    verifyHost: (peer) => knownHost(store, peer.commonName),
-    renew: async (host, csrPem) => ({ ...(await certifyHost(ca, host, csrPem)), caPem: ca.caPem }),
+    verifyHost: (peer) => authenticateHost(store, peer.certificate),
+    renew: async (host, csrPem, { certificate }) => {
+      const storedNotAfter = agents.host(host)?.facts.identity?.notAfter;
+      const certificatePem = await renewHost({ store, ca }, { certificate, storedNotAfter }, csrPem);
+      return { certificatePem, caPem: ca.caPem };
+    },
   });
   undo.push(() => agents.close());
   const listener = await listenForAgents(options, { store, ca, tokens, agents, clock, log });
   undo.push(() => listener.close());
   const platform = new HostsPlatform(agents);
-  const common = { engine, store, secrets, ca, agents, platform, clock, log, installation };
+  const common = { engine, store, secrets, ca, databaseCas, agents, platform, clock, log, installation };
   const fleet = new InformerFleet(engine.informer, agents);
   const maintenance = new Authority({ store, clock, log, source: fleet });
   undo.push(() => fleet.close());
@@ -121,6 +130,7 @@ async function compose(
   undo.push(() => provider.close());
   const caRotation = new AuthorityRotation({
     ca,
+    databaseCas,
     store,
     agents,
     clock,
@@ -129,7 +139,15 @@ async function compose(
   });
   undo.push(() => caRotation.close());
   engine.informer.onChange(({ before, after }) => {
-    if (before?.kind === 'Host' && after === null) agents.forget(before.metadata.name);
+    if (before?.kind === 'MongoDB' && after === null) databaseCas.forget(before.metadata.uid);
+    if (before?.kind !== 'Host') return;
+    const { name, uid } = before.metadata;
+    agents.reauthenticate(name);
+    if (after !== null) return;
+    agents.forget(name);
+    forgetHost(store, uid).catch((failure) =>
+      log.debug('host state not removed', { host: name, error: asBelayError(failure).message }),
+    );
   });
   const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
   undo.push(stopResolving);

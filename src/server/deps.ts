@@ -25,6 +25,10 @@ export interface ApiDeps {
   readonly tokens: Tokens;
   /** The one authority that says what may go down now (C1). */
   readonly maintenance: Authority;
+  /** The PEM bundle that clients of a database must trust. */
+  readonly databaseCaPem: (uid: string) => Promise<string>;
+  /** The control plane's host names if its CA signs this database's certificates, otherwise none. */
+  readonly reservedNames: (uid: string) => Promise<readonly string[]>;
   /** Replacement of the certificate authority. */
   readonly caRotation: Pick<AuthorityRotation, 'status' | 'introduce' | 'switchOver'>;
   /** Members a host carries, `namespace/name`, as far as this process knows. */

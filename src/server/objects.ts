@@ -12,6 +12,7 @@ import {
 import { mapAt } from '../model/paths.ts';
 import { KEPT_ANNOTATION } from '../provider/names.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
+import { reservedDomainProblems } from './certificateDomains.ts';
 import type { ApiDeps, Identity } from './deps.ts';
 import { diskWarnings } from './disks.ts';
 import { heldNodeProblems } from './heldNodes.ts';
@@ -133,6 +134,7 @@ async function applyOver(
   const clashes = [
     ...(versioned.problems ?? []),
     ...(await nameClashes(deps, document)),
+    ...(await reservedDomainProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
   const admitted = admit(document, current, deps.clock.now(), clashes);

@@ -5,6 +5,7 @@ import type { Holder } from '../engine/gate.ts';
 import type { HostReport, StoredEvent, StoredObject } from '../engine/ports.ts';
 import { topologyStatus } from '../maintenance/index.ts';
 import { API_VERSION, type Topology } from '../model/index.ts';
+import { agentKeysOf } from './hostKeys.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -85,6 +86,7 @@ export function presentHost(
         phase: 'Pending',
         connected: false,
         members,
+        agentKeys: agentKeysOf(object),
         message: 'its agent has not connected since this control plane started',
         ...maintenance,
       },
@@ -107,6 +109,7 @@ export function presentHost(
       executables: facts.executables,
       ...(facts.installable === undefined ? {} : { installable: facts.installable }),
       members,
+      agentKeys: agentKeysOf(object),
       ...maintenance,
     },
   };

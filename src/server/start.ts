@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { hostname } from 'node:os';
 import path from 'node:path';
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../engine/ports.ts';
@@ -212,6 +213,14 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     tokens,
     maintenance,
     caRotation,
+    databaseCaPem: async (uid) => (await controlPlane.databaseCas.read(uid)).caPem,
+    reservedNames: async (uid) => {
+      const { ca, databaseCas, agentUrls } = controlPlane;
+      await databaseCas.read(uid);
+      if (databaseCas.cached(uid)?.authority.issuer !== ca.authority.issuer) return [];
+      const listeners = [options.listen, options.agentListen, options.maintenance];
+      return [hostname(), ...namesOf(agentUrls), ...listeners.flatMap((at) => at?.host ?? [])];
+    },
     provider: provider.provider,
     authenticate: (token) => tokens.verifyApiToken(token),
     createJoinToken: async (host, ttlMillis) => {

@@ -6,6 +6,7 @@ import type { Millis } from '../base/units.ts';
 import { Engine } from '../engine/engine.ts';
 import type { Batch, Clock, Log } from '../engine/ports.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
+import { singleCa } from '../provider/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../provider/setup.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import type { MemoryDisk } from '../store/memory-tables.ts';
@@ -119,7 +120,7 @@ export class ControlPlane {
       engine,
       store,
       secrets,
-      ca: worldAuthority(clock, installation.serials),
+      databaseCas: singleCa(worldAuthority(clock, installation.serials)),
       agents,
       platform: new HostsPlatform(agents),
       clock,

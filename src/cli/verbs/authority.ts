@@ -1,7 +1,8 @@
-/** `belay rotate ca`: replaces the installation's certificate authority, and says what people have to do for it. */
+/** `belay rotate ca [NAME]`: rotates the CA of a database or of the control plane. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { objectPath } from '../client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../output.ts';
 
@@ -12,16 +13,25 @@ interface Rotation {
   readonly ready: boolean;
   readonly notAfter: string;
   readonly fingerprint: string;
+  readonly sharedWith?: readonly string[];
 }
 
 export interface RotateCaOptions {
+  /** Undefined selects the control-plane CA. */
+  readonly database: string | undefined;
   /** Clients have the bundle with both authorities: the new one may issue. */
   readonly clientsUpdated: boolean;
   readonly wait: boolean;
   readonly timeoutMillis: Millis;
 }
 
-const PATH = '/api/v1/ca/rotation';
+const pathOf = ({ namespace }: Context, { database }: RotateCaOptions): string =>
+  `${database === undefined ? '/api/v1' : objectPath('mongodb', namespace, database)}/ca/rotation`;
+
+/** The arguments that select the database in a suggested command, with a leading space. */
+const targetOf = ({ namespace }: Context, { database }: RotateCaOptions): string =>
+  database === undefined ? '' : ` ${database}${namespace === 'default' ? '' : ` -n ${namespace}`}`;
+
 /** How often it is asked how far it is. */
 const LOOK: Millis = SECOND;
 
@@ -30,37 +40,37 @@ const LOOK: Millis = SECOND;
  * issues, and it waits until the old one is gone. Each can be repeated at any time: it goes on where it is.
  */
 export async function rotateCa(context: Context, options: RotateCaOptions): Promise<void> {
-  const begun = await context.client.request<Rotation>('GET', PATH);
+  const begun = await context.client.request<Rotation>('GET', pathOf(context, options));
   if (options.clientsUpdated && begun.phase === 'stable') {
-    const fix = 'begin with: belay rotate ca';
+    const fix = `begin with: belay rotate ca${targetOf(context, options)}`;
     throw new BelayError('Refused', 'no new certificate authority was introduced', { retry: 'never', fix });
   }
-  if (begun.phase === 'stable') await step(context, 'introduce');
+  if (begun.phase === 'stable') await step(context, options, 'introduce');
   const introduced = await until(context, options, (now) => now.phase !== 'introduced' || now.ready);
   if (introduced.phase !== 'introduced' || !options.clientsUpdated || !introduced.ready) {
     const end = introduced.phase === 'switched' ? await finish(context, options) : introduced;
-    return show(context, end);
+    return show(context, options, end);
   }
-  await step(context, 'switch');
-  return show(context, await finish(context, options));
+  await step(context, options, 'switch');
+  return show(context, options, await finish(context, options));
 }
 
-const step = (context: Context, what: 'introduce' | 'switch'): Promise<Rotation> =>
-  context.client.request<Rotation>('POST', PATH, { body: { step: what } });
+const step = (context: Context, options: RotateCaOptions, what: 'introduce' | 'switch'): Promise<Rotation> =>
+  context.client.request<Rotation>('POST', pathOf(context, options), { body: { step: what } });
 
 const finish = (context: Context, options: RotateCaOptions): Promise<Rotation> =>
   until(context, options, (now) => now.phase === 'stable' && now.ready);
 
 async function until(
   context: Context,
-  { wait, timeoutMillis }: RotateCaOptions,
+  options: RotateCaOptions,
   reached: (now: Rotation) => boolean,
 ): Promise<Rotation> {
-  const end = context.now() + timeoutMillis;
+  const end = context.now() + options.timeoutMillis;
   let said = '';
   for (;;) {
-    const now = await context.client.request<Rotation>('GET', PATH);
-    if (!wait || reached(now)) return now;
+    const now = await context.client.request<Rotation>('GET', pathOf(context, options));
+    if (!options.wait || reached(now)) return now;
     const line = progress(now);
     if (line !== said && !context.quiet) context.terminal.err(line);
     said = line;
@@ -80,18 +90,27 @@ function progress({ phase, waitsFor, waiting }: Rotation): string {
   return `${phase}: waits for ${who}`;
 }
 
-async function show(context: Context, now: Rotation): Promise<void> {
+async function show(context: Context, options: RotateCaOptions, now: Rotation): Promise<void> {
   const format = structured(context);
   if (format !== null) {
     context.terminal.out(await asText(now, format));
     return;
   }
-  context.terminal.out(said(now));
+  context.terminal.out(summary(now, targetOf(context, options)));
+  if (options.database !== undefined || now.sharedWith === undefined || context.quiet) return;
+  const shared = now.sharedWith.length === 0 ? '' : `, shared with ${now.sharedWith.join(', ')}`;
+  context.terminal.err(
+    `This is the control-plane CA${shared}. Rotate a database's own CA with: belay rotate ca NAME`,
+  );
 }
 
-function said(now: Rotation): string {
-  if (!now.ready) return progress(now);
-  if (now.phase === 'introduced')
-    return 'members and agents trust the old and the new authority. Give clients the new bundle (GET /api/v1/ca, or ca.pem in the data folder), then run: belay rotate ca --clients-updated';
-  return `one certificate authority is trusted, ${now.fingerprint}, until ${now.notAfter.slice(0, 10)}`;
+function summary(now: Rotation, target: string): string {
+  if (!now.ready || now.phase === 'switched') return progress(now);
+  if (now.phase === 'stable')
+    return `one certificate authority is trusted, ${now.fingerprint}, until ${now.notAfter.slice(0, 10)}`;
+  const bundle =
+    target === ''
+      ? 'GET /api/v1/ca, or ca.pem in the data folder'
+      : `the tlsCAFile of belay connect${target} --print`;
+  return `the old and the new CA are trusted. Give clients the new bundle (${bundle}), then run: belay rotate ca${target} --clients-updated`;
 }

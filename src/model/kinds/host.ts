@@ -26,6 +26,16 @@ const hostStatus = z.strictObject({
   ...commonStatus,
   address: z.string().optional().describe('Name under which members here are advertised.'),
   agentVersion: z.string().optional().describe('Version of the agent.'),
+  agentKeys: z
+    .array(
+      z.strictObject({
+        sha256: z.string().describe('SHA-256 of the DER-encoded public key, in hex.'),
+        issuedAt: timestampText().describe('When its certificate was issued.'),
+        notAfter: timestampText().describe('When its certificate expires.'),
+      }),
+    )
+    .optional()
+    .describe('Public keys that authenticate the agent. Joining again replaces them.'),
   lastSeen: timestampText().optional().describe('When the agent last reported.'),
   connected: z.boolean().optional().describe('Whether the agent’s channel is open.'),
   os: z.string().optional().describe('Operating system.'),

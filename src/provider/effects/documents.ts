@@ -3,7 +3,7 @@ import { BelayError } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { Effect } from '../../engine/provider.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
-import { CLUSTER_FINALIZER, clusterSecrets, KEPT_ANNOTATION } from '../names.ts';
+import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../names.ts';
 import { isAbout } from '../operationObjects.ts';
 import { done, type Work } from './work.ts';
 
@@ -36,7 +36,7 @@ export async function forget(work: Work): Promise<Effect> {
     also: {
       releases: [release],
       forgetState: true,
-      secretPrefixesToDelete: [clusterSecrets(work.state.uid)],
+      secretPrefixesToDelete: [clusterSecrets(work.state.uid), databaseCaSecrets(work.state.uid)],
     },
   };
 }

@@ -21,6 +21,7 @@ import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';
+import { singleCa } from '../databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../setup.ts';
 
 const MASTER_KEY = masterKeyFrom(randomBytes(32));
@@ -49,7 +50,16 @@ export function makeRig(hosts: readonly string[] = ['db1', 'db2', 'db3']): Rig {
     const ca = await sharedAuthority(clock, secrets);
     const engine = new Engine({ store: over, clock, log, holder, kinds: PROVIDER_KINDS });
     const platform = new HostsPlatform(fleet);
-    const common = { engine, store: over, secrets, ca, agents: fleet, platform, clock, log };
+    const common = {
+      engine,
+      store: over,
+      secrets,
+      databaseCas: singleCa(ca),
+      agents: fleet,
+      platform,
+      clock,
+      log,
+    };
     const provider = addProvider({ ...common, installation: 'test', agentVersion: '0' });
     await engine.open();
     const close = async (): Promise<void> => {

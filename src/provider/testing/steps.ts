@@ -21,6 +21,7 @@ import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { Credentials } from '../credentials.ts';
+import { singleCa } from '../databaseCas.ts';
 import { perform } from '../effects.ts';
 import type { Reading } from '../observe.ts';
 import { UserSecrets } from '../userObjects.ts';
@@ -45,7 +46,7 @@ export async function scene(
   const store = openMemoryStore({ clock });
   const secrets = await openSecrets(store, masterKeyFrom(randomBytes(32)));
   const ca = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
-  const credentials = new Credentials(secrets, ca);
+  const credentials = new Credentials(secrets, singleCa(ca));
   const informer = new Informer({ store, clock, log: silentLog, kinds: ['MongoDB', 'Operation'] });
   const object = await create(store, 'MongoDB', 'orders', replicaSet());
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });

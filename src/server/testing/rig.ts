@@ -85,6 +85,8 @@ export async function makeApi(
     }),
     tokens,
     maintenance,
+    databaseCaPem: async () => CA_PEM,
+    reservedNames: async () => [],
     caRotation: { status: noAuthority, introduce: noAuthority, switchOver: noAuthority },
     membersOn: (host) => members.on(host),
     metrics: async () => 'belay_hosts 3\n',

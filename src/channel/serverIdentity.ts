@@ -1,0 +1,15 @@
+/** How agents and the command line recognize a control plane's certificate. */
+import tls, { type PeerCertificate } from 'node:tls';
+
+const checkHostname = tls.checkServerIdentity;
+
+/**
+ * A `checkServerIdentity` that also rejects database members. Databases created by Belay 0.1.0 share the control-plane CA,
+ * and their certificates can name any host. A member's subject always has an OU; a control plane's never does.
+ */
+export function checkControlPlaneIdentity(hostname: string, certificate: PeerCertificate): Error | undefined {
+  if (certificate.subject?.O !== 'Belay' || certificate.subject.OU === undefined)
+    return checkHostname(hostname, certificate);
+  const error = new Error('the certificate belongs to a database member, not to a control plane');
+  return Object.assign(error, { code: 'CERT_REJECTED' });
+}
