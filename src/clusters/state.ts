@@ -186,7 +186,8 @@ export function withFailure(
     code,
     message,
     nextTryAt: now + (refused ? refusedWait : wait),
-    ...(refused ? { refused: { on: null } } : {}),
+    // A new spec.version must not wait out the backoff of a failed installation.
+    ...(refused || code === 'InstallFailed' ? { refused: { on: null } } : {}),
   };
   return {
     ...withoutRetry(state, action, target),

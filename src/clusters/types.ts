@@ -419,6 +419,12 @@ export interface Observed {
   readonly services: readonly ServiceFacts[] | null;
   readonly operations: Readonly<Record<string, OperationFacts>>;
   readonly hosts: readonly ObservedHost[];
+  /** Checks of the binary and configuration that members are about to get. */
+  readonly preflights?: readonly {
+    readonly member: string;
+    readonly host: string;
+    readonly facts: OperationFacts;
+  }[];
   readonly users: readonly DesiredUser[];
   /** Operations asked for that have not ended, oldest first. */
   readonly requests: readonly OperationRequest[];
@@ -473,6 +479,8 @@ export interface ObservedHost {
   readonly firstPort: number | null;
   readonly fingerprint: string | null;
   readonly executables: Readonly<Record<string, readonly string[]>>;
+  /** As `HostFacts.installable`. */
+  readonly installable?: readonly string[] | null;
   readonly memberCount: number;
   /** A person's task that holds the whole host now; absent: none. */
   readonly maintenance?: Omit<InMaintenance, 'member'>;

@@ -6,6 +6,7 @@ import { retryOf } from '../state.ts';
 import { isRouter, untouched } from '../topology.ts';
 import type { MemberState, ObservedHost, Replacement } from '../types.ts';
 import { firstVersion } from '../versions.ts';
+import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { isOurs } from './ownership.ts';
 import { blocked, type Scene, soon, wait } from './planner.ts';
 
@@ -121,23 +122,19 @@ function chooseHost(
   const product = productOf(member);
   const first = firstVersion(scene.desired, scene.state, member);
   const needed = [...new Set([first, scene.desired.version])];
-  const able = connected.filter((h) => needed.every((version) => h.executables[product]?.includes(version)));
+  const able = connected.filter((h) => needed.every((version) => canProvide(h, product, version)));
+  const probing = awaitProbes(
+    scene,
+    connected.filter((h) => !able.includes(h)),
+  );
+  if (probing !== null) return err(probing);
   if (able.length === 0) {
     const away = allowed.filter((h) => !h.connected).map((h) => h.name);
     if (wish !== null && away.length > 0)
       return err(
         wait('NoHostAvailable', soon(scene), `no agent is connected that could (${away.join(', ')})`),
       );
-    const have =
-      [...new Set(connected.flatMap((h) => h.executables[product] ?? []))].sort().join(', ') || 'none';
-    return err(
-      blocked(
-        'NoExecutables',
-        'person',
-        `no connected host has ${product} ${needed.join(' and ')} (found: ${have})`,
-        `install it there, or start the agent with --bin-dir DIR that holds VERSION/bin/${product}`,
-      ),
-    );
+    return err(noBinaries(scene, connected, product, needed));
   }
   const best = spread(able, used, own, wish);
   return best.maintenance === undefined

@@ -98,6 +98,11 @@ const NEEDS_HELP: Readonly<
     needs: 'person',
     fix: 'install the version on the host, or give the agent --bin-dir with it',
   },
+  InstallFailed: {
+    by: 'NoExecutables',
+    needs: 'person',
+    fix: 'repair the install source, run belay install on the host, or change spec.version; the installation is retried',
+  },
   OwnershipConflict: {
     by: 'OwnershipConflict',
     needs: 'person',

@@ -45,6 +45,7 @@ import {
   verdict,
   wait,
 } from './planner.ts';
+import { preflightHold } from './preflight.ts';
 import { isIndispensable, lacking, leadsAlone, mayGoDown, unwellBeside, withoutHeir } from './sparing.ts';
 
 /*
@@ -144,7 +145,7 @@ function roll(scene: Scene, set: Group): readonly (Decision | null)[] {
   if (needy.length === 0) return [];
   const state = scene.state.replicaSets.find((r) => r.name === set.name);
   if (state !== undefined && isBehind(state, members)) return [behind(scene, set.name)];
-  const refused = refusal(scene, set, members);
+  const refused = refusal(scene, set, members) ?? (needy.some(isDown) ? null : preflightHold(scene));
   if (refused !== null) return [renewal(scene, members), refused];
   // Nothing is done to a member nobody reports: unknown is not down.
   const known = needy.filter((v) => v.facts !== null);
@@ -323,6 +324,8 @@ function spared(
   members: readonly MemberView[],
   lacks = needOf(scene, view.member),
 ): Decision {
+  const unchecked = isDown(view) ? null : preflightHold(scene);
+  if (unchecked !== null) return unchecked;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return give(scene, view, lacks);
   // The spec allows the interruption, which a hand-over to nobody would not make shorter.
   if (isIndispensable(view, members) && leadsAlone(view, members)) return give(scene, view, lacks);
