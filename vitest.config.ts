@@ -4,6 +4,7 @@ const WITH_SERVERS = ['test/{e2e,real}/**/*.test.ts'];
 
 export default defineConfig({
   test: {
+    globalSetup: 'test/support/installMongodb.ts',
     // End-to-end tests mostly wait for processes, so two files at once fit two cores.
     maxWorkers: 2,
     // Time limits only end a broken test; benchmarks measure speed.

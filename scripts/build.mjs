@@ -14,6 +14,7 @@ rmSync('dist', { recursive: true, force: true });
 await build({
   input: {
     main: 'src/cli/main.ts',
+    communityWorker: 'src/agent/install/communityWorker.ts',
     readiness: 'src/agent/readiness.ts',
     mongod: 'src/simulator/process/mongod.ts',
     mongos: 'src/simulator/process/mongos.ts',

@@ -6,11 +6,11 @@ import { BelayError } from '../base/error.ts';
 import { VERSION_TIMEOUT } from './limits.ts';
 
 /** A version as `--version` prints it: `db version v8.0.32-14`. */
-const VERSION_LINE = /(?:db|mongos) version v(\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/;
+export const VERSION_LINE = /(?:db|mongos) version v(\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/;
 const VERSION_FOLDER = /^\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?$/;
 
 /** Programs an agent can run. */
-const PRODUCTS = ['mongod', 'mongos'] as const;
+export const PRODUCTS = ['mongod', 'mongos'] as const;
 
 export interface Executables {
   /** Product to versions found, newest look. */
@@ -20,12 +20,14 @@ export interface Executables {
 }
 
 /**
- * Looks in `BIN_DIR/<version>/bin`, then `BIN_DIR`, then PATH. What `--version` said is remembered as long as the file
+ * Looks in `BIN_DIR/<version>/bin`, then `BIN_DIR`, then PATH, then `<cache>/<version>/bin`.
+ * What `--version` said is remembered as long as the file
  * stays the same, so looking again is cheap; one that did not say it is asked again.
  */
 export function openExecutables(
   binDir: string | null,
   path: string = process.env['PATH'] ?? '',
+  caches: readonly string[] = [],
 ): Executables {
   const versions = new Map<string, Promise<string | null>>();
   const versionOf = (file: string): Promise<string | null> => {
@@ -39,7 +41,11 @@ export function openExecutables(
   };
   // Absolute: members start in folders of their own.
   const candidates = (product: string): readonly string[] =>
-    [...versioned(binDir, product), ...plain(binDir, path, product)]
+    [
+      ...versioned(binDir, product),
+      ...plain(binDir, path, product),
+      ...caches.flatMap((cache) => versioned(cache, product)),
+    ]
       .filter(isExecutable)
       .map((f) => resolve(f));
   const scan = async (product: string): Promise<ReadonlyMap<string, string>> => {
@@ -64,7 +70,7 @@ export function openExecutables(
       const there = [...byVersion.keys()].sort().join(', ') || 'none';
       throw new BelayError('NoExecutables', `no ${product} ${version} on this host (found: ${there})`, {
         retry: 'never',
-        fix: `Install it, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
+        fix: `Run belay install ${version}, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
       });
     },
   };

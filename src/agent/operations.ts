@@ -39,6 +39,8 @@ export interface OperationsOptions {
   readonly layout: Layout;
   readonly inventory: Inventory;
   readonly executables: Executables;
+  /** Installs the service's binary if it is missing and installation is on. */
+  readonly install?: (spec: ServiceSpec, progress: (message: string) => void) => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
   /** The service's process of this host, if it runs. */
@@ -121,8 +123,18 @@ export class Operations {
     this.#options.changed(id, clusterOf(entry.operation), facts);
   }
 
-  #carryOut(entry: Entry): Promise<Readonly<Record<string, string | number>>> {
+  /** Progress is not journalled: a restarted agent begins the installation again. */
+  #progress(entry: Entry, detail: string): void {
+    const facts: OperationFacts = { kind: 'running', detail };
+    this.#entries.set(entry.operation.id, { ...entry, facts });
+    this.#options.changed(entry.operation.id, clusterOf(entry.operation), facts);
+  }
+
+  async #carryOut(entry: Entry): Promise<Readonly<Record<string, string | number>>> {
     const { operation } = entry;
+    const { install } = this.#options;
+    if (install && 'spec' in operation)
+      await install(operation.spec, (detail) => this.#progress(entry, detail));
     switch (operation.kind) {
       case 'import':
         return this.#import(operation.spec, entry.place ?? this.#placeFor(operation.spec));
@@ -156,7 +168,10 @@ export class Operations {
   }
 
   #freePort(serviceId: string, wanted: number): number {
-    const used = portsInUse();
+    const used = new Set(portsInUse());
+    // An import that is still installing has a port but no service yet.
+    for (const { facts, place } of this.#entries.values())
+      if (facts.kind === 'running' && place !== null) used.add(place.port);
     for (let port = wanted; port < wanted + PORTS_TRIED; port++) {
       if (!used.has(port) && this.#sibling(serviceId, port) === null) return port;
     }

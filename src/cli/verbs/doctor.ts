@@ -2,9 +2,10 @@ import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { openExecutables } from '../../agent/executables.ts';
+import { mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../base/units.ts';
-import { findBuild } from '../../model/index.ts';
+import { resolveVersion } from '../../model/index.ts';
 import type { ApiList } from '../client.ts';
 import { type Context, structured } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -27,7 +28,7 @@ export async function doctor(
 ): Promise<void> {
   const findings = [
     nodeVersion(),
-    await executables(options.binDir),
+    await executables(options.binDir, context.io.env),
     disk(),
     homeWritable(),
     shell(context.io.env),
@@ -52,23 +53,24 @@ function nodeVersion(): Finding {
     : { level: 'problem', about: 'node', message, fix: 'needs Node 24: npm ci brings it along' };
 }
 
-async function executables(binDir: string | undefined): Promise<Finding> {
+async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): Promise<Finding> {
   const about = 'executables';
-  const { mongod = [] } = await openExecutables(binDir ?? null).found();
+  const { directories } = mongodbInstaller({ installSources: 'none' }, env);
+  const { mongod = [] } = await openExecutables(binDir ?? null, undefined, directories).found();
   if (mongod.length === 0)
     return {
       level: 'warning',
       about,
       message: 'no mongod found',
-      fix: 'install one, name its folder with --bin-dir, or use the simulator: belay up --simulate',
+      fix: 'run belay install 8.0, name a directory with --bin-dir, or use the simulator: belay up --simulate',
     };
   const message = `mongod ${mongod.join(', ')}`;
-  const unknown = mongod.filter((v) => findBuild(v) === undefined);
+  const unknown = mongod.filter((v) => resolveVersion(v).kind === 'refused');
   if (unknown.length === 0) return { level: 'ok', about, message };
   return {
     level: 'warning',
     about,
-    message: `${message}; not in the catalog: ${unknown.join(', ')}`,
+    message: `${message}; not supported: ${unknown.join(', ')}`,
     fix: 'see: belay catalog',
   };
 }

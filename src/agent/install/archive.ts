@@ -1,0 +1,107 @@
+/** Downloads, verifies and unpacks release archives from `http:`, `https:` and `file:` URLs. */
+import { createHash } from 'node:crypto';
+import { createReadStream, createWriteStream } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { unescape as percentDecode } from 'node:querystring';
+import { pipeline } from 'node:stream/promises';
+import { formatBytes, GIB, MIB, SECOND } from '../../base/units.ts';
+import type { InstallJob } from './source.ts';
+
+const MAX_ARCHIVE = 4 * GIB;
+const STALL_TIMEOUT = 30 * SECOND;
+
+/** Reads a URL in chunks. Its credentials are sent as basic authentication and never appear in an error. */
+async function* read(
+  url: URL,
+  limit: number,
+  signal: AbortSignal,
+  percent?: (done: number) => void,
+): AsyncGenerator<Uint8Array> {
+  const request = new AbortController();
+  const timer = setTimeout(
+    () => request.abort(new Error(`no data for ${STALL_TIMEOUT / SECOND} s`)),
+    STALL_TIMEOUT,
+  );
+  try {
+    const { body, size } = await open(url, AbortSignal.any([signal, request.signal]));
+    let received = 0;
+    for await (const chunk of body) {
+      timer.refresh();
+      received += chunk.length;
+      if (Math.max(size, received) > limit) throw new Error(`larger than ${formatBytes(limit)}`);
+      if (size >= received) percent?.(Math.floor((10 * received) / size) * 10);
+      yield chunk;
+    }
+  } catch (error) {
+    const { message, cause } = error as Error;
+    const reason = (cause instanceof Error && cause.message) || message;
+    throw new Error(`cannot read ${url.host}${url.pathname}: ${reason}`);
+  } finally {
+    clearTimeout(timer);
+    request.abort();
+  }
+}
+
+async function open(
+  url: URL,
+  signal: AbortSignal,
+): Promise<{ body: AsyncIterable<Uint8Array>; size: number }> {
+  if (url.protocol === 'file:') return { body: createReadStream(url, { signal }), size: 0 };
+  const login = Buffer.from(percentDecode(`${url.username}:${url.password}`)).toString('base64');
+  const headers = url.username + url.password === '' ? {} : { authorization: `Basic ${login}` };
+  const response = await fetch(`${url.origin}${url.pathname}`, { headers, signal });
+  if (!response.ok || response.body === null) throw new Error(`HTTP ${response.status}`);
+  return { body: response.body, size: Number(response.headers.get('content-length')) };
+}
+
+interface Checksum {
+  readonly sha256: string;
+  readonly file: string;
+}
+
+/** Reads a file in the output format of `sha256sum`. */
+export async function readChecksums(
+  url: URL,
+  signal: AbortSignal,
+): Promise<readonly [Checksum, ...Checksum[]]> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of read(url, MIB, signal)) chunks.push(chunk);
+  const lines = Buffer.concat(chunks)
+    .toString()
+    .matchAll(/^([0-9a-f]{64})\b[ \t*]*(.*)$/gim);
+  const [first, ...rest] = [...lines].map(([, sum = '', file = '']) => ({
+    sha256: sum.toLowerCase(),
+    file: basename(file.trim()),
+  }));
+  if (first === undefined) throw new Error(`${basename(url.pathname)} contains no SHA-256 checksum`);
+  return [first, ...rest];
+}
+
+/** Unpacks a tar archive with one top-level directory into the job's target, after checking its SHA-256 if one is given. */
+export async function installArchive(url: URL, sha256: string | null, job: InstallJob): Promise<void> {
+  const name = basename(url.pathname);
+  const file = `${job.target}.archive`;
+  const hash = createHash('sha256');
+  job.progress(`fetching ${name}`);
+  await pipeline(async function* () {
+    for await (const chunk of read(url, MAX_ARCHIVE, job.signal, (done) =>
+      job.progress(`fetching ${name}, ${done} %`),
+    )) {
+      hash.update(chunk);
+      yield chunk;
+    }
+  }, createWriteStream(file));
+  const actual = hash.digest('hex');
+  if (sha256 !== null && actual !== sha256)
+    throw new Error(`checksum mismatch: ${name} has SHA-256 ${actual}, expected ${sha256}`);
+  job.progress('unpacking');
+  await mkdir(job.target);
+  const { extract } = await import('tar');
+  await extract({ file, cwd: job.target, strip: 1, strict: true, preserveOwner: false }).catch(
+    (error: Error) => {
+      throw new Error(`cannot unpack ${name}: ${error.message}`);
+    },
+  );
+  await rm(file);
+}
