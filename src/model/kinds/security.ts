@@ -26,7 +26,7 @@ const tlsSchema = z.strictObject({
   ca: nameText('orders-ca')
     .optional()
     .describe(
-      'Secret or config map with the CA (entry ca-pem) of supplied certificates. By default the CA of this installation.',
+      'Secret or config map with the CA (entry ca-pem) of supplied certificates. By default Belay creates a CA for the database.',
     ),
   certsSecretPrefix: nameText('prod')
     .optional()
