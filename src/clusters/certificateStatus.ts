@@ -32,14 +32,20 @@ export function certificateCondition(scene: Scene, all: readonly MemberView[]): 
   if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
   const work = underWay(scene, all);
+  const rotate = `belay rotate ca ${desired.name}${desired.namespace === 'default' ? '' : ` -n ${desired.namespace}`}`;
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= CERTIFICATE_RENEWAL && authority - leaf.at < DAY) {
-    const fix = 'no certificate can outlive it: replace it with belay rotate ca';
+    const fix = `no certificate can outlive it: replace it with ${rotate}`;
     return ending('the certificate authority', authority, now, work ?? fix);
   }
   if (leaf.at - now <= CERTIFICATE_RENEWAL) return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
-  return work === null ? draft('True', 'Valid', until) : draft('True', 'Rotating', `${until}; ${work}`);
+  const advice = observed.authority?.shared
+    ? `; shares the control-plane CA, get its own with ${rotate}`
+    : '';
+  return work === null
+    ? draft('True', 'Valid', until + advice)
+    : draft('True', 'Rotating', `${until}; ${work}`);
 }
 
 /** What each member presents as its agent tells it; of a silent one, what it was given. */

@@ -458,7 +458,7 @@ export interface HandOverRequest {
   readonly mode: 'strong' | 'weak' | 'force' | 'smart';
 }
 
-/** The installation's certificate authority as clusters need to know it (S12). */
+/** The CA that signs a database's certificates. */
 export interface Authority {
   /** Identity of the bundle that everybody is to trust now. */
   readonly trust: string;
@@ -468,6 +468,8 @@ export interface Authority {
   readonly notAfter: Millis;
   /** It is being replaced: whoever's trust is not known has to be given the new one. */
   readonly rotating: boolean;
+  /** This is the control-plane CA, which databases created by Belay 0.1.0 use. */
+  readonly shared?: boolean;
 }
 
 export interface ObservedHost {

@@ -145,6 +145,7 @@ class StoredAuthority implements ReplaceableAuthority {
       issuer: prints[0] as string,
       notAfter: (certificates[0] as X509Certificate).validToDate.getTime(),
       rotating: trusted.length > 1,
+      shared: this.#options.prefix === CONTROL_PLANE.prefix,
     };
     for (const listener of this.#listeners) listener();
   }
