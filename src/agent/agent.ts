@@ -15,12 +15,15 @@ import { type Executables, openExecutables } from './executables.ts';
 import { readJson, writeJson } from './files.ts';
 import { readHostFacts } from './hostFacts.ts';
 import { type IdentityKeeper, identityFacts, keepRenewed, loadOrJoin, type Membership } from './identity.ts';
+import type { Installer } from './install/installer.ts';
 import { Inventory } from './inventory.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { takeLock } from './lock.ts';
 import { Member } from './member.ts';
 import { Operations } from './operations.ts';
+import { Preflights } from './preflight.ts';
+import { quiesceMillis } from './quiesce.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */
@@ -37,6 +40,8 @@ export interface AgentOptions {
   readonly caFingerprint?: string | null;
   /** Where server executables lie; PATH is looked at too. */
   readonly binDir?: string | null;
+  /** Installs missing versions; the agent closes it. Without one, the installation cache is not used either. */
+  readonly installer?: Installer | null;
   /** Addresses members listen on when their snapshot says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
@@ -47,6 +52,8 @@ export interface AgentOptions {
 export interface RunningAgent {
   /** Addresses of the control planes connected now. */
   connected(): readonly string[];
+  /** Looks for new executables now instead of at the next interval. */
+  rescan(): Promise<void>;
   /** Lets go of everything; members run on (fail-static). `stopMembers` ends them first, for a demo that leaves nothing. */
   close(options?: { readonly stopMembers?: boolean }): Promise<void>;
 }
@@ -57,6 +64,8 @@ export interface RunningAgent {
  * `JoinTokenMissing`, refused tokens, `CaMismatch` (all never).
  */
 export async function runAgent(options: AgentOptions): Promise<RunningAgent> {
+  // An invalid setting fails now, not when the first member starts.
+  quiesceMillis();
   const agent = new Agent(options);
   try {
     await agent.open();
@@ -92,7 +101,7 @@ class Agent implements RunningAgent {
     this.#layout = openLayout(options.dataDir);
     this.#release = takeLock(this.#layout.lock);
     this.#inventory = new Inventory(this.#layout, options.name);
-    this.#executables = openExecutables(options.binDir ?? null);
+    this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
     this.#operations = new Operations({
       host: options.name,
       layout: this.#layout,
@@ -100,6 +109,7 @@ class Agent implements RunningAgent {
       executables: this.#executables,
       clock: this.#clock,
       log: this.#log,
+      install: (spec, progress) => this.#install(spec, progress),
       runningPid: (serviceId) => this.#members.get(serviceId)?.pid ?? null,
       serviceChanged: (serviceId) => this.#serviceChanged(serviceId),
       stopService: (serviceId) => this.#stopService(serviceId),
@@ -117,6 +127,7 @@ class Agent implements RunningAgent {
     await this.#readHost();
     await this.#firstLooks();
     this.#connect(this.#membership);
+    this.#probe();
     this.#tick();
   }
 
@@ -177,7 +188,14 @@ class Agent implements RunningAgent {
   }
 
   #handlers(): AgentHandlers {
+    const preflights = new Preflights({
+      executables: this.#executables,
+      install: (inputs, progress) => this.#install(inputs, progress),
+      scratch: this.#layout.trash,
+      clock: this.#clock,
+    });
     return {
+      preflight: (inputs) => preflights.ask(inputs),
       publish: async (serviceId, snapshot, { unlessPrimary = false }) => {
         const member = this.#member(serviceId);
         if (unlessPrimary) await member.refusePrimary();
@@ -204,7 +222,10 @@ class Agent implements RunningAgent {
       serviceId,
       paths: this.#layout.service(serviceId),
       inventory: this.#inventory,
-      executables: this.#executables,
+      executables: {
+        ...this.#executables,
+        find: (product, version) => this.#findOrRestore(product, version),
+      },
       bindIp: this.#options.bindIp ?? null,
       clock: this.#clock,
       log: this.#log,
@@ -233,6 +254,41 @@ class Agent implements RunningAgent {
     this.#connection?.memberChanged(serviceId);
   }
 
+  // ── binaries ───────────────────────────────────────────────────────────────────────────────────────────────────
+
+  async #install(
+    { product, version }: { readonly product: string; readonly version: string },
+    progress?: (message: string) => void,
+  ): Promise<void> {
+    const { installer } = this.#options;
+    if (!installer?.sources.length || (await this.#executables.found())[product]?.includes(version)) return;
+    this.#log.info('installed', { version, directory: await installer.install(version, progress) });
+    await this.#readHost();
+  }
+
+  /** If the cache was deleted, this start fails and a later one finds the binary installed again. */
+  async #findOrRestore(product: string, version: string): Promise<string> {
+    try {
+      return await this.#executables.find(product, version);
+    } catch (failure) {
+      this.#install({ product, version }).catch((error) =>
+        this.#log.warn('install', { error: String(error) }),
+      );
+      throw failure;
+    }
+  }
+
+  rescan(): Promise<void> {
+    return this.#readHost();
+  }
+
+  #probe(): void {
+    this.#options.installer
+      ?.probe()
+      .then(() => (this.#abort.signal.aborted ? undefined : this.#readHost()))
+      .catch((failure) => this.#log.warn('host facts', { error: String(failure) }));
+  }
+
   // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #tick(): void {
@@ -245,15 +301,23 @@ class Agent implements RunningAgent {
         }
       }
       void this.#readHost().catch((failure) => this.#log.warn('host facts', { error: String(failure) }));
+      this.#probe();
       this.#tick();
     });
   }
 
   async #readHost(): Promise<void> {
-    const { name, address, labels = {} } = this.#options;
+    const { name, address, labels = {}, installer } = this.#options;
     const executables = await this.#executables.found();
     const read = readHostFacts(
-      { name, address, labels, executables, dataDir: this.#layout.root },
+      {
+        name,
+        address,
+        labels,
+        executables,
+        installable: installer ? installer.installable : [],
+        dataDir: this.#layout.root,
+      },
       this.#host,
     );
     const host = this.#membership === null ? read : { ...read, identity: identityFacts(this.#membership) };
@@ -273,6 +337,7 @@ class Agent implements RunningAgent {
     this.#cancelTick();
     for (const cancel of this.#cancels.splice(0)) cancel();
     this.#connection?.close();
+    await this.#options.installer?.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     for (const member of members) member.close();

@@ -12,6 +12,7 @@ export interface HostFactsOptions {
   readonly dataDir: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly executables: Readonly<Record<string, readonly string[]>>;
+  readonly installable: readonly string[] | null;
 }
 
 /** Reads the machine's facts; what was told before keeps small changes of free space from being told again. */
@@ -29,6 +30,7 @@ export function readHostFacts(options: HostFactsOptions, told: HostFacts | null)
     diskFreeBytes: space?.freeBytes ?? 0,
     fingerprint: fingerprint(),
     executables: options.executables,
+    installable: options.installable,
     labels: options.labels,
   };
 }

@@ -3,6 +3,7 @@ import type { BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { HostFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
+import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Clock, HostOperation, Log, Proviso } from '../engine/ports.ts';
 import { ControlPlaneLink } from './clientLink.ts';
 import type { MemberItem } from './facts.ts';
@@ -20,6 +21,7 @@ export interface AgentHandlers {
   /** Resolves when the operation is journalled; it then goes on by itself. */
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;
+  preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
   /** Gets a new certificate and bundle now; resolves when they are kept. */
   renewIdentity(): Promise<void>;
   services(): readonly ServiceFacts[];

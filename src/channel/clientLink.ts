@@ -222,6 +222,8 @@ export class ControlPlaneLink {
         return ask.fence === undefined
           ? handlers.operation(ask.id)
           : fences.pass(ask.fence, async () => handlers.operation(ask.id));
+      case 'preflight':
+        return handlers.preflight?.(ask.inputs);
       case 'services':
         return handlers.services();
       case 'renewIdentity':

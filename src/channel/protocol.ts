@@ -11,6 +11,7 @@ import { type Secret, secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { HostFacts, OperationFacts } from '../clusters/facts.ts';
 import type { Login, ManagedUser, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
+import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Fence, HostOperation, Proviso } from '../engine/ports.ts';
 import { type MemberItem, ownerShape } from './facts.ts';
 import * as is from './shape.ts';
@@ -75,6 +76,7 @@ export type AgentAsk =
     }
   | { readonly method: 'startOperation'; readonly operation: HostOperation; readonly fence: Fence }
   | { readonly method: 'operation'; readonly id: string; readonly fence?: Fence }
+  | { readonly method: 'preflight'; readonly inputs: SnapshotInputs }
   | { readonly method: 'services' }
   /** The authority changes: it is to get another certificate and bundle by `renew`. */
   | { readonly method: 'renewIdentity' };
@@ -307,6 +309,14 @@ const paramShapes: Readonly<Record<AgentAsk['method'], is.Shape>> = {
   }),
   startOperation: is.object({ operation: operationShape, fence }),
   operation: is.object({ id: is.text, fence: is.optional(fence) }),
+  preflight: is.object({
+    inputs: is.object({
+      product: is.oneOf('mongod', 'mongos'),
+      version: is.text,
+      bindIp: is.list(is.text),
+      userConfig: is.map,
+    }),
+  }),
   services: is.anything,
   renewIdentity: is.anything,
 };

@@ -9,6 +9,7 @@ import { asBelayError, BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { OperationFacts, ServiceFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
+import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type {
   AgentChange,
   Agents,
@@ -170,6 +171,10 @@ class ChannelServer implements AgentServer {
   async operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts> {
     const ask = { method: 'operation', id: operationId } as const;
     return readOperationFacts(await this.#look(host, fence === undefined ? ask : { ...ask, fence }));
+  }
+
+  async preflight(host: string, inputs: SnapshotInputs): Promise<OperationFacts> {
+    return readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
   }
 
   async services(host: string): Promise<readonly ServiceFacts[]> {

@@ -1,24 +1,30 @@
-/** `belay demo`: the whole path on one machine with the simulator, and nothing left behind. */
+/** `belay demo`: the whole path on one machine. Only the installed MongoDB binaries are kept. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MongoClient } from 'mongodb';
+import { INSTALL_TIMEOUT, type Installer } from '../agent/install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { formatDuration } from '../base/units.ts';
+import { distributionOf } from '../model/index.ts';
 import { ApiClient, type ApiObject, listAll, objectPath } from './client.ts';
 import { type Context, kindOf } from './context.ts';
 import type { Io } from './io.ts';
 import { type Terminal, terminalOf } from './output.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';
 import { follow } from './progress.ts';
-import { type Local, SIMULATOR_BIN, startLocal, untilSignal } from './up.ts';
+import { statusOf } from './rows.ts';
+import { type Local, offerProfile, simulatedBuilds, startLocal, untilSignal } from './up.ts';
 import { apply } from './verbs/apply.ts';
 import { keepCa, withCa } from './verbs/connect.ts';
 import { goalTest } from './verbs/wait.ts';
 
-export interface DemoOptions {
+export interface DemoOptions extends InstallFlags {
+  readonly simulate?: boolean;
   readonly filename?: string;
   readonly once?: boolean;
   readonly color?: boolean;
@@ -29,47 +35,83 @@ const EXAMPLE = fileURLToPath(new URL('../../examples/replica-set.yaml', import.
 const READY_WITHIN = 180_000;
 const GONE_WITHIN = 120_000;
 
-/** The verb. */
-export async function demo(options: DemoOptions, io: Io): Promise<void> {
+/** No real binary can be had for one of the demo's databases. */
+class NoBinary extends Error {}
+
+/** Runs on real MongoDB, and starts over on the simulator if no binary can be had. */
+export async function demo(options: DemoOptions, given: Io): Promise<void> {
+  const io = withReplayableInput(given);
   const terminal = terminalOf(io, options.color === false);
-  // The stand-ins need not wait for drivers to notice, as servers do for 15 s: a demo ends when it is told to.
+  // The demo has no clients that need time to notice a shutdown.
   process.env['BELAY_SIM_SHUTDOWN_MILLIS'] ??= '500';
+  process.env['BELAY_QUIESCE_MILLIS'] ??= '500';
+  terminal.err('Belay demo · everything below runs on this machine; its data is removed on exit');
+  try {
+    await run(options, terminal, io);
+  } catch (error) {
+    if (!(error instanceof NoBinary)) throw error;
+    terminal.err(`\n  Falling back to the simulator: ${error.message}`);
+    await run({ ...options, simulate: true }, terminal, io);
+  }
+}
+
+/** The fallback reads `-f -` a second time. */
+function withReplayableInput(io: Io): Io {
+  let input: ReturnType<Io['stdin']> | undefined;
+  return { ...io, stdin: (...args) => (input ??= io.stdin(...args)) };
+}
+
+async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<void> {
   const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-demo-'));
-  terminal.err('Belay demo · everything below runs on this machine and is removed on exit');
-  terminal.err('  MongoDB executables   the simulator (a stand-in, not MongoDB)');
+  terminal.err(
+    `  MongoDB executables   ${options.simulate ? 'the simulator (a stand-in, not MongoDB)' : 'real MongoDB, installed if missing'}`,
+  );
+  let installer: Installer | null = null;
   const before = readProfile();
+  const ended = new AbortController();
   let local: Local | null = null;
   const { stopped, release } = untilSignal();
   try {
+    installer = options.simulate ? null : mongodbInstaller(options, io.env, scratch);
     local = await startLocal({
       dataDir: scratch,
       listen: '127.0.0.1:0',
       agentListen: '127.0.0.1:0',
-      binDir: SIMULATOR_BIN,
+      binDir: options.simulate ? simulatedBuilds(scratch) : null,
+      installer,
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),
     });
     terminal.err(`  control plane         ${local.server.url}   state in a scratch folder`);
-    const shown = show(contextFor(local, terminal, io), options);
+    const shown = show(contextFor(local, terminal, io, ended.signal), options, local, scratch);
     // Ctrl-C ends the story wherever it is; how that story would have ended is of no interest then.
     shown.catch(() => undefined);
     const outcome = await Promise.race([shown, stopped.then(() => 'interrupted' as const)]);
     if (outcome !== 'interrupted' && !options.once) {
-      writeProfile({ server: local.server.url, tokenFile: local.server.tokenFile });
+      offerProfile({ server: local.server.url, tokenFile: local.server.tokenFile }, io.env, terminal);
       terminal.err('  Ctrl-C stops and cleans up');
       await stopped;
     }
+  } catch (error) {
+    throw error instanceof NoBinary
+      ? new NoBinary([error.message, ...(installer?.problems ?? [])].join('\n    '))
+      : error;
   } finally {
     // From now on a second Ctrl-C ends the process; cleaning up is what is left to do.
     release();
+    ended.abort();
+    await installer?.close();
     await cleanUp(local, scratch, terminal, io);
     if (local !== null) removeProfile(local.server.url);
     if (before !== null && readProfile() === null) writeProfile(before);
   }
 }
 
-async function show(context: Context, options: DemoOptions): Promise<'shown'> {
+async function show(context: Context, options: DemoOptions, local: Local, scratch: string): Promise<'shown'> {
   const started = Date.now();
+  // Without a host, a database would be reported as blocked.
+  while (local.agent.connected().length === 0 && Date.now() - started < READY_WITHIN)
+    await sleep(20, undefined, { signal: context.io.interrupted() });
   const { terminal } = context;
   const file = options.filename ?? EXAMPLE;
   const silent = { ...context, terminal: { ...terminal, out: () => undefined } };
@@ -77,6 +119,14 @@ async function show(context: Context, options: DemoOptions): Promise<'shown'> {
   const clusters = applied.filter((o) => o.kind === 'MongoDB');
   if (clusters.length === 0)
     throw new BelayError('Usage', `${file} holds no MongoDB document`, { retry: 'never' });
+  if (options.simulate) {
+    const versions = clusters.map(({ spec }) => String(spec['version']));
+    simulatedBuilds(
+      scratch,
+      versions.filter((version) => distributionOf(version) !== undefined),
+    );
+    await local.agent.rescan();
+  }
   for (const { metadata, spec } of clusters) {
     const { namespace, name } = metadata;
     const what = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
@@ -85,20 +135,42 @@ async function show(context: Context, options: DemoOptions): Promise<'shown'> {
       kind: await kindOf('mongodb'),
       namespace,
       name,
-      timeoutMillis: READY_WITHIN,
-      reached: goalTest('Ready'),
+      timeoutMillis: READY_WITHIN + (options.simulate ? 0 : INSTALL_TIMEOUT),
+      reached: (object) => isReady(object, options),
       goal: `Ready of ${name}`,
     });
     terminal.err(`  ${'─'.repeat(58)}`);
     terminal.err(`  Ready in ${formatDuration(Date.now() - started)}`);
     if (ready === null) continue;
-    await proveIt(context, ready);
+    await proveIt(context, ready, scratch);
     if (!options.once) sayNext(context, ready);
   }
   return 'shown';
 }
 
-function contextFor(local: Local, terminal: Terminal, io: Io): Context {
+/** Throws when the database has no binary or, with `--once`, is blocked for another reason. */
+function isReady(object: ApiObject | null, { simulate, once }: DemoOptions): boolean {
+  if (object === null || !goalTest('Blocked')(object)) return goalTest('Ready')(object);
+  const { reason = 'Blocked', message = '' } =
+    statusOf(object).conditions?.find(({ type }) => type === 'Blocked') ?? {};
+  if (reason === 'NoExecutables') {
+    // The simulator gets a version outside the catalog only after the document is applied.
+    if (simulate) return false;
+    throw new NoBinary(message);
+  }
+  if (once)
+    throw new BelayError('DemoFailed', `${object.metadata.name} is blocked (${reason}): ${message}`, {
+      retry: 'never',
+    });
+  return false;
+}
+
+function contextFor(
+  local: Local,
+  terminal: Terminal,
+  io: Io,
+  ended: AbortSignal = new AbortController().signal,
+): Context {
   const token = new Secret(readFileSync(local.server.tokenFile, 'utf8').trim());
   return {
     client: new ApiClient(local.server.url, token),
@@ -107,7 +179,7 @@ function contextFor(local: Local, terminal: Terminal, io: Io): Context {
     output: 'table',
     quiet: false,
     // Ctrl-C is the demo's own: cleaning up goes on to its end.
-    io: { ...io, interrupted: () => new AbortController().signal },
+    io: { ...io, interrupted: () => ended },
     now: () => Date.now(),
   };
 }
@@ -126,7 +198,7 @@ const APP = (cluster: ApiObject) => ({
 });
 
 /** Writes and reads a document through the official driver: TLS, SCRAM-SHA-256, majority. */
-async function proveIt(context: Context, cluster: ApiObject): Promise<void> {
+async function proveIt(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
   const { terminal } = context;
   const { namespace, name } = cluster.metadata;
   await context.client.request('POST', '/api/v1/apply', { body: APP(cluster) });
@@ -146,7 +218,10 @@ async function proveIt(context: Context, cluster: ApiObject): Promise<void> {
     `${objectPath('mongodb', namespace, name)}/connection`,
     { body: { user: `${name}-app` } },
   );
-  const uri = withCa(connection, connection.tls ? keepCa(connection.caPem) : null);
+  const uri = withCa(
+    connection,
+    connection.tls ? keepCa(connection.caPem, { XDG_CACHE_HOME: scratch }) : null,
+  );
   const client = new MongoClient(uri, { serverSelectionTimeoutMS: 20_000 });
   try {
     const collection = client

@@ -1,6 +1,7 @@
 /** `belay server` and `belay agent`: the processes on their own. Logs go to stderr as JSON lines. */
 import os from 'node:os';
 import { runAgent } from '../agent/index.ts';
+import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
@@ -43,7 +44,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
   await running.close();
 }
 
-export interface AgentVerbOptions {
+export interface AgentVerbOptions extends InstallFlags {
   readonly data: string;
   readonly server?: readonly string[];
   readonly joinToken?: string;
@@ -67,6 +68,7 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
     ...(token === undefined ? {} : { joinToken: new Secret(token) }),
     ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
     ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
+    installer: mongodbInstaller(options, process.env, options.data),
     labels: labelsOf(options.label),
     log,
   });

@@ -140,7 +140,7 @@ const HELP: Partial<Help> = {
 
 const FOOTER = `
 All verbs take -n NAMESPACE, -o table|wide|json|yaml|name, --server URL, --token TOKEN, --ca-file FILE,
---no-color and -q, before or behind the verb. Begin with: belay demo   or   belay up --simulate`;
+--no-color and -q, before or behind the verb. Begin with: belay demo   or   belay up`;
 
 // ── look ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -369,19 +369,35 @@ function withStore<T extends { readonly store?: string }>(options: T, io: Io): T
   return store === undefined ? options : { ...options, store };
 }
 
+const installing = (command: Command): Command =>
+  command
+    .option(
+      '--install-sources <list>',
+      'where to get missing MongoDB versions, in order, or none (else BELAY_INSTALL_SOURCES, or mirror,conda,vendor)',
+    )
+    .option(
+      '--install-mirror <url|dir>',
+      'release archives with a SHA256SUMS file (else BELAY_INSTALL_MIRROR)',
+    );
+
 function processVerbs(program: Command, io: Io): void {
-  listen(program.command('up').description('control plane and a local agent in one go'))
+  installing(program.command('install'))
+    .description('install a MongoDB version on this machine')
+    .argument('<version>', 'an exact version such as 8.0.23, or a series such as 8.0')
+    .option('--archive <file>', 'install from this release archive')
+    .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
+  listen(installing(program.command('up')).description('control plane and a local agent in one go'))
     .option('--data <dir>', 'where everything is kept (else ~/.local/share/belay)')
     .option('--bin-dir <dir>', 'MongoDB executables: VERSION/bin/mongod, or mongod')
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--address <name>', 'name under which members on this machine are reached', 'localhost')
     .option('--no-color', 'no colours')
     .action(async (o) => (await import('./up.ts')).up(withStore(o, io), io));
-  program
-    .command('demo')
-    .description('a control plane, the simulator and a replica set in a scratch folder; removed on exit')
+  installing(program.command('demo'))
+    .description('a control plane and a replica set in a scratch folder; removed on exit')
     .option('-f, --filename <file>', 'document to apply')
     .option('--once', 'show that it works, then stop everything')
+    .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'no colours')
     .action(async (o) => (await import('./demo.ts')).demo(o, io));
   listen(program.command('server').description('the control plane on its own'))
@@ -393,8 +409,7 @@ function processVerbs(program: Command, io: Io): void {
       'addresses agents reach this control plane at, if not the one it listens on',
     )
     .action(async (o) => (await import('./processes.ts')).server(withStore(o, io)));
-  program
-    .command('agent')
+  installing(program.command('agent'))
     .description('the agent on a host')
     .requiredOption('--data <dir>', 'where members, volumes and the identity are kept')
     .option('--server <url...>', 'agent addresses of the control planes, for the first start')

@@ -1,10 +1,12 @@
 /** `belay up`: control plane and a local agent in one process. Databases it started go on when it stops (fail-static). */
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { openExecutables } from '../agent/executables.ts';
 import { type RunningAgent, runAgent } from '../agent/index.ts';
+import type { Installer } from '../agent/install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { CATALOG } from '../model/index.ts';
@@ -19,10 +21,10 @@ import {
 import type { Io } from './io.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { type Terminal, terminalOf } from './output.ts';
-import { writeProfile } from './profile.ts';
+import { type Profile, writeProfile } from './profile.ts';
 import { ownVersion } from './version.ts';
 
-export interface UpOptions extends MaintenanceListen {
+export interface UpOptions extends MaintenanceListen, InstallFlags {
   readonly data?: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -34,7 +36,7 @@ export interface UpOptions extends MaintenanceListen {
 }
 
 /** Where the simulator's stand-ins are. */
-export const SIMULATOR_BIN = fileURLToPath(new URL('../../simulator/bin', import.meta.url));
+const SIMULATOR_BIN = fileURLToPath(new URL('../../simulator/bin', import.meta.url));
 
 /** A control plane and its local agent. */
 export interface Local {
@@ -51,6 +53,8 @@ export interface LocalOptions {
   readonly store?: string | undefined;
   /** Null: executables on PATH. */
   readonly binDir: string | null;
+  /** Null for the simulator. */
+  readonly installer: Installer | null;
   readonly address: string;
   readonly logFile: string;
   readonly maintenance?: ServerOptions['maintenance'];
@@ -85,6 +89,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
         ? {}
         : { joinToken: new Secret(invitation.token), caFingerprint: invitation.caFingerprint }),
       binDir: options.binDir,
+      installer: options.installer,
       labels: {},
       log,
     });
@@ -106,9 +111,9 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
  * A folder in which the simulator stands in for every build of the catalog, as if all were installed: it plays the
  * version of the folder it is called by. The links are made anew, since the program may have moved since the last time.
  */
-export function simulatedBuilds(dataDir: string): string {
+export function simulatedBuilds(dataDir: string, extra: readonly string[] = []): string {
   const folder = path.join(dataDir, 'simulator');
-  for (const { version } of CATALOG) {
+  for (const version of [...CATALOG.map((build) => build.version), ...extra]) {
     const bin = path.join(folder, version, 'bin');
     mkdirSync(bin, { recursive: true, mode: 0o700 });
     for (const program of ['mongod', 'mongos']) {
@@ -120,32 +125,46 @@ export function simulatedBuilds(dataDir: string): string {
   return folder;
 }
 
-/** What to run: the simulator when it was asked for, the given folder, or what is on PATH (null). `NoExecutables`. */
-export async function chooseBinDir(
-  options: Pick<UpOptions, 'binDir' | 'simulate'>,
+/** Where the agent gets its executables. Throws `NoExecutables` when there are none and installation is off. */
+async function chooseBinaries(
+  options: UpOptions,
   dataDir: string,
+  env: Io['env'],
   terminal: Terminal,
-): Promise<string | null> {
+): Promise<Pick<LocalOptions, 'binDir' | 'installer'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator, as asked (a stand-in, not MongoDB)');
-    return simulatedBuilds(dataDir);
+    return { binDir: simulatedBuilds(dataDir), installer: null };
   }
   const binDir = options.binDir === undefined ? null : path.resolve(options.binDir);
-  const { mongod = [] } = await openExecutables(binDir).found();
-  if (mongod.length > 0) {
-    terminal.err(
-      `MongoDB executables   mongod ${mongod.join(', ')} ${binDir === null ? 'on PATH' : `for ${binDir}`}`,
+  if (binDir === null) refuseSimulatorData(dataDir);
+  const installer = mongodbInstaller(options, env, path.join(dataDir, 'agent'));
+  const { mongod = [] } = await openExecutables(binDir, undefined, installer.directories).found();
+  const sources = installer.sources.map(({ name }) => name).join(', ');
+  if (mongod.length === 0 && sources === '')
+    throw new BelayError(
+      'NoExecutables',
+      `no mongod found in ${binDir ?? installer.directories[0]} or on PATH, and installation is turned off`,
+      {
+        retry: 'never',
+        fix: 'name a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
+      },
     );
-    return binDir;
-  }
-  throw new BelayError(
-    'NoExecutables',
-    `no mongod found ${binDir === null ? 'on PATH' : `in ${binDir} or on PATH`}`,
-    {
-      retry: 'never',
-      fix: 'install Percona Server for MongoDB, name its folder with --bin-dir, or try the simulator: belay up --simulate',
-    },
+  const installed = mongod.length === 0 ? 'none yet' : `mongod ${mongod.join(', ')}`;
+  terminal.err(
+    `MongoDB executables   ${installed}${sources === '' ? '' : `; missing versions are installed from ${sources}`}`,
   );
+  return { binDir, installer };
+}
+
+/** A real mongod would start as an empty member on a volume that the simulator wrote. */
+function refuseSimulatorData(dataDir: string): void {
+  if (!existsSync(path.join(dataDir, 'simulator'))) return;
+  if (globSync('agent/volumes/*/data/sim-data.*', { cwd: dataDir }).length === 0) return;
+  throw new BelayError('NoExecutables', `${dataDir} holds simulated databases, which MongoDB cannot open`, {
+    retry: 'never',
+    fix: 'keep using them with belay up --simulate, or choose another directory with --data',
+  });
 }
 
 /** The verb. Runs until it is told to stop. */
@@ -158,7 +177,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
         'belay',
       ),
   );
-  const binDir = await chooseBinDir(options, dataDir, terminal);
+  const binaries = await chooseBinaries(options, dataDir, io.env, terminal);
   const { listen, agentListen, store, address } = options;
   const logFile = path.join(dataDir, 'belay.log');
   const local = await startLocal({
@@ -166,14 +185,14 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
     listen,
     agentListen,
     store,
-    binDir,
+    ...binaries,
     address,
     logFile,
     ...maintenanceOf(options),
   });
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
   const tls = url.startsWith('https:');
-  writeProfile({ server: url, tokenFile, ...(tls ? { caFile } : {}) }, io.env);
+  offerProfile({ server: url, tokenFile, ...(tls ? { caFile } : {}) }, io.env, terminal);
   terminal.out(`control plane   ${url}`);
   terminal.out(`agents          ${agentUrls.join(' ')}`);
   if (maintenancePort !== null)
@@ -191,6 +210,16 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   await untilSignal().stopped;
   terminal.err('stopping; databases go on');
   await local.close();
+}
+
+/** Saves the profile for other terminals or, without a writable home, prints the settings that replace it. */
+export function offerProfile(profile: Profile, env: Io['env'], terminal: Terminal): void {
+  try {
+    writeProfile(profile, env);
+  } catch (error) {
+    terminal.err(`cannot save the profile (${(error as Error).message}); in other terminals, run:`);
+    terminal.err(`  export BELAY_SERVER=${profile.server} BELAY_TOKEN=$(cat '${profile.tokenFile}')`);
+  }
 }
 
 /**

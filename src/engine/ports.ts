@@ -6,6 +6,7 @@ import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../clusters/snapshot.ts';
+import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Authority, Capabilities } from '../clusters/types.ts';
 
 // ── clock and log ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -339,6 +340,8 @@ export interface Agents {
    */
   operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts>;
   services(host: string): Promise<readonly ServiceFacts[]>;
+  /** Has the host install this version and check this configuration. Touches no member, and is repeated to poll. */
+  preflight?(host: string, inputs: SnapshotInputs): Promise<OperationFacts>;
   /** Something about a host, a member or an operation changed. */
   onChange(listener: (change: AgentChange) => void): () => void;
 }

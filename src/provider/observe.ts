@@ -21,6 +21,7 @@ import {
   type State,
   serviceHostname,
 } from '../clusters/index.ts';
+import { preflightsNeeded } from '../clusters/planners/preflight.ts';
 import type { Gate } from '../engine/gate.ts';
 import type { Informer } from '../engine/informer.ts';
 import type { Agents, Clock, Fence, HostReport, Platform, StoredObject } from '../engine/ports.ts';
@@ -28,6 +29,7 @@ import type { Subject } from '../engine/provider.ts';
 import { memberKey } from '../maintenance/index.ts';
 import type { Credentials } from './credentials.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
+import { readPreflights } from './preflight.ts';
 import type { Returning } from './returning.ts';
 import type { ServiceLists } from './services.ts';
 import {
@@ -81,11 +83,14 @@ export async function observe(
   everywhere = false,
 ): Promise<Reading> {
   const { object, state } = cluster;
+  // A preview must not start an installation.
+  const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();
   const wanted = deps.operationIndex.open(object);
   const placing = everywhere || unplaced(state) || wanted.some(looksForPlace);
   const silent = silentAbout(deps.agents, state);
-  const [started, lost, first, users] = await Promise.all([
+  const [preflights, started, lost, first, users] = await Promise.all([
+    checks,
     readOperations(deps, state),
     lostOperations(deps, cluster),
     needsServices(cluster) || placing || silent.size > 0
@@ -99,6 +104,7 @@ export async function observe(
     members: state.members.map((member) => readMember(deps.agents, member)),
     services: platform?.ours ?? null,
     operations,
+    preflights,
     hosts: readHosts(deps, cluster, platform?.lists ?? null, placing),
     users: users.flatMap(plannedUser),
     capabilities: deps.platform.capabilities,
@@ -129,6 +135,7 @@ export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null 
 export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster)) return null;
+  if (preflightsNeeded(state, cluster.desired).length > 0) return null;
   const parts: unknown[] = [];
   for (const { host, serviceId } of state.members) {
     if (host === null || serviceId === null) return null;
@@ -434,6 +441,7 @@ function readHost(
     firstPort: (document?.spec as { readonly firstPort?: number } | undefined)?.firstPort ?? null,
     fingerprint: facts.fingerprint,
     executables: facts.executables,
+    ...(facts.installable === undefined ? {} : { installable: facts.installable }),
     memberCount: runtimes.length,
     ...(facts.diskTotalBytes > 0
       ? { disk: { totalBytes: facts.diskTotalBytes, freeBytes: facts.diskFreeBytes } }
