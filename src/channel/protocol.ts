@@ -115,6 +115,7 @@ export function revealCommand(command: MemberCommand): Revealed {
     case 'addShard':
     case 'setBalancer':
     case 'setFcv':
+    case 'resizeOplog':
     case 'stepDown':
       return { ...command, as: revealLogin(command.as) };
   }
@@ -188,6 +189,7 @@ const commandShape = is.byKind({
     maxTimeMillis: is.number,
     autoMerge: is.optional(is.truth),
   }),
+  resizeOplog: is.object({ as: login, sizeMB: is.number }),
   setFcv: is.object({ as: login, version: is.text }),
   stepDown: is.object({ as: login, forSeconds: is.number, catchUpSeconds: is.number }),
 });
@@ -244,6 +246,7 @@ export function hideCommand(value: unknown): MemberCommand {
     case 'addShard':
     case 'setBalancer':
     case 'setFcv':
+    case 'resizeOplog':
     case 'stepDown': {
       const plain = open as unknown as { readonly as: Open<Login> };
       return { ...plain, as: hideLogin(plain.as) } as unknown as MemberCommand;

@@ -100,6 +100,7 @@ export type Step =
       readonly uid: string;
     }
   | { readonly kind: 'growVolume'; readonly member: string; readonly sizeBytes: Bytes }
+  | { readonly kind: 'resizeOplog'; readonly member: string; readonly sizeMB: number }
   /** `lostPort`: somebody else has it, and the member gets another one. */
   | { readonly kind: 'deleteRuntime'; readonly member: string; readonly lostPort?: number }
   | { readonly kind: 'deleteVolume'; readonly member: string }

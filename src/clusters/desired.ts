@@ -13,8 +13,10 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../model/index.ts';
+import { withMechanisms } from '../model/mechanisms.ts';
 import { booleanAt, isMap, type Loose, mapAt, textAt } from '../model/paths.ts';
-import { stable } from './snapshotInputs.ts';
+import { hasCurrentRevision } from '../model/specRevision.ts';
+import { earlierRevisionWarnings } from './specWarnings.ts';
 import type { Desired, DesiredComponent, DesiredMember, DesiredShards } from './types.ts';
 import type { DesiredWindow } from './windows.ts';
 
@@ -26,6 +28,7 @@ export interface DesiredSource {
     readonly name: string;
     readonly generation: number;
     readonly deletionTimestamp: string | null;
+    readonly annotations?: Readonly<Record<string, string>>;
   };
   readonly spec: MongoDBSpec;
 }
@@ -33,7 +36,11 @@ export interface DesiredSource {
 /** Translates an admitted spec (validated, defaults filled in, version resolved to a pinned build). */
 export function desiredFrom(source: DesiredSource): Desired {
   const { metadata, spec } = source;
+  const current = hasCurrentRevision(metadata);
+  const configOf = (given: Loose): Loose =>
+    withMechanisms(nestConfig(given), spec.security.authentication.modes, current);
   return {
+    ...(current ? {} : { earlierRevision: { warnings: earlierRevisionWarnings(spec) } }),
     uid: metadata.uid,
     namespace: metadata.namespace,
     name: metadata.name,
@@ -41,8 +48,8 @@ export function desiredFrom(source: DesiredSource): Desired {
     type: spec.type,
     version: spec.version,
     members: membersOf(spec),
-    sharded: shardedOf(spec),
-    mongodConfig: withMechanisms(nestConfig(spec.additionalMongodConfig), spec),
+    sharded: shardedOf(spec, configOf),
+    mongodConfig: configOf(spec.additionalMongodConfig),
     tlsMode: spec.security.tls.mode,
     certificateDomains: spec.security.tls.additionalCertificateDomains,
     memoryBytes: bytes(spec.resources.memory),
@@ -65,22 +72,6 @@ export function desiredFrom(source: DesiredSource): Desired {
   };
 }
 
-/**
- * Only the mechanisms the spec names are offered (CFG-02). SCRAM-SHA-256 always is one of them: members and system users
- * log in with it.
- */
-function withMechanisms(
-  config: Readonly<Record<string, unknown>>,
-  spec: MongoDBSpec,
-): Readonly<Record<string, unknown>> {
-  const modes = new Set<string>(['SCRAM-SHA-256', ...spec.security.authentication.modes]);
-  const names: Readonly<Record<string, string>> = { X509: 'MONGODB-X509' };
-  const authenticationMechanisms = [...modes].map((m) => names[m] ?? m).join(',');
-  const own = config['setParameter'];
-  const parameters = typeof own === 'object' && own !== null ? own : {};
-  return { ...config, setParameter: { authenticationMechanisms, ...parameters } };
-}
-
 /** A Standalone is run as a one-member set, to which members can be added later (B1.2). */
 function membersOf(spec: MongoDBSpec): readonly DesiredMember[] {
   if (spec.type === 'ShardedCluster') return [];
@@ -89,14 +80,14 @@ function membersOf(spec: MongoDBSpec): readonly DesiredMember[] {
 }
 
 /** Parts of a sharded cluster; what a part does not set for itself is the cluster's. */
-function shardedOf(spec: MongoDBSpec): DesiredShards | null {
+function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): DesiredShards | null {
   if (spec.type !== 'ShardedCluster') return null;
   const component = (count: number, part: ShardedPart): DesiredComponent => {
     const own = nestConfig(part.additionalMongodConfig);
-    const shared = withMechanisms(nestConfig(spec.additionalMongodConfig), spec);
+    const shared = configOf(spec.additionalMongodConfig);
     return {
       members: Array.from({ length: count }, () => memberSettings(undefined)),
-      mongodConfig: part === spec.mongos ? withMechanisms(own, spec) : merged(shared, own),
+      mongodConfig: part === spec.mongos ? configOf(part.additionalMongodConfig) : merged(shared, own),
       memoryBytes: bytes(part.resources?.memory ?? spec.resources.memory),
       cpus: cpus(part.resources?.cpu ?? spec.resources.cpu),
       volumeBytes: bytes((part as { storage?: { size?: string } }).storage?.size ?? spec.storage.size),
@@ -182,37 +173,12 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       path: 'spec.placement.hostSelector',
       message: 'is not part of this version of Belay; name the hosts in spec.placement.hosts',
     });
-  if (placement['spreadLabel'] !== undefined) not('spec.placement.spreadLabel', 'spreading by label');
+  if (placement['spreadLabel'] !== undefined)
+    problems.push({
+      path: 'spec.placement.spreadLabel',
+      message:
+        'spreading by label is not part of this version of Belay; leave it out and set spec.failureDomains of each Host',
+    });
   if (placement['spread'] === 'required') not('spec.placement.spread', 'required spreading');
   return problems;
-}
-
-/** What of a change reaches only members that are made later, or nobody: said, since silence would promise more (CFG-02). */
-export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly Problem[] {
-  const found: Problem[] = [];
-  const say = (path: string, changed: boolean, message: string): void => {
-    if (changed) found.push({ path, message });
-  };
-  const kept = 'members that have their place keep it; only new ones follow this';
-  say('spec.port', before.port !== after.port, kept);
-  say('spec.placement', stable(before.placement) !== stable(after.placement), kept);
-  return found;
-}
-
-/** What is accepted though it changes nothing here. */
-export function remarks(spec: MongoDBSpec): readonly Problem[] {
-  const found: Problem[] = [];
-  if (!spec.persistent) {
-    found.push({
-      path: 'spec.persistent',
-      message: 'has no effect on hosts: data is kept on a volume all the same',
-    });
-  }
-  if (spec.storage.class !== undefined) {
-    found.push({
-      path: 'spec.storage.class',
-      message: 'has no effect on hosts, which have no storage classes',
-    });
-  }
-  return found;
 }

@@ -80,6 +80,7 @@ export function guard(
       return guardAdopt(step, fresh, state);
     case 'import':
     case 'growVolume':
+    case 'resizeOplog':
       return guardInfrastructure(step.member, desired, state, stepId);
     case 'deploy':
       return (

@@ -2,7 +2,7 @@
 export { type AuthorityHolder, type AuthorityPhase, holdersOf, lackingIn, trustOf } from './authority.ts';
 export { certificateNeed, takesOnline } from './certificates.ts';
 export type * from './decisions.ts';
-export { changeRemarks, type DesiredSource, desiredFrom, remarks, unsupportedFeatures } from './desired.ts';
+export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
 export { type Disruption, disruptionsOf, underWay } from './disruption.ts';
 export { type EventDraft, eventsFor } from './events.ts';
 export * from './facts.ts';
@@ -29,6 +29,7 @@ export {
   type SnapshotInputs,
   snapshotInputs,
 } from './snapshotInputs.ts';
+export { changeRemarks, remarks } from './specWarnings.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './state.ts';
 export { causedByUs, knownStatus, type StatusInput, status } from './status.ts';
 export { applyOutcome, cancelStep, EFFORTS, startStep, targetOf } from './steps.ts';

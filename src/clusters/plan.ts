@@ -2,6 +2,7 @@
  * The planner: what is seen, wanted and remembered goes in, the next safe steps come out. The ordered list below is the
  * table of contents of the product. Pure: no clock, no I/O.
  */
+
 import type { Millis } from '../base/units.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { views } from './interpret.ts';
@@ -23,6 +24,7 @@ import {
 } from './planners/infrastructure.ts';
 import { planLogins } from './planners/logins.ts';
 import { planMembership, planRetirement } from './planners/membership.ts';
+import { planOplog } from './planners/oplog.ts';
 import { planOwnership } from './planners/ownership.ts';
 import { blocked, type Planner, type Scene } from './planners/planner.ts';
 import { planForcedReconfig } from './planners/quorum.ts';
@@ -56,6 +58,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['logins', planLogins],
   ['shards', planShards],
   ['users', planUsers],
+  ['oplog', planOplog],
   ['membership', planMembership],
   ['retirement', planRetirement],
   ['hand-over for maintenance', planHandOver],

@@ -84,6 +84,7 @@ export type MemberCommand =
       /** Ends with `invalidateUserCache`, and reports `cacheInvalidated`. */
       readonly invalidateCache?: boolean;
     }
+  | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
   /** The running process takes the certificates of this snapshot; done when it was seen to present them. */
   | { readonly kind: 'rotateCertificates'; readonly as: Login; readonly configVersion: number }

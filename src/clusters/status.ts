@@ -18,6 +18,7 @@ import { isUserAction } from './state.ts';
 import { leftBehind, placementWarnings } from './statusWarnings.ts';
 import { connectionString, isRouter, isSubstitute, wantedMember, wantedMembers } from './topology.ts';
 import type { Desired, Observed, ReplicaSetState, State } from './types.ts';
+import { unappliedFields } from './unappliedFields.ts';
 import { activeOverride } from './windows.ts';
 
 export interface StatusInput {
@@ -67,7 +68,7 @@ export function status(input: StatusInput): MongoDBStatus {
     message: messageOf(input, phase, all),
     conditions: conditions(input, phase, all),
     warnings: [
-      ...input.warnings,
+      ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
       ...placementWarnings(input),
       ...promisedTooMuch(all, input.observed),
       ...leftBehind(input),

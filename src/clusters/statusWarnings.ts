@@ -1,4 +1,5 @@
 /** Warnings of the status about where members are, and about what is left of those that were replaced. */
+import { domainWarnings } from './failureDomains.ts';
 import { REMOVE_BY_HAND, strangeVolume } from './planners/ownership.ts';
 import { groupsOf, isSubstitute } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
@@ -28,7 +29,7 @@ export function placementWarnings(input: Scene): string[] {
   if (hosts.length < 2) return [];
   if (new Set(hosts).size === 1)
     return [`all ${hosts.length} members are on host ${hosts[0]}: losing it loses the set`];
-  const warnings = sharedHosts(input);
+  const warnings = [...sharedHosts(input), ...domainWarnings(input.state, input.desired, input.observed)];
   const prints = [...new Set(hosts)].map(
     (h) => input.observed.hosts.find((o) => o.name === h)?.fingerprint ?? null,
   );

@@ -45,6 +45,7 @@ export function targetOf(step: Step): string {
     case 'giveLogins':
     case 'growVolume':
     case 'deleteRuntime':
+    case 'resizeOplog':
     case 'deleteVolume':
       return step.member;
     case 'stopBalancer':
@@ -108,6 +109,9 @@ export function startStep(state: State, step: Step, stepId: string, now: Millis)
     case 'reload':
       // Before the effect, in the intent's own transaction: a crash in between must not let a second member go (S2).
       return withSent(withMember(state, step.member, { stage: 'reloading' }), step);
+    case 'resizeOplog':
+      // Unknown until the reply arrives, so that reverting the spec after a lost reply resizes again.
+      return withMember(state, step.member, { oplogSizeMB: null });
     case 'publish':
       return withSent(state, step);
     case 'stopBalancer':
@@ -283,6 +287,8 @@ function applyDone(state: State, step: Step, stepId: string, result: StepResult,
     case 'deleteRuntime':
     case 'deleteVolume':
       return withOperationId(state, stepId, result.operationId ?? null);
+    case 'resizeOplog':
+      return withMember(state, step.member, { oplogSizeMB: step.sizeMB });
     case 'adopt':
       return withMember(state, step.member, adopted(memberOf(state, step.member), step));
     case 'publish':

@@ -67,6 +67,8 @@ export interface Desired {
   /** Hands off: no effect at all (S11). */
   readonly paused: boolean;
   readonly deleting: null | { readonly keepVolumes: boolean };
+  /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
+  readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
 
 export interface DesiredRole {
@@ -138,6 +140,8 @@ export interface MemberState {
   readonly volumeId: string | null;
   /** The size its volume was made with or last grew to; null: not known. */
   readonly volumeBytes?: Bytes | null;
+  /** The size that replSetResizeOplog last set on this member. */
+  readonly oplogSizeMB?: number | null;
   readonly deployedVersion: string | null;
   /** Its binary was changed, and nobody has seen it back with it. */
   readonly unproven?: boolean;
@@ -479,6 +483,7 @@ export interface ObservedHost {
   readonly schedulable: boolean;
   /** First port for members here (Host.spec.firstPort); null: the usual one. */
   readonly firstPort: number | null;
+  readonly failureDomains?: Readonly<Record<string, string>>;
   readonly fingerprint: string | null;
   readonly executables: Readonly<Record<string, readonly string[]>>;
   /** As `HostFacts.installable`. */

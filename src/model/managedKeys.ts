@@ -18,8 +18,10 @@ export interface ManagedKeyProblem {
 const rule = (prefix: string, instead: string): ManagedKey => ({ prefix: prefix.toLowerCase(), instead });
 
 const TLS_MODE = 'set spec.security.tls.mode';
-const TLS_FILES = 'certificates come from spec.security.tls';
-const AUTH = 'set spec.security.authentication';
+const TLS_FILES = 'remove it: Belay issues the certificates, and supplied ones are not supported';
+const AUTH = 'remove it: access control is always on, and members authenticate with a key file';
+const BIND =
+  'remove it: members listen on all interfaces, or on loopback only if their Host’s address is localhost';
 
 /**
  * The one policy about overriding (A9.5, CFG-03): validation refuses these keys and the agent's rendering uses the
@@ -33,20 +35,23 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('net.tls.certificateKeyFilePassword', TLS_FILES),
   rule('net.tls.clusterFile', TLS_FILES),
   rule('net.tls.clusterPassword', TLS_FILES),
-  rule('net.tls.CAFile', 'set spec.security.tls.ca'),
-  rule('net.tls.clusterCAFile', 'set spec.security.tls.ca'),
-  rule('net.tls.CRLFile', TLS_FILES),
+  rule('net.tls.CAFile', TLS_FILES),
+  rule('net.tls.clusterCAFile', TLS_FILES),
+  rule('net.tls.CRLFile', 'remove it: revocation lists are not supported'),
   rule('net.tls.certificateSelector', TLS_FILES),
   rule('net.tls.clusterCertificateSelector', TLS_FILES),
   rule('net.tls.allowInvalidCertificates', 'members always check each other'),
   rule('net.tls.allowInvalidHostnames', 'members always check each other'),
-  rule('net.tls.allowConnectionsWithoutCertificates', AUTH),
+  rule(
+    'net.tls.allowConnectionsWithoutCertificates',
+    'remove it: this version cannot require client certificates',
+  ),
   rule('net.tls.clusterAuthX509', AUTH),
-  rule('net.ssl', 'use the net.tls names, and spec.security.tls for certificates'),
+  rule('net.ssl', 'use the net.tls names, and remove certificate options'),
   rule('net.port', 'set spec.port'),
-  rule('net.bindIp', 'members listen where their host says; spec.exposure opens them to others'),
-  rule('net.bindIpAll', 'members listen where their host says; spec.exposure opens them to others'),
-  rule('net.ipv6', 'members listen where their host says'),
+  rule('net.bindIp', BIND),
+  rule('net.bindIpAll', BIND),
+  rule('net.ipv6', 'remove it: members listen on IPv4 only'),
   rule('net.unixDomainSocket', 'the agent needs its own socket folder'),
   rule('storage.dbPath', 'the data folder belongs to the member, its size is spec.storage.size'),
   rule('storage.engine', 'the engine is always wiredTiger'),
@@ -65,8 +70,8 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('setParameter.tlsMode', TLS_MODE),
   rule('setParameter.sslMode', TLS_MODE),
   rule('setParameter.clusterAuthMode', AUTH),
-  rule('sharding.clusterRole', 'set spec.type'),
-  rule('sharding.configDB', 'set spec.type'),
+  rule('sharding.clusterRole', 'remove it: Belay sets it for the members of a ShardedCluster'),
+  rule('sharding.configDB', 'remove it: Belay sets it for the members of a ShardedCluster'),
   rule('systemLog.destination', 'the agent reads the log at its own place'),
   rule('systemLog.path', 'the agent reads the log at its own place'),
   rule('systemLog.logAppend', 'the agent reads the log at its own place'),

@@ -7,7 +7,7 @@ import { type Desired, isInfrastructure, type State, type Step } from '../cluste
 import type { Fence } from '../engine/ports.ts';
 import type { Effect, Subject } from '../engine/provider.ts';
 import { addShard, reconfig, setBalancer, setFcv, stepDown } from './effects/cluster.ts';
-import { command } from './effects/commands.ts';
+import { command, commandAs } from './effects/commands.ts';
 import { forget, setSuspend } from './effects/documents.ts';
 import { deleteRuntime, deleteVolume, deploy, growVolume, importMember } from './effects/infrastructure.ts';
 import { giveLogins, publish, reload, rotateCertificate } from './effects/snapshots.ts';
@@ -75,6 +75,12 @@ async function effect(work: Work, step: Step): Promise<Effect> {
       return rotateCertificate(work, step.member, step.configVersion);
     case 'reconfig':
       return reconfig(work, step);
+    case 'resizeOplog':
+      return commandAs(work, step.member, 'clusterAdmin', (as) => ({
+        kind: 'resizeOplog',
+        as,
+        sizeMB: step.sizeMB,
+      }));
     case 'setFcv':
       return setFcv(work, step.via, step.version);
     case 'setSuspend':

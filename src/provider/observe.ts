@@ -417,6 +417,7 @@ function silentHosts({ informer }: ObserveDeps, reports: readonly HostReport[]):
       connected: false,
       schedulable: isSchedulable(document),
       firstPort: (document?.spec as { readonly firstPort?: number } | undefined)?.firstPort ?? null,
+      failureDomains: hostSpec(document)?.failureDomains ?? {},
       fingerprint: null,
       executables: {},
       memberCount: 0,
@@ -439,6 +440,7 @@ function readHost(
     connected: report.connected,
     schedulable: isSchedulable(document),
     firstPort: (document?.spec as { readonly firstPort?: number } | undefined)?.firstPort ?? null,
+    failureDomains: hostSpec(document)?.failureDomains ?? {},
     fingerprint: facts.fingerprint,
     executables: facts.executables,
     ...(facts.installable === undefined ? {} : { installable: facts.installable }),
@@ -455,6 +457,7 @@ function readHost(
 interface HostSpec {
   readonly address?: string;
   readonly unschedulable?: boolean;
+  readonly failureDomains?: Readonly<Record<string, string>>;
 }
 const hostSpec = (document: StoredObject | null): HostSpec | null => document?.spec as HostSpec | null;
 

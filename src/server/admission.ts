@@ -2,6 +2,7 @@
  * Admission: the one gate between a document and the store (B1.4). A document of any accepted API version becomes what is
  * stored, or every problem at once; nothing is half-done.
  */
+
 import { BelayError, type Problem } from '../base/error.ts';
 import { formatCount, type Millis } from '../base/units.ts';
 import { changeRemarks, remarks, unsupportedFeatures } from '../clusters/index.ts';
@@ -20,6 +21,7 @@ import { type Loose, mapAt, textAt } from '../model/paths.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../provider/names.ts';
 import { annotationsOf } from './annotations.ts';
 import { secretProblems } from './secretDocuments.ts';
+import { revise } from './specRevision.ts';
 
 export type Admitted =
   | {
@@ -93,8 +95,15 @@ export function admit(
   if (problems.length > 0) throw invalid(document, problems);
   if (result.secret !== undefined) return { kind: 'secret', secret: result.secret };
   if (result.object === undefined) return { kind: 'nothing', warnings: result.warnings };
-  const more = result.object.kind === 'MongoDB' ? remarksOn((result.object as MongoDB).spec, current) : [];
-  return admitted(result.object, [...result.warnings, ...more], current);
+  if (result.object.kind !== 'MongoDB') return admitted(result.object, result.warnings, current);
+  const database = result.object as MongoDB;
+  const { spec, annotations, warnings } = revise(database.spec, current);
+  const object = admitted(
+    { ...database, spec },
+    [...result.warnings, ...remarksOn(spec, current), ...warnings],
+    current,
+  );
+  return { ...object, annotations: { ...object.annotations, ...annotations } };
 }
 
 function remarksOn(spec: MongoDBSpec, current: StoredObject | null): readonly Warning[] {

@@ -2,8 +2,10 @@
  * Annotations of stored objects. Those below `belay.dev/` are the server's own: a document of a person neither sets nor
  * wipes them. All others are as the document has them.
  */
+
 import type { StoredObject } from '../engine/ports.ts';
 import { type BelayObject, KEPT_FIELDS_ANNOTATION, ORIGIN_ANNOTATION, type Warning } from '../model/index.ts';
+import { REVISION_ANNOTATION } from '../model/specRevision.ts';
 import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../provider/names.ts';
 
 const OWN_PREFIX = 'belay.dev/';
@@ -11,7 +13,7 @@ const OWN_PREFIX = 'belay.dev/';
 /** Made by the conversion of foreign documents; accepted in documents too, so that an exported object can come back. */
 const CONVERTED: ReadonlySet<string> = new Set([ORIGIN_ANNOTATION, KEPT_FIELDS_ANNOTATION]);
 /** Computed anew at every apply: what is not true any more must not stay. */
-const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION]);
+const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION, REVISION_ANNOTATION]);
 
 type Annotations = Readonly<Record<string, string>>;
 

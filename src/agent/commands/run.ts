@@ -1,4 +1,5 @@
 /** Runs one command within its time limit. */
+
 import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, MemberCommand } from '../../clusters/snapshot.ts';
 import type { Clock } from '../../engine/ports.ts';
@@ -7,6 +8,7 @@ import { rotateCertificates } from './certificates.ts';
 import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
+import { resizeOplog } from './oplog.ts';
 import { addShard, setBalancer } from './sharding.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
@@ -75,6 +77,8 @@ function dispatch(context: CommandContext, command: MemberCommand): Promise<Comm
       return reconfig(context, command);
     case 'rotateCertificates':
       return rotateCertificates(context, command);
+    case 'resizeOplog':
+      return resizeOplog(context, command);
     case 'setFcv':
       return setFcv(context, command);
     case 'stepDown':

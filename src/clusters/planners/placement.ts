@@ -1,5 +1,6 @@
 import { err, ok, type Result } from '../../base/result.ts';
 import type { Decision, Placement } from '../decisions.ts';
+import { byDomainLoad } from '../failureDomains.ts';
 import { FIRST_PORT, LAST_PORT } from '../limits.ts';
 import { taskText } from '../maintained.ts';
 import { retryOf } from '../state.ts';
@@ -12,6 +13,7 @@ import { blocked, type Scene, soon, wait } from './planner.ts';
 
 /**
  * Chooses a machine and a port for every given member. Members spread over hosts first (fewest of this cluster, then
+ * the least used failure domains, then
  * those nobody works on, then fewest of all, then by name, so that equal facts give equal places). A member that was placed before keeps its place:
  * its volume is there and its name is in the set's configuration. Only a port that somebody took meanwhile is chosen anew,
  * where no set knows its member by it: while it was suspended, for example.
@@ -136,7 +138,7 @@ function chooseHost(
       );
     return err(noBinaries(scene, connected, product, needed));
   }
-  const best = spread(able, used, own, wish);
+  const best = spread(able, used, own, wish, hosts);
   return best.maintenance === undefined
     ? ok(best)
     : err(inMaintenance(scene, best.name, best.maintenance, member));
@@ -205,7 +207,12 @@ function spread(
   used: Used,
   set: Used,
   wish: Replacement | null,
+  hosts: readonly ObservedHost[],
 ): ObservedHost {
+  const byDomains = byDomainLoad(
+    hosts,
+    set.filter((u) => u.name !== wish?.of).map((u) => u.host),
+  );
   // Whose place is taken will be gone; its host is as good as an empty one, but for whatever was wrong there.
   const own = (h: ObservedHost): number => set.filter((u) => u.host === h.name && u.name !== wish?.of).length;
   const old = (h: ObservedHost): number =>
@@ -222,6 +229,7 @@ function spread(
   const best = [...pool].sort(
     (a, b) =>
       own(a) - own(b) ||
+      byDomains(a, b) ||
       held(a) - held(b) ||
       old(a) - old(b) ||
       all(a) - all(b) ||

@@ -15,11 +15,13 @@ const hostSpec = z.strictObject({
     .describe('Place no further members here; those that are here stay.'),
   firstPort: wholeNumber(1, 65_535)
     .optional()
-    .describe('First port for members here, instead of that of the MongoDB.'),
+    .describe('First port for new members of databases that set no spec.port.'),
   failureDomains: z
     .record(z.string(), z.string())
     .default({})
-    .describe('What this machine shares with others, such as rack: r1, zone: a.'),
+    .describe(
+      'Failure domains of this machine, such as rack: r1, zone: a. New members of a replica set are spread over them.',
+    ),
 });
 
 const hostStatus = z.strictObject({

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { DEFAULT_SERIES } from '../catalog.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
 import { envelope } from '../meta.ts';
+import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
 import {
   backupSchema,
   dataAccessSchema,
@@ -50,7 +51,7 @@ const resourcesSchema = z.strictObject({
 
 const storageSchema = z.strictObject({
   size: bytesText()
-    .default('10Gi')
+    .default(DEFAULT_VOLUME_SIZE)
     .describe('Size of the data volume of one member. It can grow, never shrink.'),
   class: z.string().optional().describe('Storage class, where the platform has classes.'),
 });
@@ -82,7 +83,14 @@ const componentSchema = z.strictObject({
 });
 
 const dataComponentSchema = componentSchema.extend({
-  storage: storageSchema.prefault({}).describe('Data volume of one of these members.'),
+  storage: storageSchema
+    .extend({
+      size: bytesText()
+        .optional()
+        .describe('Size of the data volume; spec.storage.size by default. It can grow, never shrink.'),
+    })
+    .prefault({})
+    .describe('Data volume of one of these members.'),
 });
 
 const common = {

@@ -4,7 +4,9 @@ import { compareVersions, majorOf, resolveVersion } from '../catalog.ts';
 import { type Loose, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
 import { parseBytes } from '../quantity.ts';
+import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
+import { checkOptionChanges } from './mongodbOptions.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 
@@ -17,6 +19,7 @@ export function changeProblems(before: Loose, after: Loose): Found {
   checkShrinking(before, old, next, found.problems);
   checkVersionChange(before, old, next, found);
   checkTlsWithMembers(old, next, found.problems);
+  checkOptionChanges(before, after, found);
   found.warnings.push(...laterFcvWarnings(before, after));
   return found;
 }
@@ -27,9 +30,9 @@ const COPY = 'copy the data with mongodump and mongorestore';
 function checkImmutable(old: Loose, next: Loose, problems: Problem[]): void {
   const fixed: readonly (readonly [string, string])[] = [
     ['type', `create a new database and ${COPY}`],
-    ['platform', `create a new database on the other platform and ${COPY}`],
+    ['platform', 'restore the previous value'],
     ['persistent', `create a new database and ${COPY}`],
-    ['dataSource', 'use a Restore to restore into an existing database'],
+    ['dataSource', `remove it and ${COPY}`],
   ];
   for (const [key, instead] of fixed) {
     const [was, is] = [old[key], next[key]];
@@ -85,7 +88,7 @@ const SIZES: readonly (readonly [readonly string[], readonly string[]])[] = [
 function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Problem[]): void {
   for (const [place, roles] of SIZES) {
     const path = [...place, 'storage', 'size'];
-    const [was, is] = [textAt(old, ...path), textAt(next, ...path)];
+    const [was, is] = sizeChange(old, next, path);
     const [from, to] = [parseBytes(was ?? ''), parseBytes(is ?? '')];
     if (!from.ok || !to.ok || to.value >= from.value) continue;
     const own = place.length > 0 ? roles : roles.filter((role) => !hasOwnSize(next, role));
@@ -95,6 +98,14 @@ function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Proble
     const message = `cannot shrink from ${what} to ${is}: volumes only grow`;
     problems.push({ path: `spec.${path.join('.')}`, message });
   }
+}
+
+/** The old and new size at a path. A component without a size inherits spec.storage.size. */
+function sizeChange(old: Loose, next: Loose, path: readonly string[]): readonly (string | undefined)[] {
+  const [was, is] = [textAt(old, ...path), textAt(next, ...path)];
+  // Admission keeps a stored default that is larger than the inherited size.
+  if (is === undefined && (was === undefined || was === DEFAULT_VOLUME_SIZE)) return [];
+  return [was ?? textAt(old, 'storage', 'size'), is ?? textAt(next, 'storage', 'size')];
 }
 
 const hasOwnSize = (spec: Loose, role: string): boolean => {

@@ -47,7 +47,7 @@ export const placementSchema = z.strictObject({
     .enum(['preferred', 'required', 'none'])
     .default('preferred')
     .describe(
-      'Members of one set on different hosts: as far as possible (preferred), always (required), or not cared for (none).',
+      'preferred spreads the members of a replica set over hosts and failure domains. required is refused; none has no effect and warns.',
     ),
   spreadLabel: z
     .string()

@@ -19,6 +19,7 @@ import {
   VOTING_COUNTS,
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
+import { checkOptions } from './mongodbOptions.ts';
 import { checkRoles } from './roleRules.ts';
 
 const STATUS = mongodbSchema.shape.status;
@@ -68,6 +69,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkVersion(spec, found);
   checkMembers(spec, found);
   checkConfig(spec, found.problems);
+  checkOptions(document, found);
   checkAuthentication(spec, found.problems);
   checkRoles(spec, found.problems);
   checkExposure(spec, found);
@@ -198,6 +200,8 @@ function checkMember(entry: unknown, path: string, found: Found): void {
   if (given && delay > 0) {
     found.problems.push({ ...zero, message: 'must be 0 for a delayed member (secondaryDelaySecs)' });
   }
+  if (Object.keys(mapAt(entry, 'tags')).some((name) => name.includes('\0')))
+    found.problems.push({ path: `${path}.tags`, message: 'tag names must not contain a NUL character' });
   if (delay > 0 && hidden !== true) {
     found.warnings.push({
       path: `${path}.secondaryDelaySecs`,
@@ -332,10 +336,6 @@ function checkSingles(spec: Loose, found: Found): void {
           path: `spec.${field}`,
           message: `with 1 ${what} its every restart is an outage, so upgrades and repairs wait until there are more or spec.maintenance.interruption is Allowed`,
         });
-  if (booleanAt(spec, 'persistent') === false) {
-    found.warnings.push({ path: 'spec.persistent', message: 'data is lost with the member' });
-    if (single) return;
-  }
   const dataAccess = listAt(spec, 'dataAccess', 'databases');
   for (const [index, name] of dataAccess.entries()) {
     if (!['admin', 'local', 'config'].includes(String(name))) continue;

@@ -23,6 +23,7 @@ export function taskRules(document: Loose): Found {
       if (isMap(action) && named.length !== 1) {
         found.problems.push({ path, message: 'must name exactly one of host, node, disk' });
       }
+      found.warnings.push(...unusedDiskFields(mapAt(scope, 'disk'), `${path}.disk`));
       const type = textAt(action, 'type') ?? 'lock';
       if (type !== 'lock' && named.length === 1 && named[0] !== 'node') {
         found.problems.push({ path, message: `${type} takes a node only` });
@@ -31,6 +32,14 @@ export function taskRules(document: Loose): Found {
   }
   return found;
 }
+
+const unusedDiskFields = (disk: Loose, path: string): readonly Problem[] =>
+  (disk['path'] === undefined ? ['host'] : ['node', 'id'])
+    .filter((field) => disk[field] !== undefined)
+    .map((field) => ({
+      path: `${path}.${field}`,
+      message: 'has no effect: name a disk by node and id, or by host and path',
+    }));
 
 /** Linux gives these to connections unless `net.ipv4.ip_local_port_range` says otherwise. */
 const OUTGOING = { first: 32_768, last: 60_999 };

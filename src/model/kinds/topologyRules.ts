@@ -40,7 +40,17 @@ export function topologyRules(document: Loose): Found {
   groupRules(spec, nodes, { problems, warnings });
   ringRules(spec, nodes, problems);
   tabletRules(spec, nodes, problems);
-  return { problems, warnings };
+  return { problems, warnings: [...warnings, ...unusedDomain(spec)] };
+}
+
+/** One warning for the whole document, which may have thousands of VDisks. */
+function unusedDomain(spec: Loose): readonly Problem[] {
+  const message = 'has no effect on any VDisk: each VDisk of a group counts as its own fail domain';
+  for (const [g, group] of listAt(spec, 'storageGroups').entries()) {
+    const v = listAt(group, 'vdisks').findIndex((vdisk) => numberAt(vdisk, 'domain') !== undefined);
+    if (v >= 0) return [{ path: `spec.storageGroups[${g}].vdisks[${v}].domain`, message }];
+  }
+  return [];
 }
 
 /** What is known of a node of the document. */

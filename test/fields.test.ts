@@ -1,0 +1,301 @@
+/**
+ * Walks every spec field of every kind that users apply. Changing a field must change what its consumer receives, unless
+ * the field is listed here as one that warns or is refused. test/real/fields.test.ts reads values back from the servers.
+ */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { z } from 'zod';
+import type { BelayError } from '../src/base/error.ts';
+import { desiredFrom, groupsOf, initialState } from '../src/clusters/index.ts';
+import { placeAll } from '../src/clusters/planners/placement.ts';
+import type { StoredObject } from '../src/engine/ports.ts';
+import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/index.ts';
+import {
+  findKind,
+  KINDS,
+  type MaintenanceTask,
+  type MongoDBSpec,
+  type Topology,
+} from '../src/model/index.ts';
+import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
+import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
+import { clusterKeyOf, UserSecrets } from '../src/provider/userObjects.ts';
+import { admit } from '../src/server/admission.ts';
+import { type ApiRig, host, makeApi } from '../src/server/testing/rig.ts';
+
+type Path = readonly (string | number)[];
+type Schema = z.core.$ZodType;
+
+interface Subject {
+  readonly title: string;
+  readonly kind: string;
+  readonly spec: Loose;
+  /** What the code that acts on the object derives from it. */
+  readonly effect: (object: StoredObject) => unknown;
+  readonly warns?: readonly string[];
+  /** A path stands for all fields below it. */
+  readonly refused?: readonly string[];
+  /** Other base specs, for fields that exclude a field of `spec`. */
+  readonly variants?: readonly Loose[];
+}
+
+/** Values for fields with a syntax of their own, by field name. */
+const SAMPLES: Loose = {
+  additionalMongodConfig: { 'net.maxIncomingConnections': 500 },
+  cpu: '2',
+  cron: '0 3 * * 1',
+  duration: '3h',
+  failureDomains: { rack: 'r1' },
+  featureCompatibilityVersion: '7.0',
+  healthMaxAge: '1h',
+  memory: '4Gi',
+  size: '500Gi',
+  spread: 'none',
+  start: '04:00',
+  startedAt: '2020-01-01T00:00:00Z',
+  votes: 0,
+};
+
+function leavesOf(schema: Schema, path: Path = []): readonly { path: Path; schema: Schema }[] {
+  const bare = unwrap(schema);
+  if (bare instanceof z.ZodArray) return leavesOf(bare.element, [...path, 0]);
+  const fields = [...fieldsOf(bare)];
+  return fields.length === 0
+    ? [{ path, schema: bare }]
+    : fields.flatMap(([name, field]) => leavesOf(field, [...path, name]));
+}
+
+function otherValue(schema: Schema, name: string, value: unknown): unknown {
+  if (name in SAMPLES) return SAMPLES[name];
+  if (schema instanceof z.ZodBoolean) return value !== true;
+  if (schema instanceof z.ZodNumber || typeof value === 'number') return Number(value ?? 0) + 2;
+  if (schema instanceof z.ZodRecord) return { other: 'value' };
+  return shapeOf(name, schema).options.findLast((option) => option !== value) ?? 'other';
+}
+
+function withValue(at: unknown, [key, ...rest]: Path, value: unknown): unknown {
+  if (key === undefined) return value;
+  const inner = withValue(valueAt(at, [key]), rest, value);
+  return typeof key === 'number'
+    ? [inner, ...(Array.isArray(at) ? at.slice(1) : [])]
+    : { ...(isMap(at) ? at : {}), [key]: inner };
+}
+
+const documentOf = (kind: string, spec: unknown): Loose => ({
+  apiVersion: 'belay.dev/v1',
+  kind,
+  metadata: { name: 'db2' },
+  spec,
+});
+
+function stored(kind: string, spec: unknown): StoredObject & { readonly warned: readonly string[] } {
+  const found = admit(documentOf(kind, spec), null, 0);
+  if (found.kind !== 'object') throw new Error(`${kind} is not stored`);
+  const identity = {
+    uid: 'uid',
+    generation: 1,
+    resourceVersion: '1',
+    creationTimestamp: '',
+    deletionTimestamp: null,
+  };
+  const metadata = { ...found.key, ...identity, labels: {}, annotations: found.annotations, finalizers: [] };
+  return { kind, metadata, spec: found.spec, status: null, warned: found.warnings.map(({ path }) => path) };
+}
+
+function refusedPaths(kind: string, spec: unknown): readonly string[] {
+  try {
+    stored(kind, spec);
+    return [];
+  } catch (error) {
+    return ((error as BelayError).problems ?? []).map(({ path }) => path);
+  }
+}
+
+let api: ApiRig;
+beforeAll(async () => {
+  api = await makeApi(undefined, ['db1', 'db2', 'db3', 'db4']);
+  await api.call('POST', '/api/v1/apply', { body: host('db1', { failureDomains: { rack: 'r1' } }) });
+});
+afterAll(() => api.close());
+
+/** Per-member settings count only where the planner reads them: in the member groups. */
+function databaseEffect({ metadata, spec }: StoredObject): unknown {
+  const desired = desiredFrom({ metadata, spec: spec as MongoDBSpec });
+  const perMember = {
+    members: null,
+    sharded: null,
+    mongodConfig: null,
+    memoryBytes: null,
+    cpus: null,
+    volumeBytes: null,
+  };
+  return { ...desired, ...perMember, groups: groupsOf(desired) };
+}
+
+/** Where the members of a new replica set go. */
+async function hostEffect({ spec }: StoredObject): Promise<unknown> {
+  expect((await api.call('POST', '/api/v1/apply', { body: documentOf('Host', spec) })).status).toBeLessThan(
+    300,
+  );
+  const key = { kind: 'Host', namespace: 'default', name: 'db2' };
+  await expect.poll(() => api.control.engine.informer.get(key)?.spec).toEqual(spec);
+  const object = stored('MongoDB', { type: 'ReplicaSet', members: 3, version: '8.0.32-14' });
+  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
+  const state = initialState(desired);
+  const observed = await api.deps.provider.look({ object, desired, state });
+  return placeAll({ observed, desired, state, now: 0, all: [] }, state.members);
+}
+
+/** The request, and for `compat` whether admission accepts a group that is larger than maxInFlight. */
+function taskEffect(object: StoredObject): unknown {
+  const spec = object.spec as MaintenanceTask['spec'];
+  const actions = ['a', 'b'].map((name) => ({ scope: { host: name } }));
+  const oversized = { compat: spec.compat, maxInFlight: 1, groups: [{ actions }] };
+  return [taskSpecOf('task', spec, 'admin'), refusedPaths('MaintenanceTask', oversized)];
+}
+
+function topologyEffect(object: StoredObject): unknown {
+  const spec = object.spec as Topology['spec'];
+  const health = {
+    nodes: [{ id: 1, state: 'Up' }],
+    disks: [],
+    vdisks: [],
+    observedAt: '2020-01-01T00:00:00Z',
+  };
+  return [
+    topologyFleet('ydb', spec, null, 0),
+    healthUntil(spec, { health } as unknown as Topology['status'], 0),
+  ];
+}
+
+const database = (spec: Loose, warns: readonly string[] = [], refused: readonly string[] = []): Subject => ({
+  title: `MongoDB ${spec['type']}`,
+  kind: 'MongoDB',
+  spec: {
+    ...spec,
+    maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
+    security: {
+      roles: [
+        {
+          role: 'reader',
+          db: 'admin',
+          privileges: [{ actions: ['find'], resource: { db: 'shop', collection: '' } }],
+          roles: [{ role: 'read', db: 'shop' }],
+          authenticationRestrictions: [{ clientSource: ['127.0.0.1'] }],
+        },
+      ],
+    },
+  },
+  effect: databaseEffect,
+  warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
+  refused: [
+    'backup',
+    'dataAccess',
+    'dataSource',
+    'exposure',
+    'featureCompatibilityVersion',
+    'placement.hostSelector',
+    'placement.spreadLabel',
+    'platform',
+    'security.authentication.enabled',
+    'security.tls.ca',
+    'security.tls.certsSecretPrefix',
+    ...refused,
+  ],
+});
+
+const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
+
+const SUBJECTS: readonly Subject[] = [
+  database({ type: 'Standalone' }),
+  database({ type: 'ReplicaSet', members: 3 }),
+  database(
+    { type: 'ShardedCluster', shardCount: 1, mongodsPerShardCount: 3, configServerCount: 3, mongosCount: 2 },
+    ['shard.storage.class', 'configSrv.storage.class'],
+    ['additionalMongodConfig'],
+  ),
+  {
+    title: 'MongoDBUser',
+    kind: 'MongoDBUser',
+    spec: {
+      username: 'app',
+      mongodbResourceRef: { name: 'orders' },
+      passwordSecretKeyRef: { name: 'app' },
+      roles: [{ name: 'read', db: 'shop' }],
+    },
+    effect: async (user) => [
+      clusterKeyOf(user),
+      await new UserSecrets(api.control.secrets).desired(user, true),
+    ],
+  },
+  { title: 'Host', kind: 'Host', spec: {}, effect: hostEffect },
+  {
+    title: 'MaintenanceTask',
+    kind: 'MaintenanceTask',
+    spec: task({ disk: { node: '1', id: 1 } }),
+    variants: [task({ disk: { host: 'db1', path: '/dev/sda' } })],
+    effect: taskEffect,
+  },
+  {
+    title: 'Topology',
+    kind: 'Topology',
+    spec: {
+      nodes: [
+        { id: 1, host: 'ydb1', state: 'Up', disks: [{ id: 1 }] },
+        { id: 2, host: 'ydb2', tenant: '/db' },
+      ],
+      storageGroups: [{ id: 1, erasure: 'none', vdisks: [{ node: 1, disk: 1 }] }],
+      stateStorage: { nToSelect: 1, rings: [[1], [2]], disabledRings: [1] },
+    },
+    effect: topologyEffect,
+    warns: ['storageGroups[0].vdisks[0].domain'],
+    refused: ['type'],
+  },
+];
+
+const isBelow = (path: string, parent: string): boolean => path === parent || path.startsWith(`${parent}.`);
+
+describe.each(SUBJECTS)(
+  'CFG-02 $title',
+  ({ kind, spec, effect, warns = [], refused = [], variants = [] }) => {
+    const info = findKind(kind);
+    const whole = (info?.inputSchema?.(documentOf(kind, spec)) ?? info?.schema) as Schema;
+    for (const { path, schema } of leavesOf(schemaAt(whole, ['spec']) as Schema)) {
+      const name = formatPath(path);
+      const refusal = refused.find((parent) => isBelow(name, parent));
+      const changed = (base: StoredObject): unknown =>
+        withValue(base.spec, path, otherValue(schema, String(path.at(-1)), valueAt(base.spec, path)));
+      if (refusal !== undefined) {
+        test(`${name} is refused`, () => {
+          expect(refusedPaths(kind, changed(stored(kind, spec)))).toContain(`spec.${refusal}`);
+        });
+      } else if (warns.includes(name)) {
+        test(`${name} warns`, () => {
+          const base = stored(kind, spec);
+          expect(base.warned).not.toContain(`spec.${name}`);
+          expect(stored(kind, changed(base)).warned).toContain(`spec.${name}`);
+        });
+      } else {
+        test(`${name} takes effect`, async () => {
+          const base = stored(kind, variants.find((variant) => valueAt(variant, path) !== undefined) ?? spec);
+          expect(await effect({ ...base, spec: changed(base) })).not.toEqual(await effect(base));
+        });
+      }
+    }
+    test('an unchanged spec has an unchanged effect', async () => {
+      expect(await effect(stored(kind, spec))).toEqual(await effect(stored(kind, spec)));
+    });
+  },
+);
+
+test('every other kind is refused as a whole', () => {
+  for (const { kind } of KINDS.filter((info) => !SUBJECTS.some((subject) => subject.kind === info.kind)))
+    expect(refusedPaths(kind, {}), kind).toContain('kind');
+});
+
+test('a disk that is named in both ways warns about the unused fields', () => {
+  const { warned } = stored(
+    'MaintenanceTask',
+    task({ disk: { node: '1', id: 1, host: 'db1', path: '/dev/sda' } }),
+  );
+  expect(warned).toEqual(['node', 'id'].map((field) => `spec.groups[0].actions[0].scope.disk.${field}`));
+});
