@@ -13,11 +13,11 @@ function joins(change: string): readonly string[] | null {
   return (change.match(/[\w-]+-\d+/g) ?? []).map((member) => `join ${member}`);
 }
 
-/** Sorts each run of concurrent steps. */
+/** Sorts each run of concurrent steps. Leaves out users, whose connection strings are republished at any point. */
 function normalized(lines: readonly string[]): readonly string[] {
   const result: string[] = [];
   const run: string[] = [];
-  for (const line of lines) {
+  for (const line of lines.filter((l) => !l.startsWith('applyUser '))) {
     if (CONCURRENT.includes(line.split(' ')[0] as string)) run.push(line);
     else result.push(...run.splice(0).sort(), line);
   }
