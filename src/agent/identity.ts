@@ -60,7 +60,7 @@ export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
  * Joins with the token, trying the given control planes until one answers. Errors: `JoinTokenMissing` (never), and what
  * the control plane says about the token (never); a network failure is tried again for ever.
  */
-export async function join(options: JoinOptions): Promise<Membership> {
+async function join(options: JoinOptions): Promise<Membership> {
   const { path, joinToken, clock, log, signal } = options;
   if (joinToken === null) {
     throw new BelayError('JoinTokenMissing', 'this host has not joined yet and has no join token', {

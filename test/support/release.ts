@@ -1,0 +1,49 @@
+/** The previous release, extracted from git history and installed from its own lock file. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import os from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { MONGODB_8 } from './mongodb.ts';
+import { ROOT } from './stack.ts';
+
+const COMMIT = '887da1a527767221f4154f7f66ef640f9f217fc9';
+const CACHE = path.join(
+  process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'),
+  'belay',
+  'releases',
+);
+const run = promisify(execFile);
+
+/** Returns the path of the release's `belay`. The installation is cached between runs. */
+export async function installRelease(): Promise<string> {
+  const directory = path.join(CACHE, `${COMMIT}-${MONGODB_8}`);
+  const executable = path.join(directory, 'bin/belay');
+  if (existsSync(executable)) return executable;
+  await mkdir(CACHE, { recursive: true });
+  const cwd = await mkdtemp(`${directory}.`);
+  try {
+    await run('git', ['archive', '--output', path.join(cwd, 'source.tar'), COMMIT], { cwd: ROOT }).catch(
+      (cause: unknown) => {
+        throw new Error(`commit ${COMMIT} is not in this clone; run git fetch --unshallow`, { cause });
+      },
+    );
+    await run('tar', ['-xf', 'source.tar'], { cwd });
+    await run('npm', ['ci', '--omit=dev', '--prefer-offline', '--prefix', cwd], { cwd });
+    await addCommunityBuild(path.join(cwd, 'src/model/catalog.ts'));
+    await rename(cwd, directory).catch((failure: unknown) => {
+      // A concurrent run may have finished first.
+      if (!existsSync(executable)) throw failure;
+    });
+  } finally {
+    await rm(cwd, { recursive: true, force: true });
+  }
+  return executable;
+}
+
+/** The only change to the release: its catalog lists no MongoDB Community version. */
+async function addCommunityBuild(file: string): Promise<void> {
+  const source = await readFile(file, 'utf8');
+  await writeFile(file, source.replace("build('8.0.29-13'),", `$& build('${MONGODB_8}'),`));
+}
