@@ -179,3 +179,10 @@ test('an oversized body is refused with the limit of its route', SLOW, async () 
     'larger than 5 MiB',
   );
 });
+
+test('a huge name and thousands of unknown fields give a short list of errors', SLOW, async () => {
+  const body = `{"apiVersion": "belay.dev/v1", "kind": "MongoDB", "metadata": {"name": "${'.'.repeat(500_000)}"}, "spec": {"type": "Standalone", ${repeat(5_000, (i) => `"k${i}": 1`, ',')}}}`;
+  const { status, errors } = (await send(body, 'application/json')).json();
+  expect([status, errors.length, errors[0].path]).toEqual([422, 201, 'metadata.name']);
+  expect(errors.at(-1).message).toBe('only the first 200 schema errors are shown');
+});

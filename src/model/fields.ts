@@ -84,7 +84,7 @@ export const nameText = (example: string): z.ZodString => checkedText(example, n
 
 function nameProblem(text: string): string | undefined {
   if (isDnsName(text)) return undefined;
-  const longest = Math.max(...text.split('.').map((label) => label.length));
+  const longest = text.split('.').reduce((most, label) => Math.max(most, label.length), 0);
   const isOfItsCharacters = /^[-a-z0-9.]+$/.test(text);
   if (isOfItsCharacters && longest > MAX_LABEL_LENGTH)
     return `has ${longest} characters without a dot, at most ${MAX_LABEL_LENGTH} are accepted`;

@@ -17,6 +17,9 @@ export interface FieldNames {
   readonly explain?: (path: readonly PropertyKey[], name: string) => string | undefined;
 }
 
+/** Keeps the response to a large, badly wrong document small. */
+const MAX_PROBLEMS = 200;
+
 const SECRET_LIKE = /^(password|passwd|pwd|passphrase|secret|token|apikey|privatekey|connectionstring|uri)$/i;
 
 /** The schema's complaints as problems: one sentence each, saying what is accepted (B1.4). */
@@ -25,15 +28,20 @@ export function problemsFromIssues(
   document: unknown,
   names: FieldNames,
 ): Problem[] {
-  return issues.flatMap((issue) => {
+  const problems = issues.slice(0, MAX_PROBLEMS + 1).flatMap((issue) => {
     if (issue.code === 'unrecognized_keys') {
-      return issue.keys.map((key) => ({
+      return issue.keys.slice(0, MAX_PROBLEMS + 1).map((key) => ({
         path: formatPath([...issue.path, key]),
         message: unknownField(issue.path, key, names),
       }));
     }
     return [{ path: formatPath(issue.path), message: sentence(issue, valueAt(document, issue.path)) }];
   });
+  if (problems.length <= MAX_PROBLEMS) return problems;
+  return [
+    ...problems.slice(0, MAX_PROBLEMS),
+    { path: '', message: `only the first ${MAX_PROBLEMS} schema errors are shown` },
+  ];
 }
 
 function unknownField(path: readonly PropertyKey[], key: string, names: FieldNames): string {

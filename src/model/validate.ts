@@ -1,8 +1,9 @@
 import type { Problem } from '../base/error.ts';
-import { passedOver, readSecretDocument, type SecretDocument } from './frontdoor/core.ts';
-import type { Foreign, ReportEntry } from './frontdoor/foreign.ts';
+import type { ConversionResult, ReportEntry } from './frontdoor/conversion.ts';
+import { readSecretDocument, type SecretDocument, skipReason } from './frontdoor/kubernetes.ts';
 import { convertMongodbCom, MONGODB_COM } from './frontdoor/mongodbCom.ts';
-import { convertPercona, PERCONA_COM } from './frontdoor/percona.ts';
+import { refuseOtherOperator } from './frontdoor/otherOperators.ts';
+import { specSizeProblem } from './input/limits.ts';
 import { withCpuStrings } from './input/numericCpu.ts';
 import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './meta.ts';
 import { isMap, type Loose, textAt, withoutNulls } from './paths.ts';
@@ -63,10 +64,13 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
     const message = `must be a map with apiVersion, kind, metadata and spec, not ${describe(document)}`;
     return failed([{ path: '', message }]);
   }
+  const tooLarge = specSizeProblem(document);
+  if (tooLarge !== undefined) return failed([tooLarge]);
   const apiVersion = document['apiVersion'];
-  if (apiVersion === MONGODB_COM) return checkForeign(document, convertMongodbCom(document), options);
-  if (apiVersion === PERCONA_COM) return checkForeign(document, convertPercona(), options);
-  const skipped = passedOver(document);
+  if (apiVersion === MONGODB_COM) return checkConverted(document, convertMongodbCom(document), options);
+  const refusal = refuseOtherOperator(apiVersion);
+  if (refusal !== undefined) return checkConverted(document, refusal, options);
+  const skipped = skipReason(document);
   if (skipped !== undefined) return checkKubernetes(document, skipped);
   return checkOwn(document, options);
 }
@@ -148,7 +152,7 @@ function checkKind(document: Loose, info: KindInfo, options: ValidateOptions): V
   return { object: parsed.data as BelayObject, problems, warnings, report: [] };
 }
 
-function checkForeign(document: Loose, foreign: Foreign, options: ValidateOptions): Validation {
+function checkConverted(document: Loose, foreign: ConversionResult, options: ValidateOptions): Validation {
   const { report } = foreign;
   if (foreign.document === undefined) {
     return {

@@ -23,7 +23,7 @@ const problems = (document: unknown): string[] =>
 const report = (document: unknown): string[] =>
   validate(document).report.map(({ path, kind }) => `${kind} ${path}`);
 
-test('B1.3 a plain replica set of the public operator becomes one of ours', () => {
+test('B1.3 a plain replica set is converted', () => {
   const object = converted(set(`${BASE}persistent: true\n`));
   expect(object).toMatchObject({
     apiVersion: 'belay.dev/v1',
@@ -39,7 +39,7 @@ test('B1.3 a plain replica set of the public operator becomes one of ours', () =
   });
 });
 
-test('B1.3 what means nothing outside Kubernetes is kept and reported, never silently dropped', () => {
+test('B1.3 Kubernetes-only fields are kept and reported, never silently dropped', () => {
   const document = set(`${BASE}statefulSet: {spec: {serviceName: a}}
 service: my-service
 clusterDomain: mycompany.net
@@ -69,7 +69,7 @@ opsMangaer: {}
   expect(result.report).toContainEqual({
     path: 'spec.somethingNew',
     kind: 'kept',
-    message: 'unknown field, kept as it is',
+    message: 'unknown field, has no effect',
   });
   expect(result.report.find(({ path }) => path === 'spec.opsMangaer')?.message).toMatch(
     /did you mean opsManager/,
@@ -123,7 +123,7 @@ test('B1.3 every field of a document is converted, reported or refused', () => {
   );
 });
 
-test('processors, memory and the data volume come out of podSpec, the rest is reported', () => {
+test('CPU, memory and the data volume come out of podSpec, the rest is reported', () => {
   const document = set(`${BASE}podSpec:
   podTemplate:
     spec:
@@ -169,7 +169,7 @@ test.each([
 test('CFG-02 a TLS mode without TLS is refused, not ignored', () => {
   const document = set(`${BASE}additionalMongodConfig: {net.tls.mode: requireTLS}\n`);
   expect(problems(document)).toEqual([
-    expect.stringMatching(/^spec.additionalMongodConfig: net.tls.mode is ignored without/),
+    expect.stringMatching(/^spec.additionalMongodConfig.net.tls.mode: requires TLS/),
   ]);
 });
 
@@ -202,7 +202,7 @@ test('mongod settings: the port becomes a field, log settings are left to the ag
   ]);
 });
 
-test('priorities are texts there and numbers here; zero stays zero', () => {
+test('quoted priorities become numbers; zero stays zero', () => {
   const document = set(
     `${BASE}memberConfig:\n  - {votes: 1, priority: "0"}\n  - {priority: "2.5", tags: {dc: a}}\n`,
   );
@@ -215,7 +215,7 @@ test('priorities are texts there and numbers here; zero stays zero', () => {
   expect(problems(wrong)).toEqual(['spec.memberConfig[0].priority: must be a quoted number such as "1.5"']);
 });
 
-test('B1.2 a Standalone may be restarted as it would be there', () => {
+test('B1.2 a Standalone may be restarted as under the operator', () => {
   const object = converted(set('type: Standalone\nversion: 8.0.12\nmembers: 1\n'));
   expect(object.spec).toMatchObject({ type: 'Standalone', maintenance: { interruption: 'Allowed' } });
 });
@@ -344,7 +344,7 @@ configSrvPodSpec: {persistence: {single: {storage: 5Gi}}}
   });
 });
 
-test('B3 a user of the public operator becomes one of ours', () => {
+test('B3 a user is converted', () => {
   const document = read(`apiVersion: mongodb.com/v1
 kind: MongoDBUser
 metadata: {name: my-scram-user, namespace: team}
@@ -382,7 +382,7 @@ test('S8 secret-looking values in unknown fields are not kept', () => {
   });
 });
 
-test('a Secret document is for the sealed store; other documents of Kubernetes are passed over', () => {
+test('a Secret document is read as a secret; other Kubernetes resources are skipped', () => {
   const document = read(
     'apiVersion: v1\nkind: Secret\nmetadata: {name: pw}\ndata: {password: cMOkc3N3w7ZyZA==}\nstringData: {other: canary-4}\n',
   );
@@ -399,16 +399,16 @@ test('a Secret document is for the sealed store; other documents of Kubernetes a
     read('apiVersion: v1\nkind: ConfigMap\nmetadata: {name: my-project}\ndata: {baseUrl: x}\n'),
   );
   expect(map.problems).toEqual([]);
-  expect(map.passedOver).toMatch(/ConfigMap of Kubernetes/);
+  expect(map.passedOver).toMatch(/Kubernetes ConfigMap/);
 });
 
-test('kinds that are not taken are refused with what to do', () => {
+test('unsupported kinds are refused with advice', () => {
   const kind = (apiVersion: string, name: string) =>
     validate({ apiVersion, kind: name, metadata: { name: 'a' }, spec: {} }).problems;
   expect(kind('mongodb.com/v1', 'ClusterMongoDBRole')[0]?.message).toMatch(
     /not supported yet; copy its roles/,
   );
-  expect(kind('mongodb.com/v1', 'MongoDBOpsManager')[0]?.message).toMatch(/takes the place of Ops Manager/);
+  expect(kind('mongodb.com/v1', 'MongoDBOpsManager')[0]?.message).toMatch(/replaces Ops Manager/);
   expect(kind('psmdb.percona.com/v1', 'PerconaServerMongoDB')[0]?.message).toMatch(
     /not supported yet; declare a MongoDB/,
   );

@@ -7,47 +7,61 @@ import { problemsFromIssues } from '../problems.ts';
 import { redact } from '../redact.ts';
 import { fieldsOf, namesAt, schemaAt } from '../shapes.ts';
 import { nearest } from '../suggest.ts';
-import { Conversion, type Foreign, KEPT_FIELDS_ANNOTATION, ORIGIN_ANNOTATION } from './foreign.ts';
-import { publicMongodbSpec, publicUserSpec } from './mongodbComSchema.ts';
-import { convertConfig } from './mongodbConfig.ts';
+import {
+  Conversion,
+  type ConversionResult,
+  KEPT_FIELDS_ANNOTATION,
+  KUBERNETES_ONLY,
+  ORIGIN_ANNOTATION,
+  unsupported,
+} from './conversion.ts';
+import { operatorMongodbSpec, operatorUserSpec, SPEC_EXTENSIONS } from './mongodbComSchema.ts';
+import { convertConfig, type TlsSetting } from './mongodbConfig.ts';
+import { operatorRules } from './operatorRules.ts';
 import { convertPodSpec } from './podSpec.ts';
-import { publicRules } from './publicRules.ts';
 import { convertSecurity } from './security.ts';
 
-/** API version of the public operator's resources. */
+/** API version of the MongoDB Kubernetes operator's resources. */
 export const MONGODB_COM = 'mongodb.com/v1';
 
-const KINDS: Readonly<Record<string, string>> = {
+const UNSUPPORTED_KINDS: Readonly<Record<string, string>> = {
   ClusterMongoDBRole: 'is not supported yet; copy its roles into spec.security.roles of each MongoDB',
   MongoDBMultiCluster: 'is not supported; declare one MongoDB per cluster',
   MongoDBCommunity: 'is not supported; declare a MongoDB',
-  MongoDBOpsManager: 'is not needed: this control plane takes the place of Ops Manager',
+  MongoDBOpsManager: 'is not needed: Belay replaces Ops Manager',
 };
 
-/** Converts a `mongodb.com/v1` MongoDB or MongoDBUser, unchanged as the public operator takes it (B1.3). */
-export function convertMongodbCom(document: Loose): Foreign {
+/** Converts a `mongodb.com/v1` MongoDB or MongoDBUser to belay.dev/v1. */
+export function convertMongodbCom(document: Loose): ConversionResult {
   const kind = textAt(document, 'kind') ?? '';
-  if (kind === 'MongoDB') return convert(document, publicMongodbSpec, convertMongodb);
-  if (kind === 'MongoDBUser') return convert(document, publicUserSpec, convertUser);
-  const message = KINDS[kind] ?? `is not known in ${MONGODB_COM}; accepted: MongoDB, MongoDBUser`;
-  return { problems: [{ path: 'kind', message }], warnings: [], report: [], origin: (path) => path };
+  if (kind === 'MongoDB' && textAt(document, 'spec', 'topology') === 'MultiCluster')
+    return unsupported('spec.topology', 'MultiCluster is not supported; declare one MongoDB per cluster');
+  if (kind === 'MongoDB') return convert(document, operatorMongodbSpec, convertMongodb);
+  if (kind === 'MongoDBUser') return convert(document, operatorUserSpec, convertUser);
+  const message = Object.hasOwn(UNSUPPORTED_KINDS, kind) ? UNSUPPORTED_KINDS[kind] : undefined;
+  return unsupported('kind', message ?? `is not known in ${MONGODB_COM}; accepted: MongoDB, MongoDBUser`);
 }
 
 function convert(
   document: Loose,
   schema: z.ZodObject,
   convertSpec: (spec: Loose, conversion: Conversion) => void,
-): Foreign {
+): ConversionResult {
   const conversion = new Conversion();
   const clean = withoutNulls(document) as Loose;
   const spec = mapAt(clean, 'spec');
   const parsed = schema.safeParse(clean['spec'] ?? {});
   if (!parsed.success) {
     const found = problemsFromIssues(parsed.error.issues, spec, { namesAt: (path) => namesAt(schema, path) });
-    conversion.problems.push(...found.map(({ path, message }) => ({ path: below(path), message })));
+    conversion.problems.push(...found.map(({ path, message }) => ({ path: specPath(path), message })));
   }
   convertSpec(spec, conversion);
   reportUnknown(spec, schema, conversion);
+  for (const path of Object.keys(clean).filter((key) => !TOP_LEVEL_FIELDS.includes(key)))
+    conversion.warnings.push({
+      path,
+      message: 'unknown field, has no effect; if it belongs in spec, indent it',
+    });
   const kept = Object.keys(conversion.kept).length > 0 ? JSON.stringify(redact(conversion.kept)) : undefined;
   return {
     problems: conversion.problems,
@@ -63,58 +77,74 @@ function convert(
   };
 }
 
-const below = (path: string): string => (path === '' ? 'spec' : `spec.${path}`);
+const specPath = (path: string): string => (path === '' ? 'spec' : `spec.${path}`);
+
+const TOP_LEVEL_FIELDS = ['apiVersion', 'kind', 'metadata', 'spec', 'status'];
+
+/** Metadata in a kubectl export that only applies to the Kubernetes cluster it came from. */
+const SERVER_METADATA = [
+  'uid',
+  'resourceVersion',
+  'generation',
+  'creationTimestamp',
+  'deletionTimestamp',
+  'deletionGracePeriodSeconds',
+  'finalizers',
+  'managedFields',
+  'ownerReferences',
+  'selfLink',
+];
+const SERVER_ANNOTATIONS = /^(kubectl\.kubernetes\.io\/last-applied-configuration$|mongodb\.com\/v1\.last)/;
+
+const omit = (map: Loose, dropped: (key: string) => boolean): Loose =>
+  Object.fromEntries(Object.entries(map).filter(([key]) => !dropped(key)));
 
 function convertMetadata(metadata: unknown, kept: string | undefined): unknown {
-  if (!isMap(metadata)) return metadata;
+  // Validation reports values of the wrong type.
+  if (!isMap(metadata) || !isMap(metadata['annotations'] ?? {})) return metadata;
   const annotations = {
-    ...mapAt(metadata, 'annotations'),
+    ...omit(mapAt(metadata, 'annotations'), (key) => SERVER_ANNOTATIONS.test(key)),
     [ORIGIN_ANNOTATION]: MONGODB_COM,
     ...(kept === undefined ? {} : { [KEPT_FIELDS_ANNOTATION]: kept }),
   };
-  return { ...metadata, annotations };
+  return { ...omit(metadata, (key) => SERVER_METADATA.includes(key)), annotations };
 }
 
-const K8S = 'has no meaning outside Kubernetes';
-const SERVED = 'this control plane takes the place of Ops Manager';
-const AGENT = 'belongs to the agent of Ops Manager, which is not used here';
+const OPS_MANAGER = 'has no effect: Belay replaces Ops Manager';
+const AGENT = 'has no effect: Belay does not use the Ops Manager agent';
 
-/** Fields that mean nothing here, with the sentence that says why. */
+/** Fields that have no effect, each with its warning. */
 const IGNORED: Readonly<Record<string, string>> = {
-  opsManager: SERVED,
-  cloudManager: SERVED,
-  credentials: SERVED,
-  clusterDomain: K8S,
+  opsManager: OPS_MANAGER,
+  cloudManager: OPS_MANAGER,
+  credentials: OPS_MANAGER,
+  clusterDomain: KUBERNETES_ONLY,
   logLevel: AGENT,
-  service: K8S,
-  statefulSet: K8S,
+  service: KUBERNETES_ONLY,
   agent: AGENT,
-  duplicateServiceObjects: K8S,
-  externalAccess: `${K8S}; to reach the database from outside set spec.exposure.cidrs in ${API_VERSION}`,
-  connectivity: `horizons are not supported yet; to reach the database from outside set spec.exposure.cidrs in ${API_VERSION}`,
-  prometheus: 'metrics of all members are served by the control plane under /metrics',
-  backup: `schedules of Ops Manager are not used here; set spec.backup in ${API_VERSION}`,
+  duplicateServiceObjects: KUBERNETES_ONLY,
+  topology: KUBERNETES_ONLY,
+  externalAccess: `${KUBERNETES_ONLY}; clients connect to the addresses of the hosts`,
+  connectivity: 'has no effect: horizons are not supported; clients connect to the addresses of the hosts',
+  prometheus: 'has no effect: the control plane serves its metrics at /metrics',
+  backup: 'has no effect: no backups are taken; back up the database yourself, for example with mongodump',
 };
 
 function convertMongodb(spec: Loose, conversion: Conversion): void {
-  conversion.problems.push(...publicRules(spec));
+  conversion.problems.push(...operatorRules(spec));
   if (spec['arbiters'] !== undefined && spec['arbiters'] !== 0) conversion.problem('arbiters', NO_ARBITERS);
   conversion.set('type', spec['type']);
   convertVersion(spec, conversion);
   conversion.set('featureCompatibilityVersion', fcvOf(spec));
   conversion.set('persistent', spec['persistent']);
   convertMembers(spec, conversion);
-  const { tlsMode } = convertConfig(spec['additionalMongodConfig'], 'additionalMongodConfig', conversion);
-  convertSharded(spec, conversion);
-  convertPodSpec(spec['podSpec'], 'podSpec', '', conversion);
-  convertSecurity(spec, tlsMode, conversion);
+  for (const key of Object.keys(SPEC_EXTENSIONS)) conversion.set(key, spec[key]);
+  const tls = convertConfig(spec['additionalMongodConfig'], 'additionalMongodConfig', conversion);
+  const componentTls = convertSharded(spec, conversion);
+  convertPodSpec(spec, 'podSpec', '', conversion);
+  convertSecurity(spec, componentTls ?? [tls], conversion);
   for (const [key, reason] of Object.entries(IGNORED)) conversion.ignored(key, spec[key], reason);
-  if (spec['topology'] === 'MultiCluster') {
-    conversion.problem('topology', 'MultiCluster is not supported; declare one MongoDB per cluster');
-  } else {
-    conversion.ignored('topology', spec['topology'], 'there is one topology only');
-  }
-  convertSingle(spec, conversion);
+  allowInterruption(spec, conversion);
 }
 
 function convertVersion(spec: Loose, conversion: Conversion): void {
@@ -128,11 +158,10 @@ function convertVersion(spec: Loose, conversion: Conversion): void {
   }
   const message = `${version} runs as the best available Percona Server or MongoDB Community build of series ${series}`;
   conversion.set('version', series, 'version');
-  conversion.mapped('version', message);
-  conversion.warnings.push({ path: 'spec.version', message });
+  conversion.warn('version', message);
 }
 
-// A bad one is reported by the public rules in their own words; once is enough.
+// An invalid value is already reported by operatorRules.
 function fcvOf(spec: Loose): unknown {
   const fcv = textAt(spec, 'featureCompatibilityVersion');
   return fcv !== undefined && /^(\d+\.\d+|AlwaysMatchVersion)$/.test(fcv) ? fcv : undefined;
@@ -140,13 +169,17 @@ function fcvOf(spec: Loose): unknown {
 
 function convertMembers(spec: Loose, conversion: Conversion): void {
   if (spec['type'] === 'Standalone') {
-    conversion.ignored('members', spec['members'], 'a Standalone has one member');
-    conversion.ignored('memberConfig', spec['memberConfig'], 'a Standalone has one member');
+    conversion.ignored('members', spec['members'], 'has no effect: a Standalone has one member');
+    conversion.ignored('memberConfig', spec['memberConfig'], 'has no effect: a Standalone has one member');
     return;
   }
   if (spec['type'] !== 'ReplicaSet') {
-    conversion.ignored('members', spec['members'], 'belongs to type ReplicaSet');
-    conversion.ignored('memberConfig', spec['memberConfig'], 'belongs to type ReplicaSet');
+    conversion.ignored('members', spec['members'], 'applies only to type ReplicaSet');
+    conversion.ignored(
+      'memberConfig',
+      spec['memberConfig'],
+      'has no effect: Belay does not support it for sharded clusters, so every shard member and config server has one vote, priority 1 and no tags',
+    );
     return;
   }
   if (spec['members'] !== 0) conversion.set('members', spec['members']);
@@ -173,7 +206,8 @@ function numeric(value: unknown): number | undefined {
 const withoutUndefined = (map: Loose): Loose =>
   Object.fromEntries(Object.entries(map).filter(([, value]) => value !== undefined));
 
-function convertSharded(spec: Loose, conversion: Conversion): void {
+/** Returns the TLS setting of each component, or undefined if the database is not sharded. */
+function convertSharded(spec: Loose, conversion: Conversion): readonly TlsSetting[] | undefined {
   const parts = [
     ['shard', 'shardPodSpec'],
     ['configSrv', 'configSrvPodSpec'],
@@ -187,36 +221,51 @@ function convertSharded(spec: Loose, conversion: Conversion): void {
       'shardSpecificPodSpec',
       'shardOverrides',
     ]) {
-      conversion.ignored(key, spec[key], 'belongs to type ShardedCluster');
+      conversion.ignored(key, spec[key], 'applies only to type ShardedCluster');
     }
-    return;
+    return undefined;
   }
+  conversion.ignored(
+    'statefulSet',
+    spec['statefulSet'],
+    'has no effect on a sharded cluster; set resources and volumes in spec.shardPodSpec, spec.configSrvPodSpec and spec.mongosPodSpec',
+  );
+  const tls: TlsSetting[] = [];
   for (const key of counts) if (spec[key] !== 0) conversion.set(key, spec[key]);
   for (const [part, pods] of parts) {
     const section = mapAt(spec, part);
-    convertConfig(section['additionalMongodConfig'], `${part}.additionalMongodConfig`, conversion);
+    tls.push(convertConfig(section['additionalMongodConfig'], `${part}.additionalMongodConfig`, conversion));
     conversion.ignored(`${part}.agent`, section['agent'], AGENT);
     conversion.ignored(
       `${part}.clusterSpecList`,
       section['clusterSpecList'],
-      'belongs to topology MultiCluster',
+      'applies only to topology MultiCluster',
     );
-    convertPodSpec(spec[pods], pods, `${part}.`, conversion);
+    convertPodSpec(spec, pods, `${part}.`, conversion);
   }
   for (const key of ['shardOverrides', 'shardSpecificPodSpec']) {
     if (listAt(spec, key).length > 0) {
-      conversion.problem(key, 'settings of single shards are not supported yet; all shards are alike');
+      conversion.problem(key, 'per-shard settings are not supported yet; remove this field');
     }
   }
+  return tls;
 }
 
-// Under Kubernetes a single pod is simply restarted; here an outage must be allowed, so its document allows it.
-function convertSingle(spec: Loose, conversion: Conversion): void {
-  const standalone = spec['type'] === 'Standalone';
-  if (standalone) conversion.mapped('type', 'runs as a replica set of one member');
-  if (!standalone && !(spec['type'] === 'ReplicaSet' && spec['members'] === 1)) return;
-  conversion.set('maintenance.interruption', 'Allowed', 'type');
-  conversion.mapped('type', 'spec.maintenance.interruption is Allowed: a single member may be restarted');
+// The operator restarts single-member replica sets without asking; Belay needs permission for that downtime.
+function allowInterruption(spec: Loose, conversion: Conversion): void {
+  const type = spec['type'];
+  if (type === 'Standalone') conversion.mapped('type', 'runs as a replica set of one member');
+  if (mapAt(spec, 'maintenance')['interruption'] !== undefined) return;
+  if (type === 'Standalone' || (type === 'ReplicaSet' && spec['members'] === 1)) {
+    conversion.set('maintenance.interruption', 'Allowed', 'type');
+    conversion.mapped('type', 'spec.maintenance.interruption is Allowed: a single member may be restarted');
+  } else if (type === 'ShardedCluster' && spec['configServerCount'] === 1) {
+    conversion.set('maintenance.interruption', 'Allowed', 'configServerCount');
+    conversion.warn(
+      'configServerCount',
+      'implies spec.maintenance.interruption: Allowed, so restarts cause downtime; use 3 config servers in production',
+    );
+  }
 }
 
 function convertUser(spec: Loose, conversion: Conversion): void {
@@ -242,7 +291,7 @@ function convertUser(spec: Loose, conversion: Conversion): void {
   conversion.set('connectionStringSecretName', spec['connectionStringSecretName']);
 }
 
-/** Unknown fields at any depth of the known structure, each kept and reported once. */
+/** Reports and saves unknown fields at any depth. */
 function reportUnknown(
   value: unknown,
   schema: z.core.$ZodType,
@@ -263,21 +312,21 @@ function reportUnknown(
     if (field !== undefined) reportUnknown(entry, field, conversion, here);
     else if (!isReported(here, conversion)) {
       const near = nearest(key, [...fields.keys()]);
-      const hint = near === undefined ? '' : `, did you mean ${near}?`;
-      conversion.unknown(here, entry, `unknown field, kept as it is${hint}`);
+      const hint = near === undefined ? '' : `; did you mean ${near}?`;
+      conversion.unknown(here, entry, `unknown field, has no effect${hint}`);
     }
   }
 }
 
-// What was reported as a whole (or refused in its own words) is not reported again piece by piece.
+// Skips the children of an ignored field, and fields that are validated elsewhere.
 function isReported(path: readonly PropertyKey[], conversion: Conversion): boolean {
   const top = String(path[0]);
-  if (Object.hasOwn(conversion.kept, top) || top === 'arbiters') return true;
-  const settings = ['arbiterOnly', 'hidden', 'secondaryDelaySecs'];
-  return top === 'memberConfig' && settings.includes(String(path.at(-1)));
+  return (
+    Object.hasOwn(conversion.kept, top) || top === 'arbiters' || (top === 'security' && path[1] === 'roles')
+  );
 }
 
-/** The fields of a foreign spec that were kept, read back from a converted object. */
+/** Reads the ignored and unknown fields back from the annotations of a converted object. */
 export function keptFields(annotations: Readonly<Record<string, string>>): Loose {
   try {
     const value: unknown = JSON.parse(annotations[KEPT_FIELDS_ANNOTATION] ?? '{}');

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { quotedText, someText, wholeNumber } from '../fields.ts';
 
-// Facts of the public resource definition: field names, types, enumerations and bounds. Objects are open, since the
-// definition itself keeps unknown fields; what is not named here is carried along and reported (B1.3).
+// Field names, types and bounds of the operator's CRDs. Like the CRDs, objects allow unknown fields; the converter
+// reports them.
 
 const count = (): z.ZodInt => wholeNumber(0, 1_000);
 const open = <Shape extends z.ZodRawShape>(shape: Shape) => z.looseObject(shape);
@@ -10,13 +10,27 @@ const anyMap = z.record(z.string(), z.unknown());
 const textMap = z.record(z.string(), z.string());
 const secretRef = open({ name: z.string().optional(), key: z.string().optional() });
 
+/** A belay.dev/v1 field that is also accepted in mongodb.com/v1. It is validated after conversion. */
+const extension = z.unknown().optional();
+
+/** Belay's errors and conditions advise setting these fields, so they must work in either API version. */
+export const SPEC_EXTENSIONS = {
+  port: extension,
+  maintenance: extension,
+  placement: extension,
+  resources: extension,
+  storage: extension,
+  paused: extension,
+  suspend: extension,
+} as const;
+
 const persistenceVolume = open({
   storage: z.string({ error: 'must be a quoted string such as "10Gi"' }).optional(),
   storageClass: z.string().optional(),
   labelSelector: anyMap.optional(),
 });
 
-/** Pod settings: only resources and the data volume mean something here. */
+/** Pod settings: only resources and the data volume are converted. */
 export const podSpecSchema = open({
   persistence: open({
     single: persistenceVolume.optional(),
@@ -26,6 +40,9 @@ export const podSpecSchema = open({
       logs: persistenceVolume.optional(),
     }).optional(),
   }).optional(),
+  // Older operator versions have these outside the template.
+  cpu: z.unknown().optional(),
+  memory: z.unknown().optional(),
   podTemplate: anyMap.optional(),
 });
 
@@ -35,6 +52,9 @@ const memberConfig = open({
   votes: wholeNumber(0, 1).optional(),
   priority: z.union([z.string(), z.number()], { error: 'must be a quoted string such as "1.5"' }).optional(),
   tags: textMap.optional(),
+  hidden: extension,
+  secondaryDelaySecs: extension,
+  arbiterOnly: extension,
 });
 
 const agent = open({
@@ -89,6 +109,7 @@ const security = open({
   certsSecretPrefix: z.string().optional(),
   tls: open({
     enabled: z.boolean().optional(),
+    mode: extension,
     ca: z.string().optional(),
     additionalCertificateDomains: z.array(z.string()).optional(),
   }).optional(),
@@ -100,7 +121,7 @@ const security = open({
 const project = open({ configMapRef: open({ name: z.string().optional() }).optional() });
 
 /** Spec of a `mongodb.com/v1` MongoDB. */
-export const publicMongodbSpec = open({
+export const operatorMongodbSpec = open({
   type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']),
   version: quotedText('8.0.12'),
   members: wholeNumber(0, 50).optional(),
@@ -144,10 +165,11 @@ export const publicMongodbSpec = open({
   security: security.optional(),
   topology: z.enum(['SingleCluster', 'MultiCluster']).optional(),
   duplicateServiceObjects: z.boolean().optional(),
+  ...SPEC_EXTENSIONS,
 });
 
 /** Spec of a `mongodb.com/v1` MongoDBUser. */
-export const publicUserSpec = open({
+export const operatorUserSpec = open({
   username: someText(),
   db: z.string().optional(),
   mongodbResourceRef: open({ name: z.string(), namespace: z.string().optional() }),

@@ -1,6 +1,6 @@
 import { flattenConfig, keyPath, nestConfig, unclearKeyProblems } from '../managedKeys.ts';
 import { isMap, type Loose } from '../paths.ts';
-import type { Conversion } from './foreign.ts';
+import type { Conversion } from './conversion.ts';
 
 const TLS_MODES: Readonly<Record<string, string>> = {
   disabled: 'disabled',
@@ -12,7 +12,7 @@ const TLS_MODES: Readonly<Record<string, string>> = {
   requireTLS: 'requireTLS',
 };
 
-/** Settings that are harmless where a Kubernetes pod carries the process and that the agent owns here. */
+/** Options that are common in operator resources and that Belay's agent manages itself. */
 const IGNORED_SETTINGS = [
   'systemlog.logappend',
   'systemlog.destination',
@@ -23,48 +23,49 @@ const IGNORED_SETTINGS = [
   'processmanagement.timezoneinfo',
 ];
 
-/** What a mongod configuration says about things that are fields of their own here. */
-export interface ConfigFindings {
-  readonly port?: unknown;
-  readonly tlsMode?: string;
+/** The TLS mode that one `additionalMongodConfig` sets, if any, and the path of that option. */
+export interface TlsSetting {
+  readonly path: string;
+  readonly mode?: string;
 }
 
-/**
- * Converts a mongod configuration, dotted, nested or mixed. The port and the TLS mode become fields of their own, log
- * settings are left to the agent, everything else stays and is checked like any configuration.
- */
-export function convertConfig(config: unknown, path: string, conversion: Conversion): ConfigFindings {
-  if (!isMap(config)) return {};
-  // Before spellings become one: afterwards a setting that was given twice cannot be told from another.
+/** Converts an `additionalMongodConfig` with dotted or nested keys. The port and TLS mode move to their own fields. */
+export function convertConfig(config: unknown, path: string, conversion: Conversion): TlsSetting {
+  let tls: TlsSetting = { path: `${path}.net.tls.mode` };
+  if (!isMap(config)) return tls;
+  // Duplicates can only be detected before the keys are normalised.
   for (const { key, message } of unclearKeyProblems(config)) conversion.problem(keyPath(path, key), message);
   const rest: Record<string, unknown> = {};
-  let findings: ConfigFindings = {};
   for (const [key, value] of flattenConfig(config)) {
     const name = key.toLowerCase();
     const where = `${path}.${key}`;
     if (name === 'net.port' && path === 'additionalMongodConfig') {
       conversion.set('port', value, where);
       conversion.mapped(where, 'became spec.port');
-      findings = { ...findings, port: value };
     } else if (name === 'net.tls.mode' || name === 'net.ssl.mode') {
-      const mode = TLS_MODES[String(value)];
-      if (mode === undefined)
-        conversion.problem(where, `must be one of ${Object.keys(TLS_MODES).join(', ')}`);
-      else {
-        conversion.mapped(where, `became spec.security.tls.mode: ${mode}`);
-        findings = { ...findings, tlsMode: mode };
-      }
+      tls = readTlsMode(value, where, tls, conversion);
     } else if (IGNORED_SETTINGS.includes(name)) {
-      conversion.ignored(where, value, 'the agent writes the log at its own place and rotates it');
+      conversion.ignored(where, value, 'has no effect: the agent manages the process and its log file');
     } else {
       rest[key] = value;
     }
   }
   conversion.set(path, nestIfSafe(rest));
-  return findings;
+  return tls;
 }
 
-// Keys that are refused must stay, so that validation names them; only a clean configuration is put into nested form.
+function readTlsMode(value: unknown, path: string, earlier: TlsSetting, conversion: Conversion): TlsSetting {
+  const mode = Object.entries(TLS_MODES).find(([name]) => name === value)?.[1];
+  if (mode === undefined) {
+    conversion.problem(path, `must be one of ${Object.keys(TLS_MODES).join(', ')}`);
+    return earlier;
+  }
+  if (earlier.mode !== undefined && earlier.mode !== mode && earlier.path !== path)
+    conversion.problem(path, `conflicts with spec.${earlier.path}; remove one of them`);
+  return { path, mode };
+}
+
+// Nesting drops managed keys, so a configuration that has any stays flat for validation to report them.
 function nestIfSafe(config: Loose): Loose {
   const nested = nestConfig(config);
   const complete = flattenConfig(nested).length === Object.keys(config).length;

@@ -1,88 +1,116 @@
-import { isMap, type Loose, listAt, mapAt, textAt } from '../paths.ts';
-import { parseBytes, parseCpuMillis } from '../quantity.ts';
-import type { Conversion } from './foreign.ts';
+/** Converts the CPU, memory and data volume of pod and StatefulSet settings, and reports the rest as ignored. */
+import { isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../paths.ts';
+import { type Conversion, KUBERNETES_ONLY } from './conversion.ts';
 
-/** The container of the public operator's pods that runs the database. */
 const DATABASE_CONTAINER = 'mongodb-enterprise-database';
 
+/** A source field and the belay.dev/v1 field it can be converted to. */
+interface Candidate {
+  readonly from: string;
+  readonly to: string;
+  readonly value: unknown;
+}
+
 /**
- * Takes what means something everywhere out of a pod's settings: processors and memory of the database container and
- * the data volume. The rest is kept and reported.
+ * Converts `spec[field]` into the component with the given prefix (`shard.`, or empty for the whole database).
+ * Limits take precedence over requests, and `statefulSet` over the pod spec.
  */
-export function convertPodSpec(podSpec: unknown, path: string, to: string, conversion: Conversion): void {
-  if (!isMap(podSpec)) return;
-  const taken = [
-    ...convertResources(podSpec, path, to, conversion),
-    ...convertVolume(podSpec, path, to, conversion),
+export function convertPodSpec(spec: Loose, field: string, prefix: string, conversion: Conversion): void {
+  const podSpec = mapAt(spec, field);
+  const statefulSet = prefix === '' && spec['type'] !== 'ShardedCluster' ? spec['statefulSet'] : undefined;
+  const candidates = [
+    ...['limits', 'requests'].flatMap((bound) => [
+      ...containerResources(mapAt(statefulSet, 'spec', 'template'), 'statefulSet.spec.template', bound),
+      ...containerResources(podSpec['podTemplate'], `${field}.podTemplate`, bound),
+    ]),
+    ...resources(podSpec, field),
+    ...volumeClaim(statefulSet),
+    ...(prefix === 'mongos.'
+      ? []
+      : volumes(mapAt(podSpec, 'persistence'), `${field}.persistence`, conversion)),
   ];
-  const rest = leftOver(podSpec);
-  if (Object.keys(rest).length === 0) return;
-  const used = taken.length === 0 ? '' : `, except ${taken.join(', ')}`;
-  conversion.ignored(path, podSpec, `has no meaning outside Kubernetes${used}`);
+  const used = convertFirst(candidates, prefix, conversion);
+  const ignoreRest = (path: string, value: unknown): void => {
+    const converted = used
+      .filter(({ from }) => from.startsWith(`${path}.`))
+      .map(({ to }) => `spec.${prefix}${to}`);
+    conversion.ignored(
+      path,
+      value,
+      converted.length === 0 ? KUBERNETES_ONLY : `sets ${converted.join(', ')}; the rest ${KUBERNETES_ONLY}`,
+    );
+  };
+  ignoreRest('statefulSet', statefulSet);
+  if (Object.keys(podSpec).some((key) => !['persistence', 'cpu', 'memory'].includes(key)))
+    ignoreRest(field, podSpec);
+  if (prefix === 'mongos.')
+    conversion.ignored(`${field}.persistence`, podSpec['persistence'], 'has no effect: mongos has no volume');
 }
 
-function leftOver(podSpec: Loose): Loose {
-  const { persistence: _, ...rest } = podSpec;
-  return rest;
+/** Converts the first candidate for each target field and returns those. */
+function convertFirst(
+  candidates: readonly Candidate[],
+  prefix: string,
+  conversion: Conversion,
+): readonly Candidate[] {
+  const used: Candidate[] = [];
+  for (const candidate of candidates.filter(({ value }) => value !== undefined)) {
+    const { from, to, value } = candidate;
+    const first = used.find((other) => other.to === to);
+    if (first === undefined) {
+      used.push(candidate);
+      conversion.set(`${prefix}${to}`, typeof value === 'number' ? String(value) : value, from);
+      conversion.mapped(from, `became spec.${prefix}${to}`);
+    } else if (first.value !== value) conversion.ignored(from, value, `is overridden by spec.${first.from}`);
+  }
+  return used;
 }
 
-function convertResources(podSpec: Loose, path: string, to: string, conversion: Conversion): string[] {
-  const containers = listAt(podSpec, 'podTemplate', 'spec', 'containers');
+const resources = (values: Loose, path: string): readonly Candidate[] =>
+  ['cpu', 'memory'].map((name) => ({
+    from: `${path}.${name}`,
+    to: `resources.${name}`,
+    value: values[name],
+  }));
+
+function containerResources(template: unknown, path: string, bound: string): readonly Candidate[] {
+  const containers = listAt(template, 'spec', 'containers');
   const index = containers.findIndex((container) => textAt(container, 'name') === DATABASE_CONTAINER);
-  const at = `${path}.podTemplate.spec.containers[${index}].resources`;
-  const container = mapAt(containers[index], 'resources');
-  const taken: string[] = [];
-  for (const name of ['cpu', 'memory'] as const) {
-    const limit = container['limits'] === undefined ? undefined : mapAt(container, 'limits')[name];
-    const request = mapAt(container, 'requests')[name];
-    // Older documents have cpu and memory beside the template.
-    const value = limit ?? request ?? podSpec[name];
-    if (value === undefined) continue;
-    const from =
-      limit !== undefined
-        ? `${at}.limits.${name}`
-        : request !== undefined
-          ? `${at}.requests.${name}`
-          : `${path}.${name}`;
-    const text = String(value);
-    const valid = name === 'cpu' ? parseCpuMillis(text) : parseBytes(text);
-    if (!valid.ok) {
-      conversion.problem(from, valid.error);
-      continue;
-    }
-    conversion.set(`${to}resources.${name}`, text, from);
-    conversion.mapped(from, `became spec.${to}resources.${name}`);
-    taken.push(name === 'cpu' ? 'processors' : name);
-  }
-  return taken;
+  return resources(
+    mapAt(containers[index], 'resources', bound),
+    `${path}.spec.containers[${index}].resources.${bound}`,
+  );
 }
 
-function convertVolume(podSpec: Loose, path: string, to: string, conversion: Conversion): string[] {
-  const persistence = mapAt(podSpec, 'persistence');
-  const single = isMap(persistence['single']);
-  const at = `${path}.persistence.${single ? 'single' : 'multiple.data'}`;
-  const volume = single ? mapAt(persistence, 'single') : mapAt(persistence, 'multiple', 'data');
-  if (Object.keys(persistence).length === 0) return [];
-  if (to === 'mongos.') {
-    conversion.ignored(`${path}.persistence`, persistence, 'routers have no volume');
-    return [];
-  }
-  const taken: string[] = [];
-  for (const [name, field] of [
-    ['storage', 'size'],
-    ['storageClass', 'class'],
-  ] as const) {
-    const value = volume[name];
-    if (value === undefined) continue;
-    conversion.set(`${to}storage.${field}`, value, `${at}.${name}`);
-    conversion.mapped(`${at}.${name}`, `became spec.${to}storage.${field}`);
-    taken.push(name === 'storage' ? 'the data volume' : 'its class');
-  }
-  conversion.ignored(`${at}.labelSelector`, volume['labelSelector'], 'has no meaning outside Kubernetes');
+function volumeClaim(statefulSet: unknown): readonly Candidate[] {
+  const claims = listAt(statefulSet, 'spec', 'volumeClaimTemplates');
+  const index = claims.findIndex((claim) => textAt(claim, 'metadata', 'name') === 'data');
+  const fields = {
+    'storage.size': 'spec.resources.requests.storage',
+    'storage.class': 'spec.storageClassName',
+  };
+  return Object.entries(fields).map(([to, path]) => ({
+    from: `statefulSet.spec.volumeClaimTemplates[${index}].${path}`,
+    to,
+    value: valueAt(claims[index], path.split('.')),
+  }));
+}
+
+function volumes(persistence: Loose, path: string, conversion: Conversion): readonly Candidate[] {
   const multiple = mapAt(persistence, 'multiple');
-  for (const name of ['journal', 'logs']) {
-    const reason = 'the journal and the log are kept on the data volume';
-    conversion.ignored(`${path}.persistence.multiple.${name}`, multiple[name], reason);
-  }
-  return taken;
+  const single = isMap(persistence['single']);
+  const at = `${path}.${single ? 'single' : 'multiple.data'}`;
+  const volume = single ? mapAt(persistence, 'single') : mapAt(multiple, 'data');
+  if (single) conversion.ignored(`${path}.multiple.data`, multiple['data'], `is overridden by spec.${at}`);
+  for (const name of ['journal', 'logs'])
+    conversion.ignored(
+      `${path}.multiple.${name}`,
+      multiple[name],
+      'has no effect: a member has only one volume',
+    );
+  conversion.ignored(`${at}.labelSelector`, volume['labelSelector'], KUBERNETES_ONLY);
+  return [
+    { from: `${at}.storage`, to: 'storage.size', value: volume['storage'] },
+    { from: `${at}.storageClass`, to: 'storage.class', value: volume['storageClass'] },
+  ];
 }

@@ -2,28 +2,28 @@ import type { Problem } from '../../base/error.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
 import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
 
-/** Whether a public document turns TLS on: by a certificate prefix or by the older switch. */
+/** Whether TLS is enabled by a certificate prefix, the deprecated `tls.enabled`, or Belay's `tls.mode`. */
 export function usesTls(spec: Loose): boolean {
   const security = mapAt(spec, 'security');
+  if ((textAt(security, 'tls', 'mode') ?? 'disabled') !== 'disabled') return true;
   return security['certsSecretPrefix'] !== undefined || booleanAt(security, 'tls', 'enabled') === true;
 }
 
 /**
- * The documented validation rules of the public resource. Their texts are part of that interface and kept word for
- * word, so that scripts which look for them go on working (B1.1).
+ * The documented validation rules of mongodb.com/v1. Their messages are part of that interface: scripts match on them.
  */
-export function publicRules(spec: Loose): Problem[] {
-  return [...shapeRules(spec), ...authenticationRules(spec), ...horizonRules(spec), ...roleRules(spec)];
+export function operatorRules(spec: Loose): Problem[] {
+  return [...topologyRules(spec), ...authenticationRules(spec), ...horizonRules(spec), ...roleRules(spec)];
 }
 
-function shapeRules(spec: Loose): Problem[] {
+function topologyRules(spec: Loose): Problem[] {
   const problems: Problem[] = [];
   const add = (path: string, message: string): void => void problems.push({ path, message });
   const type = textAt(spec, 'type');
   if (spec['opsManager'] !== undefined && spec['cloudManager'] !== undefined) {
     add('spec.cloudManager', 'either spec.cloudManager or spec.opsManager can be set');
   }
-  if (type === 'ReplicaSet' && (numberAt(spec, 'members') ?? 0) === 0) {
+  if (type === 'ReplicaSet' && (spec['members'] ?? 0) === 0) {
     add('spec.members', "'spec.members' must be specified if type of MongoDB is ReplicaSet");
   }
   if (type === 'ShardedCluster') problems.push(...shardedRules(spec));
@@ -46,7 +46,7 @@ function shardedRules(spec: Loose): Problem[] {
     const message = "'spec.additionalMongodConfig' cannot be specified if type of MongoDB is ShardedCluster";
     problems.push({ path: 'spec.additionalMongodConfig', message });
   }
-  const shards = numberAt(spec, 'shardCount') ?? null;
+  const shards = spec['shardCount'] ?? null;
   if (shards === null || shards === 0) {
     const message = `shardCount must be ${shards === null ? 'specified' : 'at least 1'}`;
     problems.push({ path: 'spec.shardCount', message });
@@ -55,8 +55,8 @@ function shardedRules(spec: Loose): Problem[] {
   for (const name of names)
     if (numberAt(spec, name) === 0)
       problems.push({ path: `spec.${name}`, message: `${name} must be at least 1` });
-  const missing = names.filter((name) => numberAt(spec, name) === undefined);
-  if (missing.length > 0 && textAt(spec, 'topology') !== 'MultiCluster') {
+  const missing = names.filter((name) => spec[name] === undefined);
+  if (missing.length > 0) {
     const message = `The following fields must be specified in single cluster topology: ${missing.join(', ')}`;
     problems.push({ path: `spec.${missing[0]}`, message });
   }
@@ -67,7 +67,7 @@ function authenticationRules(spec: Loose): Problem[] {
   const problems: Problem[] = [];
   const at = 'spec.security.authentication';
   const authentication = mapAt(spec, 'security', 'authentication');
-  const modes = listAt(authentication, 'modes').map(String);
+  const modes = listAt(authentication, 'modes').map((mode) => (typeof mode === 'string' ? mode : ''));
   const agentMode = textAt(authentication, 'agents', 'mode');
   if (modes.includes('X509') && !usesTls(spec)) {
     const message = 'Cannot have a non-tls deployment when x509 authentication is enabled';
@@ -116,14 +116,15 @@ function horizonRules(spec: Loose): Problem[] {
   const seen = new Set<string>();
   for (const [index, horizon] of horizons.entries()) {
     for (const [name, address] of Object.entries(isMap(horizon) ? horizon : {})) {
-      const host = String(address).replace(/:\d+$/, '');
+      if (typeof address !== 'string') continue;
+      const host = address.replace(/:\d+$/, '');
       const where = `${path}[${index}].${name}`;
       if (!isDnsName(host.toLowerCase()) || isIpLiteral(host)) {
         problems.push({ path: where, message: 'Horizons must have valid domain names' });
       }
-      if (seen.has(String(address)))
-        problems.push({ path: where, message: 'is the address of another member too' });
-      seen.add(String(address));
+      if (seen.has(address))
+        problems.push({ path: where, message: 'duplicates the address of another member' });
+      seen.add(address);
     }
   }
   return problems;
@@ -138,7 +139,7 @@ function roleRules(spec: Loose): Problem[] {
   }
   if (listAt(security, 'roleRefs').length > 0) {
     const message =
-      'ClusterMongoDBRole is not supported by Belay yet; copy the roles into spec.security.roles';
+      'ClusterMongoDBRole is not supported by Belay yet; copy the roles into spec.security.roles and remove roleRefs';
     problems.push({ path: 'spec.security.roleRefs', message });
   }
   return problems;

@@ -5,29 +5,31 @@ import { DEFAULT_NAMESPACE } from '../meta.ts';
 import { isDnsName } from '../network.ts';
 import { isMap, type Loose, mapAt, textAt } from '../paths.ts';
 
-/** A Kubernetes Secret document: its values go into the sealed store and nowhere else (S8). */
+/** A Kubernetes Secret. Its values are only ever stored encrypted. */
 export interface SecretDocument {
   readonly namespace: string;
   readonly name: string;
   readonly values: Readonly<Record<string, Secret<string>>>;
 }
 
-/** Longest value of a secret, in characters. */
+/** Maximum length of a secret value, in characters. */
 export const MAX_SECRET_LENGTH = 64 * 1024;
 
-/** Reads a `v1` Secret (`stringData` as it is, `data` in base64 holding UTF-8). Messages never repeat values. */
+/** Reads a `v1` Secret (`stringData`, and base64-encoded UTF-8 in `data`). Errors never quote values. */
 export function readSecretDocument(document: Loose): Result<SecretDocument, readonly Problem[]> {
   const problems: Problem[] = [];
   const name = textAt(document, 'metadata', 'name') ?? '';
   if (!isDnsName(name)) problems.push({ path: 'metadata.name', message: 'must be a DNS name' });
   const values: [string, Secret<string>][] = [];
   for (const [field, decode] of [['data', fromBase64] as const, ['stringData', asIs] as const]) {
+    if (!isMap(document[field] ?? {}))
+      problems.push({ path: field, message: 'must be a map of keys to values' });
     for (const [key, value] of Object.entries(mapAt(document, field))) {
       const path = `${field}.${key}`;
       const text = typeof value === 'string' ? decode(value) : undefined;
       if (text === undefined) {
-        const wanted = field === 'data' ? 'must be base64 of UTF-8 text' : 'must be a quoted string';
-        problems.push({ path, message: wanted });
+        const message = field === 'data' ? 'must be base64 of UTF-8 text' : 'must be a quoted string';
+        problems.push({ path, message });
       } else if (text.length > MAX_SECRET_LENGTH) {
         problems.push({ path, message: `is longer than ${MAX_SECRET_LENGTH} characters` });
       } else values.push([key, new Secret(text)]);
@@ -38,34 +40,34 @@ export function readSecretDocument(document: Loose): Result<SecretDocument, read
   return ok({ namespace, name, values: Object.fromEntries(values) });
 }
 
-/** Why a document of Kubernetes itself is passed over, or undefined when it is not one. */
-export function passedOver(document: Loose): string | undefined {
+/** The warning for skipping a built-in Kubernetes resource; undefined for any other document. */
+export function skipReason(document: Loose): string | undefined {
   const apiVersion = textAt(document, 'apiVersion') ?? '';
   const core =
     apiVersion === 'v1' ||
     /^(apps|rbac\.authorization\.k8s\.io|batch|networking\.k8s\.io)\/v1$/.test(apiVersion);
-  if (!core || !isMap(document)) return undefined;
-  return `${textAt(document, 'kind') ?? 'this kind'} of Kubernetes has no meaning here and was passed over`;
+  if (!core) return undefined;
+  return `Kubernetes ${textAt(document, 'kind') ?? 'resource'} is not used by Belay and was skipped`;
 }
 
 const asIs = (text: string): string => text;
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 
-// Written out, since this room knows neither Buffer nor atob.
+// This module cannot use Node APIs such as Buffer.
 function fromBase64(text: string): string | undefined {
   const compact = text.replace(/\s+/g, '');
   if (compact.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(compact)) return undefined;
   let bits = 0;
-  let held = 0;
+  let buffer = 0;
   let encoded = '';
   for (const character of compact.replace(/=+$/, '')) {
-    held = (held << 6) | ALPHABET.indexOf(character);
+    buffer = (buffer << 6) | ALPHABET.indexOf(character);
     bits += 6;
     if (bits < 8) continue;
     bits -= 8;
-    encoded += `%${((held >> bits) & 0xff).toString(16).padStart(2, '0')}`;
-    held &= (1 << bits) - 1;
+    encoded += `%${((buffer >> bits) & 0xff).toString(16).padStart(2, '0')}`;
+    buffer &= (1 << bits) - 1;
   }
   try {
     return decodeURIComponent(encoded);

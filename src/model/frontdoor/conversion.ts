@@ -1,0 +1,107 @@
+import type { Problem } from '../../base/error.ts';
+import { formatPath, isMap, type Loose } from '../paths.ts';
+
+/** How one field of an operator resource was converted. */
+export interface ReportEntry {
+  /** Path in the source document. */
+  readonly path: string;
+  /** ignored: has no effect; mapped: converted to another field; kept: unknown, saved in an annotation. */
+  readonly kind: 'ignored' | 'mapped' | 'kept';
+  readonly message: string;
+}
+
+/** The result of converting an operator resource. All paths refer to the source document. */
+export interface ConversionResult {
+  /** The belay.dev/v1 document, not yet validated. Absent if the resource cannot be converted at all. */
+  readonly document?: Loose;
+  readonly problems: readonly Problem[];
+  readonly warnings: readonly Problem[];
+  readonly report: readonly ReportEntry[];
+  /** Maps a path of the converted document to the source document. */
+  readonly origin: (path: string) => string;
+}
+
+/** Refuses a resource for one reason that makes further errors irrelevant. */
+export function unsupported(path: string, message: string): ConversionResult {
+  return { problems: [{ path, message }], warnings: [], report: [], origin: (same) => same };
+}
+
+/** The warning for pod, service and other Kubernetes settings. */
+export const KUBERNETES_ONLY = 'has no effect outside Kubernetes';
+
+/** Annotation with the original API version of a converted object. */
+export const ORIGIN_ANNOTATION = 'belay.dev/origin';
+/** Annotation with the ignored and unknown fields of the source spec, as JSON. */
+export const KEPT_FIELDS_ANNOTATION = 'belay.dev/kept-fields';
+
+/** Builds a converted spec and tracks the source of each field. Path arguments omit the `spec.` prefix. */
+export class Conversion {
+  readonly problems: Problem[] = [];
+  readonly warnings: Problem[] = [];
+  readonly report: ReportEntry[] = [];
+  readonly spec: Record<string, unknown> = {};
+  readonly kept: Record<string, unknown> = {};
+  readonly #origins = new Map<string, string>();
+
+  /** Sets a field unless the value is undefined. Two sources that disagree are an error. */
+  set(to: string, value: unknown, from: string = to): void {
+    if (value === undefined) return;
+    const parts = to.split('.');
+    let at = this.spec;
+    for (const part of parts.slice(0, -1)) {
+      const section = at[part] ?? {};
+      // Validation reports a section of the wrong type.
+      if (!isMap(section)) return;
+      const next = { ...section };
+      at[part] = next;
+      at = next;
+    }
+    const key = parts.at(-1) ?? to;
+    if (at[key] !== undefined && at[key] !== value) {
+      this.problem(from, `conflicts with ${this.origin(`spec.${to}`)}; remove one of them`);
+      return;
+    }
+    at[key] = value;
+    this.#origins.set(`spec.${to}`, from === '' ? 'spec' : `spec.${from}`);
+  }
+
+  problem(path: string, message: string): void {
+    this.problems.push({ path: `spec.${path}`, message });
+  }
+
+  /** Reports a change of behaviour, which `apply` shows as well as `convert`. */
+  warn(path: string, message: string): void {
+    this.mapped(path, message);
+    this.warnings.push({ path: `spec.${path}`, message });
+  }
+
+  mapped(path: string, message: string): void {
+    this.report.push({ path: `spec.${path}`, kind: 'mapped', message });
+  }
+
+  /** Reports a field that has no effect and keeps its value. */
+  ignored(path: string, value: unknown, message: string): void {
+    if (value === undefined) return;
+    this.report.push({ path: `spec.${path}`, kind: 'ignored', message });
+    this.kept[path] = value;
+  }
+
+  /** Reports an unknown field and keeps its value. */
+  unknown(path: readonly PropertyKey[], value: unknown, message: string): void {
+    const text = formatPath(path);
+    this.report.push({ path: `spec.${text}`, kind: 'kept', message });
+    this.kept[text] = value;
+  }
+
+  /** The source path of a converted field, by longest known prefix. */
+  origin(path: string): string {
+    for (let end = path.length; end > 0; end = parentEnd(path, end)) {
+      const from = this.#origins.get(path.slice(0, end));
+      if (from !== undefined) return from + path.slice(end);
+    }
+    return path;
+  }
+}
+
+const parentEnd = (path: string, end: number): number =>
+  Math.max(path.lastIndexOf('.', end - 1), path.lastIndexOf('[', end - 1));
