@@ -30,7 +30,7 @@ test('apply says what became of each document, in order, and exits 0', async () 
   const first = await cli.belay(['apply', '-f', file]);
   expect(first.code).toBe(0);
   expect(first.out).toBe('mongodb/orders created\nmongodbusers/orders-app created\nsecrets/pw created\n');
-  expect(first.err).toContain(`${file}:26:7  warning  kind  ConfigMap of Kubernetes has no meaning here`);
+  expect(first.err).toContain(`${file}:26:7  warning  kind  Kubernetes ConfigMap is not used by Belay`);
   const again = await cli.belay(['apply', '-f', file, '-q']);
   expect(again).toEqual({
     code: 0,

@@ -125,9 +125,8 @@ export function unclearKeyProblems(config: unknown): readonly ManagedKeyProblem[
   const ids = given.map(({ parts }) => idOf(parts));
   const first = new Map(ids.map((id, at) => [id, at] as const).reverse());
   const twice = given.filter((_, at) => first.get(ids[at] ?? '') !== at);
-  const below = given.filter(({ parts }) =>
-    parts.some((_, end) => end > 0 && first.has(idOf(parts.slice(0, end)))),
-  );
+  const nested = idsBelowAnother([...first.keys()]);
+  const below = given.filter((_, at) => nested.has(ids[at] ?? ''));
   return [
     ...nameless,
     ...twice.map(({ key }) => ({ key, message: TWICE })),
@@ -141,7 +140,18 @@ export function unclearKeyProblems(config: unknown): readonly ManagedKeyProblem[
 /** Where a key of a configuration stands that is the field of this path. */
 export const keyPath = (field: string, key: string): string => (key === '' ? field : `${field}.${key}`);
 
-const idOf = (parts: readonly string[]): string => JSON.stringify(parts);
+/** In sorted order, the ids below an option directly follow its own. */
+function idsBelowAnother(ids: readonly string[]): ReadonlySet<string> {
+  const below = new Set<string>();
+  let parent: string | undefined;
+  for (const id of ids.toSorted()) {
+    if (parent !== undefined && id.startsWith(parent)) below.add(id);
+    else parent = id;
+  }
+  return below;
+}
+
+const idOf = (parts: readonly string[]): string => `${parts.join('\0')}\0`;
 const isEmptyMap = (value: unknown): boolean => isMap(value) && Object.keys(value).length === 0;
 
 /** Sections that mongos does not know (CFG-03): with one of their keys it does not start. One key is for routers alone. */

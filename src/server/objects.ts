@@ -7,6 +7,7 @@ import {
   findKind,
   type MaintenanceTask,
   type MongoDBSpec,
+  type MongoDBUser,
   type Warning,
 } from '../model/index.ts';
 import { mapAt } from '../model/paths.ts';
@@ -23,6 +24,7 @@ import { deletionOf } from './operationDocuments.ts';
 import { othersOf } from './others.ts';
 import { presentObject } from './present.ts';
 import { applySecret } from './secretDocuments.ts';
+import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
@@ -152,9 +154,13 @@ async function applyOver(
     admitted.key.kind === 'MaintenanceTask' && current === null
       ? await newTask(deps, admitted, document, conditions)
       : [];
+  const missing =
+    admitted.key.kind === 'MongoDBUser'
+      ? await missingReferences(deps, admitted.key.namespace, admitted.spec as MongoDBUser['spec'])
+      : [];
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
-    return hopeless.length === 0 ? all : { ...all, warnings: [...all.warnings, ...hopeless] };
+    return { ...all, warnings: [...all.warnings, ...hopeless, ...missing] };
   };
   if (conditions.dryRun) return told(tried(found, current));
   try {

@@ -29,10 +29,15 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   clientSource: ['10.0.0.0/8', '10.0.0.0/9'],
   serverAddress: ['10.0.0.0/8', '10.0.0.0/9'],
   'spec.security.tls.mode': ['preferTLS', 'requireTLS'],
+  'spec.security.authentication.agents.mode': ['SCRAM', 'X509'],
+  'spec.security.roles[0].db': ['admin', 'a'],
   'spec.maintenance': [{}, { windows: [{ cron: '0 2 * * 6', duration: '1h' }] }],
   'spec.placement': [{ hosts: ['a'] }, { hosts: ['b'] }],
   'spec.resources': [{ cpu: 1 }, { cpu: 2 }],
   'spec.storage': [{ size: '20Gi' }, { size: '30Gi' }],
+  'spec.mechanisms': [['SCRAM-SHA-256'], ['SCRAM-SHA-1']],
+  'spec.authenticationRestrictions': [[], [{ clientSource: ['10.0.0.0/8'] }]],
+  'spec.customData': [{ a: 1 }, { a: 2 }],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],
 };
@@ -115,7 +120,12 @@ const BASES: readonly [string, string, Schema, Loose][] = [
       configServerCount: 3,
     },
   ],
-  ['MongoDBUser', 'MongoDBUser', operatorUserSpec, { username: 'app', mongodbResourceRef: { name: 'a' } }],
+  [
+    'MongoDBUser',
+    'MongoDBUser',
+    operatorUserSpec,
+    { username: 'app', roles: [{ name: 'read', db: 'a' }], mongodbResourceRef: { name: 'a' } },
+  ],
 ];
 
 test.each(BASES)(

@@ -15,7 +15,12 @@ import {
   ORIGIN_ANNOTATION,
   unsupported,
 } from './conversion.ts';
-import { operatorMongodbSpec, operatorUserSpec, SPEC_EXTENSIONS } from './mongodbComSchema.ts';
+import {
+  operatorMongodbSpec,
+  operatorUserSpec,
+  SPEC_EXTENSIONS,
+  USER_EXTENSIONS,
+} from './mongodbComSchema.ts';
 import { convertConfig, type TlsSetting } from './mongodbConfig.ts';
 import { operatorRules } from './operatorRules.ts';
 import { convertPodSpec } from './podSpec.ts';
@@ -272,6 +277,7 @@ function convertUser(spec: Loose, conversion: Conversion): void {
   const db = textAt(spec, 'db') === '' ? undefined : spec['db'];
   conversion.set('username', spec['username']);
   conversion.set('db', db);
+  for (const key of Object.keys(USER_EXTENSIONS)) conversion.set(key, spec[key]);
   const { name, namespace } = mapAt(spec, 'mongodbResourceRef');
   if (isMap(spec['mongodbResourceRef'])) {
     conversion.set('mongodbResourceRef', withoutUndefined({ name, namespace }));

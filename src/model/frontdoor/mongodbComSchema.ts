@@ -24,6 +24,13 @@ export const SPEC_EXTENSIONS = {
   suspend: extension,
 } as const;
 
+/** The same for a MongoDBUser. */
+export const USER_EXTENSIONS = {
+  mechanisms: extension,
+  authenticationRestrictions: extension,
+  customData: extension,
+} as const;
+
 const persistenceVolume = open({
   storage: z.string({ error: 'must be a quoted string such as "10Gi"' }).optional(),
   storageClass: z.string().optional(),
@@ -176,4 +183,5 @@ export const operatorUserSpec = open({
   passwordSecretKeyRef: open({ name: z.string(), key: z.string().optional() }).optional(),
   roles: z.array(open({ name: z.string(), db: z.string() })).optional(),
   connectionStringSecretName: z.string().optional(),
+  ...USER_EXTENSIONS,
 });
