@@ -10,7 +10,7 @@ import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { formatDuration } from '../base/units.ts';
-import { distributionOf } from '../model/index.ts';
+import { distributionOf, type Host } from '../model/index.ts';
 import { ApiClient, type ApiObject, listAll, objectPath } from './client.ts';
 import { type Context, kindOf } from './context.ts';
 import type { Io } from './io.ts';
@@ -57,8 +57,14 @@ export async function demo(options: DemoOptions, given: Io): Promise<void> {
 
 /** The fallback reads `-f -` a second time. */
 function withReplayableInput(io: Io): Io {
-  let input: ReturnType<Io['stdin']> | undefined;
-  return { ...io, stdin: (...args) => (input ??= io.stdin(...args)) };
+  const chunks: Uint8Array[] = [];
+  async function* record(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of io.stdin()) {
+      chunks.push(chunk);
+      yield chunk;
+    }
+  }
+  return { ...io, stdin: () => (chunks.length > 0 ? chunks : record()) };
 }
 
 async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<void> {
@@ -135,7 +141,7 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
       kind: await kindOf('mongodb'),
       namespace,
       name,
-      timeoutMillis: READY_WITHIN + (options.simulate ? 0 : INSTALL_TIMEOUT),
+      timeoutMillis: READY_WITHIN + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
       reached: (object) => isReady(object, options),
       goal: `Ready of ${name}`,
     });
@@ -146,6 +152,11 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
     if (!options.once) sayNext(context, ready);
   }
   return 'shown';
+}
+
+async function isInstalled({ client }: Context, version: unknown): Promise<boolean> {
+  const { status } = await client.get<Host>(objectPath('hosts', 'default', 'local'));
+  return status?.executables?.['mongod']?.includes(String(version)) === true;
 }
 
 /** Throws when the database has no binary or, with `--once`, is blocked for another reason. */

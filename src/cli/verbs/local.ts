@@ -69,6 +69,9 @@ export async function catalog(context: Context): Promise<void> {
     b.source.readOn,
   ]);
   context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON'], rows));
+  context.terminal.err(
+    'These are the preferred builds. Any Percona or Community release of these series is supported: belay install VERSION',
+  );
 }
 
 /** `belay convert -f FILE`: the document in this project's language, and what has no counterpart. */
