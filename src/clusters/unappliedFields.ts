@@ -36,7 +36,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     warnings.push(
       'spec.resources: CPU and memory are not limited on hosts without systemd; memory still sizes the cache',
     );
-  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, state, view);
+  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
   if (obstacle !== null)
     warnings.push(`replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`);
   return warnings;

@@ -94,13 +94,12 @@ export const SERVER_OPTIONS: ReadonlyMap<string, ServerOption> = new Map(
     'replication.localPingThresholdMs': { value: integer(0), only: 'mongos' },
     [OPLOG_SIZE]: mongod(integer(1, 2 ** 30)),
     'security.clusterIpSourceAllowlist': mongod(ADDRESSES),
-    'security.clusterIpSourceWhitelist': mongod(ADDRESSES),
     'security.javascriptEnabled': { value: BOOLEAN },
     'security.sasl.hostName': { value: TEXT },
     'security.sasl.saslauthdSocketPath': { value: TEXT },
     'security.sasl.serviceName': { value: TEXT },
     'setParameter.logComponentVerbosity': { value: DOCUMENT },
-    'setParameter.storeFindAndModifyImagesInSideCollection': mongod(TEXT, { removed: 8 }),
+    'setParameter.storeFindAndModifyImagesInSideCollection': { value: TEXT, removed: 8 },
     'sharding.archiveMovedChunks': mongod(BOOLEAN, { removed: 8 }),
     'storage.directoryPerDB': mongod(BOOLEAN),
     'storage.journal.commitIntervalMs': mongod(integer(1, 500)),
@@ -177,7 +176,9 @@ export const LAYOUT_OPTIONS: Readonly<Record<string, string>> = {
 
 /** Finds an option. Names of server parameters and log components vary by patch release, so the binary checks those. */
 export function findOption(key: string): ServerOption | undefined {
-  const listed = SERVER_OPTIONS.get(key);
+  const listed = SERVER_OPTIONS.get(
+    key === 'security.clusterIpSourceWhitelist' ? 'security.clusterIpSourceAllowlist' : key,
+  );
   if (listed !== undefined) return listed;
   if (/^setParameter\./i.test(key)) return { value: TEXT };
   return /^systemLog\.component\..+\.verbosity$/.test(key) ? { value: integer(-1) } : undefined;

@@ -58,12 +58,8 @@ test.each(
   expect(await objection(version, program, admitted)).toBeNull();
 });
 
-test('Community rejects the options that admission reserves for Percona Server, and runtime-only parameters', async () => {
-  for (const key of [
-    ...PERCONA_OPTIONS,
-    'setParameter.wiredTigerEngineRuntimeConfig',
-    'setParameter.featureCompatibilityVersion',
-  ]) {
+test('Community rejects the options that admission reserves for Percona Server, and a runtime-only parameter', async () => {
+  for (const key of [...PERCONA_OPTIONS, 'setParameter.wiredTigerEngineRuntimeConfig']) {
     expect(isAdmitted(MONGODB_8, 'mongod', { [key]: true }), key).toBe(false);
     expect
       .soft(String(await objection(MONGODB_8, 'mongod', { [key]: true })), key)

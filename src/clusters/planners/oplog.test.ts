@@ -4,7 +4,6 @@ import type { Step } from '../decisions.ts';
 import { desired, running, seen } from '../fixtures.ts';
 import { views } from '../interpret.ts';
 import { foresee } from '../preview.ts';
-import { withFailure } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { unappliedFields } from '../unappliedFields.ts';
@@ -32,16 +31,10 @@ test('a resize without a reply is undone when the spec is reverted', () => {
   expect(stepsOf(reading, want, startStep(state, lost, 'id', 0))).toEqual(['resizeOplog orders-1']);
 });
 
-const refused = start.members.reduce(
-  (state, { name }) => withFailure(state, 'resizeOplog', name, 'CommandNotFound', '', 0, 'never'),
-  start,
-);
-
 test.each<[string, Observed, Desired, State]>([
   ['upgrade the agent to apply it', olderAgents, want, start],
   ['upgrade the agent, then run belay restart orders', olderAgents, want, start],
   ['the next spec change applies it', reading, { ...want, earlierRevision: { warnings: [] } }, start],
-  ['no replSetResizeOplog command', reading, want, refused],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
   expect(foresee(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
   expect(unappliedFields(goal, state, views(state, observed)).join()).toContain(

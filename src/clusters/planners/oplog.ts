@@ -3,9 +3,9 @@ import { valueAt } from '../../model/paths.ts';
 import { MIN_OPLOG_RESIZE_MB } from '../../model/serverOptions.ts';
 import type { Step } from '../decisions.ts';
 import { isHealthy, type MemberView, stateOf } from '../interpret.ts';
-import { pendingOf, retryOf } from '../state.ts';
+import { pendingOf } from '../state.ts';
 import { componentOf } from '../topology.ts';
-import type { Desired, MemberState, State } from '../types.ts';
+import type { Desired, MemberState } from '../types.ts';
 import { act, backingOff, type Planner, verdict } from './planner.ts';
 
 /** The requested size in MB, or null when there is none or it has been applied to this member. */
@@ -17,12 +17,9 @@ export function pendingOplogSize(desired: Desired, member: MemberState): number 
 }
 
 /** Why this member's oplog is left alone, or null when it can be resized. */
-export function resizeObstacle(desired: Desired, state: State, { member, facts }: MemberView): string | null {
+export function resizeObstacle(desired: Desired, { facts }: MemberView): string | null {
   if (desired.earlierRevision !== undefined) return 'the next spec change applies it';
-  if (facts?.enforced === undefined) return 'upgrade the agent to apply it';
-  return retryOf(state, 'resizeOplog', member.name)?.code === 'CommandNotFound'
-    ? 'the server has no replSetResizeOplog command'
-    : null;
+  return facts?.enforced === undefined ? 'upgrade the agent to apply it' : null;
 }
 
 /** Resizes secondaries before primaries. An unhealthy member holds up no other: it may need a larger oplog on its sync source. */
@@ -33,7 +30,7 @@ export const planOplog: Planner = (scene) => {
     const { name, stage } = view.member;
     const sizeMB = pendingOplogSize(desired, view.member);
     if (sizeMB === null || stage !== 'active' || pendingOf(state, name) !== null) return [];
-    if (!isHealthy(view, all) || resizeObstacle(desired, state, view) !== null) return [];
+    if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
     return [
       { name, sizeMB, primary: stateOf(view) === 'PRIMARY', held: backingOff(scene, 'resizeOplog', name) },
     ];
