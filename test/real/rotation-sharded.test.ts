@@ -12,6 +12,7 @@ test('A13.4 A13.5 S12 a sharded cluster rotates certificates, passwords and its 
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
+    maintenance: { interruption: 'Allowed' },
   });
   const [pids, serials, { caPem }] = [stack.mongods(), await certificateSerials(db), await db.login()];
   await db.underWrites(async () => {

@@ -172,6 +172,22 @@ describe('a control plane and an agent', () => {
   });
 });
 
+test('an old agent joins the new control plane, renews its certificate and reconnects with it', async () => {
+  const stack = await Stack.start({ agents: [] });
+  onTestFinished(() => stack.stop());
+  const host = async (): Promise<unknown> => (await stack.object('hosts', 'local'))?.status;
+  stack.executable = release;
+  const agent = await stack.startAgent('local');
+  await stack.run('rotate', 'ca', '--no-wait');
+  await expect
+    .poll(() => stack.server.api.get('/api/v1/ca/rotation'), { timeout: stack.patience })
+    .toMatchObject({ phase: 'introduced', waiting: 0 });
+  await terminate(agent);
+  await expect.poll(host).toMatchObject({ connected: false });
+  await stack.startAgent('local');
+  expect(await host()).toHaveProperty('agentKeys.1');
+});
+
 test('a data directory of belay up --simulate opens with its data', async () => {
   const stack = await Stack.start({ executable: release, agents: [] });
   onTestFinished(() => stack.stop());
