@@ -46,15 +46,6 @@ function modes(scenario: Scenario): readonly Compat[] {
   return scenario.status === 'quirk' ? [ORIGINAL, BETTER] : [BETTER, ORIGINAL];
 }
 
-/** What is held against the program; a file may expect more than anybody looks at, and that must be seen. */
-const LOOKED_AT: ReadonlySet<string> = new Set(
-  'actions code count granted issues pending performed reason retry_after states status uids'.split(' '),
-);
-function overlooked({ steps }: Scenario): readonly string[] {
-  const expected = new Set(steps.flatMap((step) => Object.keys((step['expect'] ?? {}) as object)));
-  return [...expected].filter((what) => !LOOKED_AT.has(what));
-}
-
 const count = { passed: 0, compat: 0, failed: 0, skipped: 0 };
 for (const file of files) {
   const { cases } = parse(readFileSync(file, 'utf8')) as { cases: readonly Scenario[] };
@@ -68,7 +59,6 @@ for (const file of files) {
       passedBy = compat;
       break;
     }
-    for (const what of overlooked(scenario)) console.log(`note    ${scenario.id}: nobody looks at "${what}"`);
     if (passedBy !== null) {
       count.passed++;
       if (passedBy === ORIGINAL) count.compat++;

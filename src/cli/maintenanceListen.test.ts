@@ -15,3 +15,16 @@ test('C3.2 C6.1 how urgent our own work is, and where YDB’s service is served,
     maintenance: { host: '127.0.0.1', port: 2135, compat: false, topology: 'ydb' },
   });
 });
+
+test('scopes are parsed, and wrong or unused ones are refused', () => {
+  const parse = (...maintenanceScope: string[]): unknown =>
+    maintenanceOf({ maintenanceListen: '127.0.0.1:2135', maintenanceScope }).maintenance?.scopes;
+  expect(parse('mongodb', 'a=topology/ydb', 'b=mongodb/default/orders')).toEqual([
+    { managed: null },
+    { token: 'a', topology: 'ydb' },
+    { token: 'b', managed: 'default/orders' },
+  ]);
+  expect(() => parse('mongodb/orders')).toThrow('is not a scope');
+  expect(() => parse('a=mongodb', 'a=topology/ydb')).toThrow('twice for a');
+  expect(() => maintenanceOf({ maintenanceStepDown: true })).toThrow('only to the gRPC endpoint');
+});

@@ -13,7 +13,11 @@ export interface PlaceDeps {
   readonly topologies: () => readonly string[];
   /** Topology this endpoint speaks of, when a call names none; by default the only one, else the managed databases. */
   readonly topology?: string;
+  readonly scopes?: readonly DefaultScope[];
 }
+
+/** The scope of calls that name no database: those with the token of this name or, without `token`, all others. */
+export type DefaultScope = Named & { readonly token?: string };
 
 /** `views` are the nodes as they are now, of which most calls need no more than their numbers. */
 export interface Place {
@@ -25,10 +29,24 @@ export interface Place {
   readonly foreign: (actions: readonly Action[]) => Promise<string | null>;
 }
 
-/** The place a call names by its database, else the endpoint's. Throws `BadAction` where that is none, or several. */
-export async function placeOf(deps: PlaceDeps, call: ServerUnaryCall<Message, unknown>): Promise<Place> {
-  const database = String(call.metadata.get(DATABASE)[0] ?? '');
-  const named = await namedBy(deps, database);
+export const databaseOf = (call: ServerUnaryCall<Message, unknown>): string =>
+  String(call.metadata.get(DATABASE)[0] ?? '');
+
+/** The place named by the call's database, else by its token's scope, else by the endpoint. Throws `BadAction` if there is none. */
+export async function placeOf(
+  deps: PlaceDeps,
+  call: ServerUnaryCall<Message, unknown>,
+  caller: { readonly name: string },
+): Promise<Place> {
+  const database = databaseOf(call);
+  const scope =
+    deps.scopes?.find(({ token }) => token === caller.name) ??
+    deps.scopes?.find(({ token }) => token === undefined);
+  if (scope !== undefined && 'managed' in scope && database === '') return managedPlace(deps, scope.managed);
+  const named = await namedBy(
+    scope !== undefined && 'topology' in scope ? { ...deps, topology: scope.topology } : deps,
+    database,
+  );
   if ('managed' in named) return managedPlace(deps, named.managed);
   const { topology } = named;
   return {
@@ -43,11 +61,13 @@ export async function placeOf(deps: PlaceDeps, call: ServerUnaryCall<Message, un
 async function managedPlace(deps: PlaceDeps, database: string | null): Promise<Place> {
   const all = (await deps.authority.nodes()).filter(({ node }) => node.id === undefined);
   const views = all.filter(({ node }) => database === null || node.cluster === database);
+  if (database !== null && views.length === 0)
+    throw new BadAction(`database ${database} does not exist or has no members; check --maintenance-scope`);
   const others = new Set(all.filter((view) => !views.includes(view)).map(({ node }) => node.key));
   const isOurs = (key: string): boolean =>
     !others.has(key) && deps.topologies().every((name) => !isNodeOf(key, name));
   return {
-    numbers: managedNumbers(all.map(({ node }) => node.key)),
+    numbers: managedNumbers(all.map(({ node }) => node)),
     name: database === null ? 'the managed databases' : `the managed database ${database}`,
     views: async () => views,
     foreign: foreignTo(deps, isOurs),
@@ -89,7 +109,7 @@ async function namedBy(deps: PlaceDeps, database: string): Promise<Named> {
 
 function which(why: string, names: readonly string[]): never {
   throw new BadAction(
-    `which topology? ${why}There are ${names.join(', ')}: name one, or a database of it, in ${DATABASE}, or have the endpoint speak of one (--maintenance-topology)`,
+    `which topology? ${why}There are ${names.join(', ')}: name one, or a database of it, in ${DATABASE}, or start the server with --maintenance-scope`,
   );
 }
 

@@ -30,7 +30,8 @@ import {
   type RefreshMaintenanceTaskRequest,
 } from './gen/maintenance_pb.js';
 import { type Operation, OperationSchema } from './gen/operation_pb.js';
-import { type Place, type PlaceDeps, placeOf } from './place.ts';
+import { type MemberOptions, memberTask, presenter } from './members.ts';
+import { databaseOf, type Place, type PlaceDeps, placeOf } from './place.ts';
 import {
   BadAction,
   groupsOf,
@@ -48,7 +49,7 @@ export interface Caller {
   readonly role: 'admin' | 'operator' | 'viewer';
 }
 
-export interface ServiceDeps extends PlaceDeps {
+export interface ServiceDeps extends PlaceDeps, MemberOptions {
   /** Throws `TokenUnknown`, `TokenExpired`. */
   readonly authenticate: (token: string) => Promise<Caller>;
   readonly log: Log;
@@ -92,7 +93,7 @@ const outcome = (status: TaskStatus, issues: readonly string[], result: Any | nu
 
 /** All calls of the maintenance service. */
 export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementation {
-  const { authority, compat = BETTER } = deps;
+  const { compat = BETTER } = deps;
   const options = (): TaskOptions => ({ ...deps.tasks, compat });
   const answer = (reply: TaskReply, numbers: Numbers): Outcome =>
     outcome(
@@ -102,14 +103,20 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
         taskUid: reply.uid,
         actionGroupStates: groupsOf(reply, numbers),
         ...timesOf(reply),
-        ...(reply.retryAfter === null ? {} : { retryAfter: timestampFromMs(reply.retryAfter) }),
+        ...(reply.retryAfter === null || reply.granted === true
+          ? {}
+          : { retryAfter: timestampFromMs(reply.retryAfter) }),
       }),
     );
   const empty = (taskUid: string): Any => packed(MaintenanceTaskResultSchema, { taskUid });
   /** The place of a call about a task. One that is about something elsewhere cannot be told, and is not touched. */
-  const placeOfTask = async (call: Parameters<typeof placeOf>[1], uid: string): Promise<Place> => {
-    const place = await placeOf(deps, call);
-    const entry = await authority.find(uid);
+  const placeOfTask = async (
+    call: Parameters<typeof placeOf>[1],
+    caller: Caller,
+    uid: string,
+  ): Promise<Place> => {
+    const place = await placeOf(deps, call, caller);
+    const entry = await deps.authority.find(uid);
     const foreign = entry === null ? null : await place.foreign(actionsOf(entry));
     if (foreign === null) return place;
     throw new Refused('BAD_REQUEST', `Task not found: ${uid} is about ${foreign}, not about ${place.name}`);
@@ -119,9 +126,12 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       deps,
       'viewer',
       () => packed(ListClusterNodesResultSchema, {}),
-      async (call) => {
-        const { numbers, views } = await placeOf(deps, call);
-        const nodes = (await views()).map((v) => nodeMessage(v.node, v.state, numbers.idOf(v.node.key) ?? 0));
+      async (call, caller) => {
+        const { numbers, views } = await placeOf(deps, call, caller);
+        const present = presenter(deps);
+        const nodes = (await views()).map((v) =>
+          nodeMessage(present(v.node), v.state, numbers.idOf(v.node.key) ?? 0),
+        );
         return outcome('SUCCESS', [], packed(ListClusterNodesResultSchema, { nodes }));
       },
     ),
@@ -130,29 +140,37 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       ({ taskOptions }) => empty(taskOptions?.taskUid ?? ''),
       async (call, caller) => {
-        const { numbers, foreign, name } = await placeOf(deps, call);
-        const task = taskOf(call.request, caller.name, numbers);
+        const { numbers, foreign, name, views } = await placeOf(deps, call, caller);
+        const asked = taskOf(call.request, caller.name, numbers);
+        const task =
+          numbers.topology === undefined
+            ? memberTask(
+                asked,
+                (await views()).map(({ node }) => node),
+                deps,
+              )
+            : asked;
         const other = await foreign(task.groups.flat());
         if (other !== null) throw new Refused('BAD_REQUEST', `there is no ${other} in ${name}`);
-        return answer(await authority.create(task, numbers.topology, options()), numbers);
+        return answer(await deps.authority.create(task, numbers.topology, options()), numbers);
       },
     ),
     refreshMaintenanceTask: handler<RefreshMaintenanceTaskRequest>(
       deps,
       'operator',
       ({ taskUid }) => empty(taskUid),
-      async (call) => {
-        const { numbers } = await placeOfTask(call, call.request.taskUid);
-        return answer(await authority.refresh(call.request.taskUid), numbers);
+      async (call, caller) => {
+        const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
+        return answer(await deps.authority.refresh(call.request.taskUid), numbers);
       },
     ),
     getMaintenanceTask: handler<GetMaintenanceTaskRequest>(
       deps,
       'viewer',
       ({ taskUid }) => packed(GetMaintenanceTaskResultSchema, { taskOptions: { taskUid } }),
-      async (call) => {
-        const { numbers } = await placeOfTask(call, call.request.taskUid);
-        const reply = await authority.get(call.request.taskUid);
+      async (call, caller) => {
+        const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
+        const reply = await deps.authority.get(call.request.taskUid);
         const result = packed(GetMaintenanceTaskResultSchema, {
           taskOptions: optionsOf(reply, compat.getForgetsOptions),
           actionGroupStates: groupsOf(reply, numbers),
@@ -165,11 +183,11 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       deps,
       'viewer',
       () => packed(ListMaintenanceTasksResultSchema, {}),
-      async (call) => {
-        const { foreign } = await placeOf(deps, call);
+      async (call, caller) => {
+        const { foreign } = await placeOf(deps, call, caller);
         const tasksUids: string[] = [];
-        for (const uid of await authority.list(call.request.user ?? '')) {
-          const entry = await authority.find(uid);
+        for (const uid of await deps.authority.list(call.request.user ?? '')) {
+          const entry = await deps.authority.find(uid);
           if (entry !== null && (await foreign(actionsOf(entry))) === null) tasksUids.push(uid);
         }
         return outcome('SUCCESS', [], packed(ListMaintenanceTasksResultSchema, { tasksUids }));
@@ -180,8 +198,8 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       () => null,
       async (call, caller) => {
-        await placeOfTask(call, call.request.taskUid);
-        const reply = await authority.drop(call.request.taskUid, options(), caller.name);
+        await placeOfTask(call, caller, call.request.taskUid);
+        const reply = await deps.authority.drop(call.request.taskUid, options(), caller.name);
         return outcome(reply.status, reply.issues, null);
       },
     ),
@@ -194,11 +212,13 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
         }),
       async (call, caller) => {
         const { actionUids } = call.request;
-        for (const uid of new Set(actionUids.map(({ taskUid }) => taskUid))) await placeOfTask(call, uid);
+        for (const uid of new Set(actionUids.map(({ taskUid }) => taskUid)))
+          await placeOfTask(call, caller, uid);
+        // ydbops refreshes forever if it cannot complete its last action, even one whose lock has expired.
         const refs = actionUids.map(({ actionId: id, taskUid: task }) =>
-          task === '' || compat.completeIgnoresTask ? { id } : { id, task },
+          task === '' || compat.completeIgnoresTask ? { id } : { id, task, mayHaveEnded: true },
         );
-        const reply = await authority.complete(refs, caller.name);
+        const reply = await deps.authority.complete(refs, caller.name);
         const actionStatuses = reply.actions.map(({ id, task, status }) => ({
           actionUid: { taskUid: task, actionId: id },
           status: STATUS[status],
@@ -218,13 +238,13 @@ export const authService = (deps: ServiceDeps): UntypedServiceImplementation => 
     deps,
     () => packed(LoginResultSchema, {}),
     async ({ request: { user, password } }) => {
-      const caller = await authenticated(deps, password);
+      const caller = await authenticated(deps, password.trim());
       if (user !== caller.name)
         throw new Refused(
           'UNAUTHORIZED',
           `Invalid user or password: the password is the API token of that name`,
         );
-      return outcome('SUCCESS', [], packed(LoginResultSchema, { token: password }));
+      return outcome('SUCCESS', [], packed(LoginResultSchema, { token: password.trim() }));
     },
   ),
 });
@@ -255,15 +275,16 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
     deps,
     'viewer',
     () => packed(ListDatabasesResultSchema, {}),
-    async (call) => {
-      const { numbers, views } = await placeOf(deps, call);
-      // All that there are are listed, whichever of them the call names.
+    async (call, caller) => {
+      const { numbers, views } = await placeOf(deps, call, caller);
+      // ydbops, which names no database, reports success for a listed tenant without nodes.
+      const present = presenter(deps);
       const names =
-        numbers.topology === undefined
+        numbers.topology === undefined && databaseOf(call) !== ''
           ? (await deps.authority.nodes()).flatMap(({ node }) =>
               node.id === undefined ? [`/${node.cluster}`] : [],
             )
-          : (await views()).flatMap(({ node }) => node.tenant ?? []);
+          : (await views()).flatMap(({ node }) => present(node).tenant ?? []);
       return outcome('SUCCESS', [], packed(ListDatabasesResultSchema, { paths: [...new Set(names)] }));
     },
   ),
@@ -315,7 +336,15 @@ function unary<Request extends Message>(
   return (call, done) => {
     work(call).then(
       ({ status, issues, result }) => done(null, { operation: operationOf(STATUS[status], issues, result) }),
-      (failure) => done(null, { operation: failedOperation(deps, failure, fallback(call.request)) }),
+      (failure) => {
+        if (failure instanceof Refused && failure.status === 'UNAUTHORIZED')
+          deps.log.warn('maintenance call denied', {
+            method: call.getPath(),
+            peer: call.getPeer(),
+            reason: failure.message,
+          });
+        done(null, { operation: failedOperation(deps, failure, fallback(call.request)) });
+      },
     );
   };
 }

@@ -6,6 +6,7 @@ import {
   type ActionView,
   type DiskRef,
   type Mode,
+  memberIds,
   type NodeSpec,
   nodeKeyOf,
   type ReasonCode,
@@ -15,6 +16,7 @@ import {
   type TaskStatus,
   ydbReason,
 } from '../maintenance/index.ts';
+import { LOCK_DURATION } from '../model/index.ts';
 import {
   type Action as ActionMessage,
   ActionSchema,
@@ -87,7 +89,9 @@ function actionOf({ action }: ActionMessage, numbers: Numbers): Action {
   switch (action.case) {
     case 'lockAction': {
       const { duration } = action.value;
-      return { type: 'lock', scope, duration: duration === undefined ? null : durationMs(duration) };
+      // ydbops asks for every lock for the length of the whole rolling restart, which can exceed the limit.
+      const clamped = duration === undefined ? null : Math.min(durationMs(duration), LOCK_DURATION.most);
+      return { type: 'lock', scope, duration: clamped };
     }
     case 'drainAction':
       return { type: 'drain', scope, duration: null };
@@ -168,7 +172,7 @@ function actionMessage(action: Action, numbers: Numbers): ActionMessage {
 }
 
 function scopeMessage(scope: Scope, numbers: Numbers): MessageInitShape<typeof ActionScopeSchema> {
-  if (scope.kind === 'host') return { scope: { case: 'host', value: scope.host } };
+  if (scope.kind === 'host') return { scope: { case: 'host', value: scope.address ?? scope.host } };
   if (scope.kind === 'node') return { scope: { case: 'nodeId', value: numbers.idOf(scope.node) ?? 0 } };
   const [disk] = scope.disks;
   if (disk?.kind === 'path') {
@@ -246,32 +250,8 @@ export const topologyNumbers = (topology: string): Numbers => ({
   keyOf: (id) => nodeKeyOf(String(id), topology),
 });
 
-/** Clients take numbers from here on for dynamic nodes. */
-const MANAGED_IDS = 49_999;
-
-/**
- * Members of managed databases have no numbers of their own: theirs are made from their names, so that they stay the same
- * while others come and go (two names that meet are told apart in the order of names).
- */
-export function managedNumbers(keys: readonly string[]): Numbers {
-  const ids = new Map<string, number>();
-  const taken = new Map<number, string>();
-  for (const key of [...keys].sort()) {
-    let id = 1 + (hash(key) % MANAGED_IDS);
-    while (taken.has(id)) id = (id % MANAGED_IDS) + 1;
-    ids.set(key, id);
-    taken.set(id, key);
-  }
-  return {
-    topology: undefined,
-    idOf: (key) => ids.get(key),
-    keyOf: (id) => taken.get(id) ?? `default/${id}`,
-  };
-}
-
-/** FNV-1a. */
-function hash(text: string): number {
-  let h = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) h = Math.imul(h ^ text.charCodeAt(i), 0x01000193);
-  return h >>> 0;
+export function managedNumbers(members: readonly NodeSpec[]): Numbers {
+  const ids = memberIds(members);
+  const keys = new Map([...ids].map(([key, id]) => [id, key]));
+  return { topology: undefined, idOf: (key) => ids.get(key), keyOf: (id) => keys.get(id) ?? `default/${id}` };
 }

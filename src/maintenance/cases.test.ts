@@ -1,14 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { parse } from 'yaml';
 import { deskDriver } from './cases/deskDriver.ts';
+import { cases } from './cases/files.ts';
 import { playInternal } from './cases/internal.ts';
 import { playPublic } from './cases/public.ts';
 import { type Scenario, World } from './cases/scenario.ts';
 import { BETTER, ORIGINAL } from './compat.ts';
-
-const file = new URL('../../test/cases/maintenance.yaml', import.meta.url);
-const { cases } = parse(readFileSync(file, 'utf8')) as { cases: readonly Scenario[] };
 
 describe('C5 scenarios of the internal layer pass as they are', () => {
   for (const scenario of cases.filter((c) => c.layer === 'cms')) {
@@ -25,4 +21,25 @@ describe('C1 scenarios of the public layer pass as they are', () => {
       expect(await playPublic(scenario, world, deskDriver(world, compat))).toEqual([]);
     });
   }
+});
+
+test.each([
+  { typo: 1 },
+  { cluster: { nodes: 8, typo: 1 } },
+  { cluster: { nodes: 8, flags: { typo: true } } },
+  { steps: [{ typo: 1 }] },
+  { steps: [{ advance: 1, typo: 1 }] },
+  { steps: [{ set: { typo: 1 } }] },
+  { steps: [{ request: { actions: [{ restart: 0, typo: 1 }] } }] },
+  { steps: [{ request: { actions: [{ restart: 0 }] }, expect: { typo: 1 } }] },
+])('the runner rejects the unknown key in %j', (change) => {
+  const scenario: Scenario = {
+    id: 'case',
+    layer: 'cms',
+    status: 'current',
+    cluster: { nodes: 8 },
+    steps: [],
+    ...change,
+  };
+  expect(() => playInternal(scenario, BETTER)).toThrow('typo');
 });

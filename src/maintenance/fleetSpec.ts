@@ -11,6 +11,8 @@ export interface NodeSpec {
   /** For sentences: `node 7`, `orders-0`. */
   readonly name: string;
   readonly host: string;
+  /** The DNS name of a member; `host` is the name of its Host. */
+  readonly address?: string;
   readonly kind: 'storage' | 'dynamic' | 'member' | 'router';
   /** For a member: `up` is PRIMARY, SECONDARY or ARBITER within the lag limit; anything else is down. */
   readonly state: NodeState;

@@ -32,6 +32,7 @@ export { canHandOver, type HandOver } from './handOver.ts';
 export * from './limits.ts';
 export { entryName } from './locks.ts';
 export * from './managed.ts';
+export { memberIds } from './memberIds.ts';
 export { askByOf } from './patience.ts';
 export { forceHelps } from './reasons.ts';
 export { itemsOf, resolve } from './resolve.ts';

@@ -56,6 +56,7 @@ function nodeOf(
     key: memberKey(namespace, member.name),
     name: member.name,
     host: hostName,
+    ...(member.host === undefined ? {} : { address: member.host }),
     kind: member.role === 'router' ? 'router' : 'member',
     state: hostUp(hostName) && member.voteSent !== true ? stateOf(member) : 'unknown',
     startedAt: startedAt === undefined ? null : Date.parse(startedAt),

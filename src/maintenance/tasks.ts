@@ -5,7 +5,7 @@
 import { type Millis, SECOND } from '../base/units.ts';
 import { inFlightProblem, LOCK_DURATION } from '../model/index.ts';
 import { HOLD, isHold } from './admit.ts';
-import { type Answer, priorityProblem } from './answers.ts';
+import { type Answer, numberOf, priorityProblem } from './answers.ts';
 import { BETTER, type Compat, ORIGINAL } from './compat.ts';
 import type { Desk } from './desk.ts';
 import { MAX_ACTIONS, MAX_DESCRIPTION_LENGTH, MAX_HOST_LENGTH, MAX_UID_LENGTH } from './limits.ts';
@@ -64,6 +64,8 @@ export interface TaskReply {
   /** One list per group of the answer. */
   readonly groups: readonly (readonly ActionView[])[];
   readonly retryAfter: Millis | null;
+  /** This call granted an action. */
+  readonly granted?: boolean;
   readonly createTime: Millis | null;
   readonly lastRefreshTime: Millis | null;
   /** Null: there is no such task. */
@@ -305,6 +307,8 @@ export interface CompleteReply {
 export interface ActionRef {
   readonly id: string;
   readonly task?: string;
+  /** Succeed if the action has already expired or been completed. */
+  readonly mayHaveEnded?: boolean;
 }
 
 /** Gives granted actions back before their deadline: all of them or, when one is unknown or of another task, none. */
@@ -322,18 +326,26 @@ export function completeActions(
     actions: refs.map(({ id, task = '' }) => ({ id, task, status })),
   });
   if (ids.length === 0) return refuse('BAD_REQUEST', 'Empty actions');
+  if (ids.includes(''))
+    return refuse(
+      'BAD_REQUEST',
+      'The action is not granted yet, so it has no id; refresh the task until it is granted, or drop the task',
+    );
+  const { nextPermission } = desk.book();
+  const wasIssued = (id: string): boolean => /-p-[1-9]\d*$/.test(id) && numberOf(id) < nextPermission;
   const found = ids.map((id) => desk.permission(id));
-  const missing = refs.filter(({ task }, i) => {
+  const missing = refs.filter(({ id, task, mayHaveEnded = false }, i) => {
     const entry = desk.entry(found[i]?.entry ?? '');
-    return entry === undefined || (task !== undefined && task !== (entry.uid ?? entry.id));
+    if (entry === undefined) return !(mayHaveEnded && wasIssued(id));
+    return task !== undefined && task !== (entry.uid ?? entry.id);
   });
   if (missing.length > 0)
     return refuse('BAD_REQUEST', `Unknown permission: ${missing.map(refText).join(', ')}`);
-  if (new Set(found.map((p) => p?.owner)).size > 1)
+  if (new Set(found.flatMap((p) => p?.owner ?? [])).size > 1)
     return refuse('UNSUPPORTED', 'Actions of different owners cannot be completed together');
-  const actions = ids.map((id) => {
+  const actions = refs.map(({ id, task = '' }) => {
     const entry = desk.entry(desk.permission(id)?.entry ?? '');
-    return { id, task: entry?.uid ?? entry?.id ?? '', status: 'SUCCESS' as const };
+    return { id, task: entry?.uid ?? entry?.id ?? task, status: 'SUCCESS' as const };
   });
   for (const id of new Set(ids)) desk.complete(id, now);
   return { status: 'SUCCESS', issues: [], actions };
@@ -381,7 +393,7 @@ function replyOf(desk: Desk, uid: string, answer: Answer, now: Millis): TaskRepl
     ...byId(entry.held.filter((p) => !fresh.has(p.id))).map(performedView),
     ...pending,
   ];
-  return { ...base(entry, grouped(views, entry.partial)), retryAfter };
+  return { ...base(entry, grouped(views, entry.partial)), retryAfter, granted: fresh.size > 0 };
 }
 
 function viewOf(desk: Desk, uid: string): TaskReply {

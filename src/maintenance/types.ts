@@ -9,7 +9,12 @@ export type Mode = 'strong' | 'weak' | 'force' | 'smart';
 
 /** One component an action locks. Nodes and disks are named by the key of their node (`NodeSpec.key`). */
 export type Scope =
-  | { readonly kind: 'host'; readonly host: string }
+  | {
+      readonly kind: 'host';
+      readonly host: string;
+      /** Set if a gRPC client named the host by its address; replies repeat it. */
+      readonly address?: string;
+    }
   | { readonly kind: 'node'; readonly node: string }
   | { readonly kind: 'disks'; readonly disks: readonly DiskRef[] };
 

@@ -1,7 +1,8 @@
 /** The gRPC port of the maintenance authority, beside the API: plain on this machine, with the API's kind of certificate elsewhere. */
 import { Secret } from '../base/secret.ts';
-import { type Endpoint, serveMaintenance } from '../grpc/index.ts';
+import { type DefaultScope, type Endpoint, serveMaintenance } from '../grpc/index.ts';
 import { BETTER, ORIGINAL } from '../maintenance/index.ts';
+import type { Host } from '../model/index.ts';
 import type { ControlPlane } from './controlplane.ts';
 import { ownCertificate } from './ownCertificate.ts';
 
@@ -15,6 +16,9 @@ export interface MaintenanceEndpointOptions {
   readonly compat: boolean;
   /** Topology a client speaks of that names none. */
   readonly topology?: string;
+  readonly scopes?: readonly DefaultScope[];
+  readonly stepDown?: boolean;
+  readonly tenants?: boolean;
 }
 
 /** Serves it until closed. `PortTaken`, `CannotListen` (never). */
@@ -23,7 +27,7 @@ export async function openMaintenanceEndpoint(
   options: MaintenanceEndpointOptions,
 ): Promise<Endpoint> {
   const { maintenance: authority, tokens, engine, log } = controlPlane;
-  const { host, port, topology } = options;
+  const { host, port, topology, scopes = [], stepDown = false, tenants = false } = options;
   const own = options.tls
     ? await ownCertificate(controlPlane, {
         commonName: 'belay-maintenance',
@@ -42,6 +46,13 @@ export async function openMaintenanceEndpoint(
         .all('Topology')
         .map((o) => o.metadata.name)
         .sort(),
+    scopes,
+    stepDown,
+    tenants,
+    failureDomains: () =>
+      new Map(
+        engine.informer.all('Host').map((o) => [o.metadata.name, (o.spec as Host['spec']).failureDomains]),
+      ),
     compat: options.compat ? ORIGINAL : BETTER,
     ...(topology === undefined ? {} : { topology }),
     ...(own === null ? {} : { tls: { pem: new Secret(own.pem) } }),

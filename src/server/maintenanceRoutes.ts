@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Authority, HostView } from '../authority/index.ts';
 import { BelayError } from '../base/error.ts';
-import { ORIGINAL, type TaskReply } from '../maintenance/index.ts';
+import { memberIds, ORIGINAL, type TaskReply } from '../maintenance/index.ts';
 import { parseDuration, type TopologyHealth, topologyHealthSchema } from '../model/index.ts';
 import { carriedBy } from './carried.ts';
 import type { ApiDeps } from './deps.ts';
@@ -313,7 +313,10 @@ function lookRoutes(deps: ApiDeps): readonly Route[] {
       answers: { 200: { description: 'Nodes' } },
       handle: async (call) => {
         const nodes = await deps.maintenance.nodes(call.query['cluster']);
-        return { items: nodes.map(nodeJson) };
+        const ids = memberIds((await deps.maintenance.nodes()).map(({ node }) => node));
+        return {
+          items: nodes.map((view) => ({ ...nodeJson(view), id: view.node.id ?? ids.get(view.node.key) })),
+        };
       },
     },
     {

@@ -69,6 +69,8 @@ export interface HolderRow {
 
 /** A member of a database or a node of a topology. */
 export interface NodeRow {
+  /** The node id on the gRPC endpoint. */
+  readonly id?: number;
   /** NAMESPACE/NAME of a member, TOPOLOGY/NUMBER of a node. */
   readonly key: string;
   readonly name: string;
@@ -253,6 +255,8 @@ const NAMES_SHOWN = 5;
 
 /** Nodes, one a row. */
 export function nodesTable(items: readonly NodeRow[]): string {
+  // The name of a topology node already shows its id.
+  const hasMembers = items.some((n) => n.kind === 'member' || n.kind === 'router');
   const rows = items.map((n) => [
     n.host,
     n.name,
@@ -260,9 +264,13 @@ export function nodesTable(items: readonly NodeRow[]): string {
     n.role ?? n.kind,
     n.state,
     n.version ?? '–',
+    ...(hasMembers ? [String(n.id ?? '–')] : []),
     holdersText(n.holders),
   ]);
-  return table(['HOST', 'NODE', 'CLUSTER', 'ROLE', 'STATE', 'VERSION', 'HELD BY'], rows);
+  return table(
+    ['HOST', 'NODE', 'CLUSTER', 'ROLE', 'STATE', 'VERSION', ...(hasMembers ? ['ID'] : []), 'HELD BY'],
+    rows,
+  );
 }
 
 /** Hosts, one a row. */

@@ -51,6 +51,7 @@ export function grpcDriver(world: World, stage: Stage): TaskDriver {
       stage.follow();
       await stage.authority.setDisabled(world.disabled);
     },
+    restart: () => stage.restart(),
     drain: (id, percent) => stage.authority.progress(id, percent),
     reachable: (yes) => stage.reachable(yes),
   };

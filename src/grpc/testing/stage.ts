@@ -8,6 +8,7 @@ import { START, type World } from '../../maintenance/cases/scenario.ts';
 import { BETTER, type Compat, type FleetSpec } from '../../maintenance/index.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { serveMaintenance } from '../index.ts';
+import type { ServiceDeps } from '../service.ts';
 import { MaintenanceClient } from './client.ts';
 
 /** Name of the topology the played cluster is. */
@@ -21,6 +22,8 @@ export interface Stage {
   client(user: string): MaintenanceClient;
   /** The world has changed. */
   follow(): void;
+  /** Replaces the maintenance service with a new one on the same store. */
+  restart(): Promise<void>;
   reachable(yes: boolean): void;
   close(): Promise<void>;
 }
@@ -43,6 +46,7 @@ export async function openStage(
   world: World,
   compat: Compat = BETTER,
   others: Readonly<Record<string, readonly [part: FleetSpec, isTopology: boolean]>> = {},
+  overrides: Partial<ServiceDeps> = {},
 ): Promise<Stage> {
   const clock = new ManualClock(START);
   const store = openMemoryStore({ clock });
@@ -51,11 +55,15 @@ export async function openStage(
     ...Object.fromEntries(Object.entries(others).map(([name, [part]]) => [name, part])),
   });
   const locksPriority = world.flags['locks_priority'] === true;
-  const authority = new Authority({ store, clock, log: quiet, source, desk: { compat, locksPriority } });
+  const newAuthority = (): Authority =>
+    new Authority({ store, clock, log: quiet, source, desk: { compat, locksPriority } });
+  let authority = newAuthority();
   await authority.open();
   const tasks = { ...flagsOf(world), tabletsReachable: true };
   const endpoint = await serveMaintenance({
-    authority,
+    get authority() {
+      return authority;
+    },
     authenticate: async (token) => {
       const name = /^belay_api_token_of_(.+)$/.exec(token)?.[1];
       if (name === undefined)
@@ -73,10 +81,13 @@ export async function openStage(
     tasks,
     host: '127.0.0.1',
     port: 0,
+    ...overrides,
   });
   const clients: MaintenanceClient[] = [];
   return {
-    authority,
+    get authority() {
+      return authority;
+    },
     clock,
     port: endpoint.port,
     client: (user) => {
@@ -85,6 +96,11 @@ export async function openStage(
       return client;
     },
     follow: () => source.set(TOPOLOGY, asTopology(world.spec())),
+    restart: async () => {
+      await authority.close();
+      authority = newAuthority();
+      await authority.open();
+    },
     reachable: (yes) => {
       tasks.tabletsReachable = yes;
     },

@@ -3,6 +3,7 @@
  * would do with it: it must end where the recording ends, and nowhere before.
  */
 import { same } from '../../maintenance/cases/internal.ts';
+import { rejectUnknownKeys } from '../../maintenance/cases/keys.ts';
 import { type Json, type Scenario, World } from '../../maintenance/cases/scenario.ts';
 import { type ActionGroupStates, ActionState_ActionStatus, AvailabilityMode } from '../gen/maintenance_pb.js';
 import type { MaintenanceClient } from './client.ts';
@@ -12,7 +13,8 @@ const USER = 'test-user';
 
 /** Everything that went otherwise; empty: it passes. */
 export async function replayYdbops(scenario: Scenario, stage: Stage): Promise<readonly string[]> {
-  const replay = new Replay(stage);
+  rejectUnknownKeys(scenario);
+  const replay = new Replay(stage, scenario.mock?.['sigterm_after_ms'] !== undefined);
   const problems: string[] = [];
   for (const [i, step] of scenario.steps.entries()) {
     const calls = (step['expect_rpcs'] ?? []) as readonly (string | Json)[];
@@ -33,8 +35,11 @@ class Replay {
   readonly #tasks = new Map<string, string>();
   #groups: readonly ActionGroupStates[] = [];
   #completed = 0;
+  /** The client gets SIGTERM during the run and drops its task. */
+  readonly #interrupted: boolean;
 
-  constructor(stage: Stage) {
+  constructor(stage: Stage, interrupted: boolean) {
+    this.#interrupted = interrupted;
     this.#client = stage.client('');
   }
 
@@ -86,6 +91,13 @@ class Replay {
         this.#take(result.actionGroupStates);
         return same('status', 'SUCCESS', status);
       }
+      case 'DropMaintenanceTask': {
+        const { status } = await this.#client.drop(this.#task(String(argument)));
+        return [
+          ...same('status', 'SUCCESS', status),
+          ...same('tasks left', [], (await this.#client.list(USER)).result.tasksUids),
+        ];
+      }
       case 'CompleteAction':
         return this.#complete(argument as readonly string[], rolls);
       default:
@@ -107,7 +119,9 @@ class Replay {
     const { status, result } = await this.#client.list(argument?.user ?? USER);
     return [
       ...same('status', 'SUCCESS', status),
-      ...(rolls ? same('tasks of the user', 0, result.tasksUids.length) : []),
+      ...(rolls
+        ? same('tasks of the user', this.#interrupted ? this.#tasks.size : 0, result.tasksUids.length)
+        : []),
     ];
   }
 
@@ -204,7 +218,7 @@ class Replay {
     const created = calls.some((call) => typeof call !== 'string' && 'CreateMaintenanceTask' in call);
     const panics = output.some((text) => text.startsWith('panic'));
     const completes = calls.some((call) => typeof call !== 'string' && 'CompleteAction' in call);
-    if (!rolls || !created || panics || !completes) return [];
+    if (!rolls || !created || panics || this.#interrupted || !completes) return [];
     return same('groups of the last answer that are completed', this.#groups.length, this.#completed);
   }
 

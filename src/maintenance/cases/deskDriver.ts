@@ -49,6 +49,7 @@ export function deskDriver(world: World, compat: Compat): TaskDriver {
       desk.replaceFleet(new Fleet(world.spec()));
       desk.configure({ disabled: world.disabled });
     },
+    restart: () => desk.replaceBook(JSON.parse(JSON.stringify(desk.book()))),
     drain: (id, percent) => desk.progress(id, percent),
     reachable: (yes) => {
       reachable = yes;

@@ -6,6 +6,7 @@ import { Desk } from '../desk.ts';
 import { Fleet } from '../fleet.ts';
 import { ydbReason } from '../tasks.ts';
 import type { Action, Book, DiskRef, Mode, Permission } from '../types.ts';
+import { rejectUnknownKeys } from './keys.ts';
 import { type Json, type Scenario, World } from './scenario.ts';
 
 const MODES: Readonly<Record<string, Mode>> = {
@@ -25,6 +26,7 @@ interface Named {
 
 /** Everything that went otherwise than the scenario says; empty: it passes. */
 export function playInternal(scenario: Scenario, compat: Compat): readonly string[] {
+  rejectUnknownKeys(scenario);
   const player = new Player(scenario, compat);
   return scenario.steps.flatMap((step, i) =>
     player.step(step).map((problem) => `step ${i + 1} (${Object.keys(step)[0]}): ${problem}`),
@@ -62,7 +64,8 @@ class Player {
       case 'check':
         return this.#check(step, expect);
       case 'done':
-        return this.#done(step['done'] as readonly string[], expect);
+      case 'reject':
+        return this.#done(step[what] as readonly string[], step['user'], expect);
       case 'approve':
         return this.#approve(step, expect);
       case 'reject_request':
@@ -142,6 +145,8 @@ class Player {
 
   #check(step: Json, expect: Json): readonly string[] {
     const id = this.#entry(step, 'check');
+    if (step['mode'] !== undefined && modeOf(step['mode']) !== this.#desk.entry(id)?.mode)
+      return ['a check cannot change the mode of its request'];
     const answer = this.#desk.check(id, this.#world.now, { dry: step['dry'] === true });
     return this.#answered({ ...step, as: step['as'] ?? `${step['check']}` }, answer, id, expect);
   }
@@ -191,8 +196,11 @@ class Player {
     ];
   }
 
-  #done(refs: readonly string[], expect: Json): readonly string[] {
+  #done(refs: readonly string[], user: unknown, expect: Json): readonly string[] {
     const ids = refs.flatMap((ref) => this.#permissions(ref));
+    // Only YDB's internal API checks the owner. Its public API, like Belay, lets any operator complete an action.
+    if (user !== undefined && ids.some((id) => this.#desk.permission(id)?.owner !== user))
+      return same('code', expect['code'] ?? 'OK', 'WRONG_REQUEST');
     const unknown = ids.filter((id) => this.#desk.permission(id) === undefined);
     for (const id of ids) this.#desk.complete(id);
     return same('code', expect['code'], unknown.length === 0 ? 'OK' : 'WRONG_REQUEST');

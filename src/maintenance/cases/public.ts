@@ -1,6 +1,7 @@
 /** Plays scenarios of the public layer (`maintenance`) against anything that answers as the maintenance service does. */
 import { SECOND } from '../../base/units.ts';
 import { same, sorted } from './internal.ts';
+import { rejectUnknownKeys } from './keys.ts';
 import type { Json, Scenario, World } from './scenario.ts';
 
 /** One action as it is asked for: indexes of nodes, names of hosts, `pdisk:<node>:<disk>`. */
@@ -52,6 +53,7 @@ export interface TaskDriver {
   changed(): Promise<void> | void;
   /** How far the drain of an action is; null: done. */
   drain(id: string, percent: number | null): Promise<void> | void;
+  restart(): Promise<void> | void;
   reachable(yes: boolean): void;
 }
 
@@ -61,6 +63,7 @@ export async function playPublic(
   world: World,
   driver: TaskDriver,
 ): Promise<readonly string[]> {
+  rejectUnknownKeys(scenario);
   const player = new Player(world, driver);
   const problems: string[] = [];
   for (const [i, step] of scenario.steps.entries()) {
@@ -125,6 +128,9 @@ class Player {
         return [];
       case 'advance':
         this.#world.now += Number(step['advance']) * SECOND;
+        return [];
+      case 'restart_cms':
+        await this.#driver.restart();
         return [];
       case 'note':
         return [];

@@ -19,6 +19,8 @@ export interface Scenario {
 export interface ClusterShape {
   readonly nodes: number | Json;
   readonly pdisks?: number;
+  /** The first nodes, this many, have no disks. */
+  readonly nodes_without_pdisks?: number;
   readonly erasure?: string;
   readonly hosts?: string;
   readonly tenants?: Json;
@@ -53,6 +55,7 @@ export class World {
   readonly #evicted = new Set<number>();
   readonly #badDisks = new Set<string>();
   readonly #badVdisks = new Set<string>();
+  #observed = true;
   #limits: Json;
   #rings: ClusterShape['state_storage'];
 
@@ -93,6 +96,10 @@ export class World {
         this.#started.set(n, this.now);
       }
     else if (what === 'state_storage') this.#rings = value as ClusterShape['state_storage'];
+    else if (what === 'state_collection_ok') this.#observed = value === true;
+    else if (what === 'start_time_offset')
+      for (const [n, offset] of Object.entries(value as Json))
+        this.#started.set(Number(n), this.now + Number(offset) * SECOND);
     else throw new Error(`the scenario sets ${what}, which means nothing here`);
   }
 
@@ -107,7 +114,7 @@ export class World {
     const nodes = this.#nodes();
     const piles = this.#piles(nodes);
     return {
-      nodes,
+      nodes: this.#observed ? nodes : nodes.map((node) => ({ ...node, state: 'unknown' })),
       groups:
         this.#shape.storage_groups === undefined
           ? piles.flatMap((pile, i) => this.#groups(pile, i))
@@ -135,7 +142,7 @@ export class World {
   }
 
   #disks(n: number): number {
-    if (this.#tenant(n) !== undefined) return 0;
+    if (this.#tenant(n) !== undefined || n < (this.#shape.nodes_without_pdisks ?? 0)) return 0;
     return this.#shape.pdisks ?? (this.#shape.tenants === undefined ? 1 : 0);
   }
 
