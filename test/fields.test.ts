@@ -232,7 +232,10 @@ const SUBJECTS: readonly Subject[] = [
     title: 'MaintenanceTask',
     kind: 'MaintenanceTask',
     spec: task({ disk: { node: '1', id: 1 } }),
-    variants: [task({ disk: { host: 'db1', path: '/dev/sda' } })],
+    variants: [
+      task({ disk: { host: 'db1', path: '/dev/sda' } }),
+      task({ host: 'db1', address: 'db1.example.com' }),
+    ],
     effect: taskEffect,
   },
   {

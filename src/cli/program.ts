@@ -354,8 +354,14 @@ const listen = (command: Command): Command =>
     .option('--listen <host:port>', 'where the API listens', '127.0.0.1:7717')
     .option('--agent-listen <host:port>', 'where agents connect to (mutual TLS)', '127.0.0.1:7718')
     .option('--maintenance-listen <host:port>', 'serve YDB’s maintenance service (gRPC, for ydbops) here')
-    .option('--maintenance-compat', 'judge what comes that way as YDB’s own service does, quirks included')
-    .option('--maintenance-topology <name>', 'topology its clients speak of, when there are several')
+    .option('--maintenance-compat', 'match YDB CMS behaviour on the gRPC endpoint')
+    .option(
+      '--maintenance-scope <scope...>',
+      'the nodes that gRPC clients see: mongodb, mongodb/NAMESPACE/NAME or topology/NAME; prefix TOKEN_NAME= to set it for one token',
+    )
+    .option('--maintenance-topology <name>', 'the topology that gRPC clients without a scope see')
+    .option('--maintenance-step-down', 'step a primary down before granting its lock to a gRPC client')
+    .option('--maintenance-tenants', 'show managed databases to gRPC clients as tenants, not storage nodes')
     .option(
       '--maintenance-priority <number>',
       'how urgent the control plane’s own work is beside maintenance tasks, from -100 (most urgent) to 100 (default: 100)',

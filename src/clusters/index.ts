@@ -35,4 +35,5 @@ export { causedByUs, knownStatus, type StatusInput, status } from './status.ts';
 export { applyOutcome, cancelStep, EFFORTS, startStep, targetOf } from './steps.ts';
 export * from './topology.ts';
 export type * from './types.ts';
+export { enablesMechanism } from './userMechanisms.ts';
 export { activeOverride } from './windows.ts';

@@ -47,6 +47,7 @@ import {
   wantedMember,
 } from './topology.ts';
 import type { Desired, Goal, MemberState, Observed, PendingOperation, State } from './types.ts';
+import { learnScramSha1 } from './userMechanisms.ts';
 import { newestRunOf } from './versions.ts';
 
 /**
@@ -78,6 +79,7 @@ function learn(state: State, desired: Desired, observed: Observed, now: Millis):
   next = learnReplacements(next, observed);
   next = learnGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
+  next = learnScramSha1(next, desired);
   next = learnPhase(next, desired, observed);
   next = learnOperations(next, desired, observed, now);
   next = learnRefusals(next, desired, observed);

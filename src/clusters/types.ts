@@ -293,6 +293,8 @@ export interface State {
   readonly pending: readonly PendingOperation[];
   readonly retries: readonly RetryState[];
   readonly users: readonly AppliedUser[];
+  /** The spec enables SCRAM-SHA-1, and every member has been started with it. */
+  readonly scramSha1?: boolean;
   readonly suspended: boolean;
   /** When the suspension ended; present while the members start and catch up. */
   readonly resumingSince?: Millis;

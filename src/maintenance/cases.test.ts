@@ -6,8 +6,19 @@ import { playPublic } from './cases/public.ts';
 import { type Scenario, World } from './cases/scenario.ts';
 import { BETTER, ORIGINAL } from './compat.ts';
 
+const UNKNOWN_HEALTH = 'cms-038-outdated-state';
+
+test(`${UNKNOWN_HEALTH} differs from YDB: nothing is granted either, but requests wait and notifications are accepted`, () => {
+  const differences = cases.filter((c) => c.id === UNKNOWN_HEALTH).flatMap((c) => playInternal(c, BETTER));
+  expect(differences.map((text) => text.split(';')[0])).toEqual([
+    'step 2 (request): code: expected "ERROR_TEMP", got "DISALLOW_TEMP"',
+    'step 3 (notify): code: expected "ERROR_TEMP", got "OK"',
+    'step 7 (check): code: expected "ERROR_TEMP", got "DISALLOW_TEMP"',
+  ]);
+});
+
 describe('C5 scenarios of the internal layer pass as they are', () => {
-  for (const scenario of cases.filter((c) => c.layer === 'cms')) {
+  for (const scenario of cases.filter((c) => c.layer === 'cms' && c.id !== UNKNOWN_HEALTH)) {
     const compat = scenario.status === 'quirk' ? ORIGINAL : BETTER;
     test(scenario.id, () => expect(playInternal(scenario, compat)).toEqual([]));
   }

@@ -42,8 +42,11 @@ export function actionOf(document: ActionDocument, topology: string | undefined)
   };
 }
 
+const addressOf = ({ address }: { readonly address?: string | undefined }): { readonly address?: string } =>
+  address === undefined ? {} : { address };
+
 function scopeOf(scope: ActionDocument['scope'], topology: string | undefined): Scope {
-  if (scope.host !== undefined) return { kind: 'host', host: scope.host };
+  if (scope.host !== undefined) return { kind: 'host', host: scope.host, ...addressOf(scope) };
   if (scope.node !== undefined) return { kind: 'node', node: nodeKeyOf(scope.node, topology) };
   const { node = '', host = '', id, path } = scope.disk ?? {};
   const disk: DiskRef =
@@ -81,7 +84,7 @@ const UNITS = [
 ] as const;
 
 function scopeDocument(scope: Scope, topology: string | undefined): ActionDocument['scope'] {
-  if (scope.kind === 'host') return { host: scope.host };
+  if (scope.kind === 'host') return { host: scope.host, ...addressOf(scope) };
   if (scope.kind === 'node') return { node: nodeTextOf(scope.node, topology) };
   const [disk] = scope.disks;
   if (disk?.kind === 'path') return { disk: { host: disk.host, path: disk.path } };

@@ -2,12 +2,14 @@
 import {
   type AppliedUser,
   type Desired,
+  enablesMechanism,
   type Plan,
   type State,
   UNCONFIRMED,
   userHash,
 } from '../clusters/index.ts';
 import type { StoredObject } from '../engine/ports.ts';
+import { EXTERNAL_DB } from '../model/index.ts';
 import { connectionSecretName, type UserObject } from './userObjects.ts';
 
 /** The cluster a user belongs to. */
@@ -32,7 +34,14 @@ export function userStatus(
   const applied =
     state.users.find((u) => u.uid === user.desired.uid && sameName(u, user) && u.hash !== UNCONFIRMED) ??
     null;
-  return statusOf(user.object, standing(user, applied, cluster, plan), applied, user);
+  const mechanisms = user.spec.db === EXTERNAL_DB ? ['MONGODB-X509'] : (user.spec.mechanisms ?? []);
+  const warnings = mechanisms
+    .filter((name) => enablesMechanism(cluster.desired, name) === false)
+    .map(
+      (name) =>
+        `cannot log in with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
+    );
+  return { ...statusOf(user.object, standing(user, applied, cluster, plan), applied, user), warnings };
 }
 
 const sameName = (applied: AppliedUser, user: UserObject): boolean =>

@@ -18,6 +18,7 @@ import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { ApiDeps, JoinInvitation } from './deps.ts';
 import { HostMembers } from './hostMembers.ts';
+import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
 import { masterKeyFile, storeUrlOf } from './masterKey.ts';
 import { makeMetrics } from './metrics.ts';
 import { isWildcard, ownCertificate } from './ownCertificate.ts';
@@ -38,7 +39,7 @@ export interface ServerOptions {
   /** How urgent the control plane's own work is beside people's maintenance tasks; a smaller number is more urgent. */
   readonly maintenancePriority?: number;
   /** YDB's maintenance service over gRPC; not served without it. */
-  readonly maintenance?: Address & { readonly compat: boolean; readonly topology?: string };
+  readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
   readonly tls: boolean;
   readonly version: string;

@@ -1,13 +1,12 @@
 /** Users and roles, read back from real servers. */
 import { type Document, MongoClient } from 'mongodb';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { objectPath } from '../../src/cli/client.ts';
 import { statusOf } from '../../src/cli/rows.ts';
 import { replicaSet } from '../support/documents.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
-import { LONG, Stack } from '../support/stack.ts';
+import { Stack } from '../support/stack.ts';
 
-vi.setConfig({ testTimeout: LONG, hookTimeout: LONG });
 const WAIT = { timeout: 120_000, interval: 200 };
 
 let stack: Stack;
@@ -217,6 +216,10 @@ describe('replica set', () => {
     expect(await logIn('legacy')).toEqual({ user: 'legacy', db: 'admin' });
     expect(await userInfo('legacy')).toMatchObject({ mechanisms: ['SCRAM-SHA-1'] });
     expect(await userInfo('existing')).toMatchObject({ mechanisms: ['SCRAM-SHA-1', 'SCRAM-SHA-256'] });
+    await applyUser('outside', { db: '$external' });
+    expect(await untilReady('outside')).toMatchObject({
+      status: { warnings: [expect.stringContaining('X509')] },
+    });
   });
 });
 
@@ -282,12 +285,10 @@ describe('sharded cluster whose routers cache users for a day', () => {
     const accepted = [expect.any(String), expect.any(String)];
     const old = await current();
     expect(await atRouters(old, 'userAdmin')).toEqual(accepted);
-    await stack.untilPhase(
-      await stack.operate({ type: 'RotateUsers' }, 'wide'),
-      'Succeeded',
-      'default',
-      'operations',
-    );
+    const operation = await stack.operate({ type: 'RotateUsers' }, 'wide');
+    await expect
+      .poll(() => stack.object('operations', operation), WAIT)
+      .toMatchObject({ status: { state: 'Succeeded' } });
     expect(await atRouters(await current(), 'userAdmin')).toEqual(accepted);
     expect(await atRouters(old, 'userAdmin')).toEqual([18, 18]);
   });

@@ -85,6 +85,7 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
     // Only where there is one: users that were applied before stay applied.
     ...(user.connectionSecret === undefined ? [] : [user.connectionSecret]),
     ...(user.options === undefined ? [] : [stable(user.options)]),
+    ...(cluster.state.scramSha1 === true ? ['SCRAM-SHA-1'] : []),
     // Dropping a role revokes it, so the user is applied again when one of its roles is removed or added.
     ...user.roles
       .filter((held) => cluster.desired.roles.some((r) => r.role === held.role && r.db === held.db))

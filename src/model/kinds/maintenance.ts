@@ -28,9 +28,14 @@ export const LOCK_DURATION = { least: SECOND, most: 30 * DAY, text: 'must be fro
 /** How long a lock is asked for. */
 export const lockDuration = (): z.ZodString => durationWithin(LOCK_DURATION);
 
-/** Component an action locks: exactly one of the fields. */
+/** Component an action locks: exactly one of host, node and disk. */
 const scopeSchema = z.strictObject({
   host: someText().optional().describe('A machine, with every node on it.'),
+  address: someText()
+    .optional()
+    .describe(
+      'The name under which gRPC replies report host; set when a client locks a host by its address.',
+    ),
   node: someText().optional().describe('A node: name of a member, or id of a node of a Topology.'),
   disk: z
     .strictObject({

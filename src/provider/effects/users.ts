@@ -61,7 +61,8 @@ function optionsToSend(state: State, user: DesiredUser): Readonly<Record<string,
  */
 async function checkAgent(work: Work, via: string, options: readonly string[]): Promise<StepOutcome | null> {
   if (options.length === 0) return null;
-  const answer = await invalidateUserCache(work, via);
+  // Under the same step id, the agent would take the write that follows for a repeat of this command.
+  const answer = await invalidateUserCache({ ...work, stepId: `${work.stepId}/probe` }, via);
   if (answer.kind !== 'done') return outcomeOf(answer, {});
   if (answer.result['cacheInvalidated'] === true) return null;
   const message = `the agent of ${via} does not support ${options.join(', ')}; upgrade Belay on its host`;
