@@ -4,13 +4,12 @@
  * majority vote and catch-up. If it fails, the timeout still applies.
  */
 import type { Db, Document } from 'mongodb';
-import { Secret } from '../base/secret.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../clusters/facts.ts';
-import type { Login, MemberSnapshot } from '../clusters/snapshot.ts';
+import type { MemberSnapshot } from '../clusters/snapshot.ts';
 import type { Clock, Log } from '../engine/ports.ts';
 import { bounded } from './clock.ts';
-import { dropClient, endpointOf, openClient, refusal } from './mongo.ts';
+import { dropClient, endpointOf, internalLogin, openClient, refusal } from './mongo.ts';
 
 const POLL_INTERVAL: Millis = 100;
 /** The default `electionTimeoutMillis`: after it the members call an election themselves. */
@@ -47,6 +46,7 @@ export class FirstElection {
   }
 
   async #run(snapshot: MemberSnapshot, signal: AbortSignal): Promise<void> {
+    // A new set has no users, and the localhost exception does not cover replSetStepUp.
     const client = openClient(endpointOf(snapshot), internalLogin(snapshot));
     try {
       await this.#stepUpWhenReady(client.db('admin'), signal);
@@ -64,6 +64,7 @@ export class FirstElection {
     const { config } = await run({ replSetGetConfig: 1 });
     while (!signal.aborted && clock.now() < deadline) {
       const { members } = await run({ replSetGetStatus: 1 });
+      if (members.some((member: StatusMember) => member.stateStr === 'PRIMARY')) return;
       if (!signal.aborted && shouldStepUp(config, members)) {
         await run({ replSetStepUp: 1 });
         return;
@@ -72,13 +73,6 @@ export class FirstElection {
     }
   }
 }
-
-/** A new set has no users, and the localhost exception does not cover `replSetStepUp`, so the keyfile is used. */
-const internalLogin = ({ keyFile }: MemberSnapshot): Login => ({
-  user: '__system',
-  db: 'local',
-  password: new Secret(keyFile.reveal().replace(/\s/g, '')),
-});
 
 /** An entry of `replSetGetStatus.members`. */
 export interface StatusMember {

@@ -7,6 +7,7 @@ import type { Bytes, Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import type { MemberFacts, VolumeFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
+import { hostPort } from '../clusters/topology.ts';
 import type { Clock, Log } from '../engine/ports.ts';
 import { seriesOf } from '../model/index.ts';
 import { bounded } from './clock.ts';
@@ -37,6 +38,7 @@ import { renderConfig } from './render.ts';
 import { printOf, servedCertificate } from './served.ts';
 import { readSpace, steadySpace, usedBytes } from './space.ts';
 import { type Goal, type RunPlan, Supervisor } from './supervisor.ts';
+import { redirectSecondaries } from './syncSources.ts';
 
 export interface MemberOptions {
   readonly serviceId: string;
@@ -84,6 +86,7 @@ export class Member {
       changed: () => this.#processChanged(),
       redact: (message) => this.#redact(message),
       portHolder: () => this.#portHolder(),
+      beforeRestart: () => this.#redirectSecondaries(),
     });
     this.#observer = new Observer({
       clock,
@@ -321,6 +324,13 @@ export class Member {
       if (snapshot?.configVersion === configVersion) void this.#lookAtCertificate(snapshot);
     }
     this.#report();
+  }
+
+  async #redirectSecondaries(): Promise<void> {
+    const [snapshot, record] = [this.#snapshot, this.#record];
+    if (!snapshot || !record) return;
+    const self = hostPort(record.address, record.port);
+    await redirectSecondaries(snapshot, self, this.#observer.facts, this.#options.clock);
   }
 
   get #isAdopted(): boolean {

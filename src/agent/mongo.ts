@@ -1,7 +1,8 @@
-/** Connections to this host's own members over loopback, with the official driver. */
+/** Connections to this host's own members over loopback, and to their peers, with the official driver. */
 import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { type Document, MongoClient, type MongoClientOptions, MongoServerError } from 'mongodb';
+import { Secret } from '../base/secret.ts';
 import { HOUR, type Millis } from '../base/units.ts';
 import type { Login, MemberSnapshot } from '../clusters/snapshot.ts';
 import type { Clock } from '../engine/ports.ts';
@@ -17,6 +18,19 @@ export interface Endpoint {
 export const endpointOf = (snapshot: MemberSnapshot): Endpoint => ({
   port: snapshot.port,
   caPem: snapshot.tlsMode === 'disabled' ? null : snapshot.caPem,
+});
+
+/** Another member of the replica set, as `host:port`. */
+interface PeerEndpoint {
+  readonly peer: string;
+  readonly caPem: string | null;
+}
+
+/** The keyfile credentials with which members authenticate to each other. */
+export const internalLogin = ({ keyFile }: MemberSnapshot): Login => ({
+  user: '__system',
+  db: 'local',
+  password: new Secret(keyFile.reveal().replace(/\s/g, '')),
 });
 
 /** Nothing here waits long: the process is on this machine. */
@@ -37,7 +51,7 @@ export interface HelloStream {
  * sides.
  */
 export function openClient(
-  endpoint: Endpoint,
+  endpoint: Endpoint | PeerEndpoint,
   login: Login | null,
   stream: HelloStream | null = null,
 ): MongoClient {
@@ -55,12 +69,17 @@ export function openClient(
     retryWrites: false,
     ...(endpoint.caPem === null
       ? {}
-      : { tls: true, ca: endpoint.caPem, checkServerIdentity: () => undefined }),
+      : {
+          tls: true,
+          ca: endpoint.caPem,
+          ...('peer' in endpoint ? {} : { checkServerIdentity: () => undefined }),
+        }),
     ...(login === null
       ? {}
       : { auth: { username: login.user, password: login.password.reveal() }, authSource: login.db }),
   };
-  const client = new MongoClient(`mongodb://127.0.0.1:${endpoint.port}/`, options);
+  const address = 'peer' in endpoint ? endpoint.peer : `127.0.0.1:${endpoint.port}`;
+  const client = new MongoClient(`mongodb://${address}/`, options);
   if (endpoint.caPem !== null) shareTls(client, endpoint.caPem);
   if (stream !== null) {
     client.on('serverHeartbeatSucceeded', (event) => stream.hello(event.reply));

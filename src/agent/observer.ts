@@ -32,7 +32,14 @@ import {
   STATUS_FIRST,
 } from './limits.ts';
 import { codeOf, dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
-import { type HelloReading, readHello, readStatus, replicaSetIdOf, type StatusReading } from './reading.ts';
+import {
+  type HelloReading,
+  knownPrimary,
+  readHello,
+  readStatus,
+  replicaSetIdOf,
+  type StatusReading,
+} from './reading.ts';
 import { readRouter } from './router.ts';
 
 export interface ObserverOptions {
@@ -332,7 +339,7 @@ export class Observer {
     const seen = this.#seen;
     if (!seen || seen.hello.initiated === false) return true;
     if (seen.router !== null) return seen.router.configReachable && !seen.router.balancing;
-    if (!seen.authenticated || seen.hello.primary === null) return false;
+    if (!seen.authenticated || knownPrimary(seen.hello, seen.status) === null) return false;
     return (seen.status?.peers ?? []).every(
       (peer) => peer.healthy && /^(PRIMARY|SECONDARY|ARBITER)$/.test(peer.state),
     );
@@ -497,7 +504,7 @@ export class Observer {
       term: status?.term ?? null,
       // A router calls itself writable; it is no primary.
       writablePrimary: seen.router === null && hello.writablePrimary,
-      primary: hello.primary,
+      primary: knownPrimary(hello, status),
       peers: hello.initiated ? this.#settlePeers(status?.peers ?? []) : [],
       config: seen.config,
       initialSyncPercent: status?.initialSyncPercent ?? null,

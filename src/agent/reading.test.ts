@@ -1,6 +1,6 @@
 /** From a server's status to facts. */
 import { expect, test } from 'vitest';
-import { readStatus, replicaSetIdOf } from './reading.ts';
+import { knownPrimary, readHello, readStatus, replicaSetIdOf } from './reading.ts';
 
 const at = (seconds: number): Date => new Date(1_700_000_000_000 + seconds * 1_000);
 const row = (id: number, state: number, applied: Date, more = {}) => ({
@@ -43,11 +43,19 @@ test('A6.3 initial sync is told in whole percent, and as nothing done while its 
   expect(percent({})).toBe(0);
   expect(percent({ approxTotalDataSize: 0, approxTotalBytesCopied: 0 })).toBe(0);
   expect(percent({ approxTotalDataSize: 3, approxTotalBytesCopied: 2 })).toBe(66);
-  expect(percent({ approxTotalDataSize: 3, approxTotalBytesCopied: 4 })).toBe(100);
+  expect(percent({ approxTotalDataSize: 3, approxTotalBytesCopied: 4 })).toBe(99);
 });
 
 test('INI-06 the id of a set is read from its configuration only', () => {
   const config = { _id: 'orders', version: 1, members: [] };
   expect(replicaSetIdOf(config)).toBeNull();
   expect(replicaSetIdOf({ ...config, settings: { replicaSetId: { $oid: 'ab12' } } })).toBe('ab12');
+});
+
+test('a secondary knows the primary from its status, not from an old hello', () => {
+  const hello = readHello({ setName: 'rs', secondary: true, primary: 'old:1' });
+  const withPeer = (state: number) => readStatus({ myState: 2, members: [{ _id: 1, name: 'new:1', state }] });
+  expect(knownPrimary(hello, withPeer(1))).toBe('new:1');
+  expect(knownPrimary(hello, withPeer(8))).toBeNull();
+  expect(knownPrimary(hello, null)).toBe('old:1');
 });

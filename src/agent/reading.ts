@@ -73,6 +73,12 @@ export function readStatus(reply: Document): StatusReading {
   };
 }
 
+/** A secondary pushes no hello when it finds or loses a primary, so its status is the newer source. */
+export function knownPrimary(hello: HelloReading, status: StatusReading | null): string | null {
+  if (hello.state !== 'SECONDARY' || status?.state !== 'SECONDARY') return hello.primary;
+  return status.peers.find((peer) => peer.state === 'PRIMARY')?.host ?? null;
+}
+
 function readPeer(member: Document, ahead: Millis | null): PeerFacts {
   const own = optimeMillis(member);
   const message = textOf(member['lastHeartbeatMessage']) || textOf(member['infoMessage']) || null;
@@ -99,7 +105,8 @@ function percentOf(status: unknown): number | null {
   if (typeof status !== 'object' || status === null) return null;
   const { approxTotalDataSize: total, approxTotalBytesCopied: copied } = status as Document;
   if (typeof total !== 'number' || typeof copied !== 'number' || total <= 0) return 0;
-  return Math.min(100, Math.floor((copied / total) * 100));
+  // Index builds and oplog application follow the last copied byte.
+  return Math.min(99, Math.floor((copied / total) * 100));
 }
 
 const textOf = (value: unknown): string | null => (typeof value === 'string' && value !== '' ? value : null);

@@ -87,6 +87,8 @@ export interface SupervisorOptions {
   readonly redact?: (message: string) => string;
   /** Who has its port just now, in a sentence; null: nobody. */
   readonly portHolder?: () => string | null;
+  /** Awaited before a process is stopped for a restart; must be bounded. */
+  readonly beforeRestart?: () => Promise<void>;
   readonly stopTimeoutMillis?: Millis;
 }
 
@@ -460,6 +462,9 @@ export class Supervisor {
     this.#stopping = true;
     this.#options.changed();
     const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
+    const { beforeRestart } = this.#options;
+    if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
+    if (this.#closed) return;
     const timers: (() => void)[] = [];
     const { clock, stopTimeoutMillis = STOP_TIMEOUT } = this.#options;
     timers.push(clock.at(clock.now() + stopTimeoutMillis, () => signal(run.pid, 'SIGKILL')));
@@ -467,7 +472,7 @@ export class Supervisor {
       this.look();
       if (this.#run) timers.push(clock.at(clock.now() + STOP_POLL, poll));
     };
-    signal(run.pid, 'SIGTERM');
+    if (this.#run) signal(run.pid, 'SIGTERM');
     if (this.#adopted) poll();
     await gone;
     for (const cancel of timers) cancel();
