@@ -14,6 +14,7 @@ import { saidOf, withoutClock } from './planners/planner.ts';
 import { workingRouter } from './planners/routers.ts';
 import { isPlannedOutage } from './resume.ts';
 import { promisedTooMuch, spaceOf } from './space.ts';
+import { stallMessage, waitsStatus } from './stalls.ts';
 import { isUserAction } from './state.ts';
 import { leftBehind, placementWarnings } from './statusWarnings.ts';
 import { connectionString, isRouter, isSubstitute, wantedMember, wantedMembers } from './topology.ts';
@@ -87,6 +88,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...(uri === null ? {} : { connectionString: uri }),
     ...operationsTold(state, input.observed, input.before),
     ...overrideStatus(input),
+    ...waitsStatus(input),
   };
 }
 
@@ -351,6 +353,8 @@ function blockedCondition(input: StatusInput): Draft {
     const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${saidOf(failing)}`;
     return { type: 'Blocked', status: 'True', reason: 'KeepsFailing', message };
   }
+  const stall = stallMessage(input);
+  if (stall !== null) return { type: 'Blocked', status: 'True', reason: 'Stalled', message: stall };
   return {
     type: 'Blocked',
     status: 'False',

@@ -307,7 +307,7 @@ function applyDone(state: State, step: Step, stepId: string, result: StepResult,
       return withoutRetry(withSnapshot(state, step, result), 'rotateCertificate', step.member);
     case 'setFcv':
     case 'setSuspend':
-      return withWorkTold(state, step, result.generation ?? 0);
+      return withWorkTold(state, step, result.generation ?? 0, now);
     case 'reconfig':
       return withConfigTaken(state, step, result);
     case 'stepDown':
@@ -383,7 +383,7 @@ function balancerDone(
     case 'switchBalancer': {
       const { enabled } = step;
       return {
-        ...withWorkTold(state, step, 0),
+        ...withWorkTold(state, step, 0, now),
         balancerSet: { on: enabled, at: now, autoMerge: enabled },
       };
     }
@@ -424,6 +424,7 @@ function withWorkTold(
   state: State,
   step: Extract<Step, { kind: 'setFcv' | 'setSuspend' | 'switchBalancer' }>,
   generation: number,
+  now: Millis,
 ): State {
   const { operation } = state;
   if (operation === null) return state;
@@ -431,7 +432,7 @@ function withWorkTold(
   if (step.kind === 'setFcv' && work.kind === 'RaiseFCV')
     return {
       ...state,
-      operation: { ...operation, work: { ...work, told: [...work.told, step.replicaSet] } },
+      operation: { ...operation, work: { ...work, told: [...work.told, step.replicaSet], toldAt: now } },
     };
   if (step.kind === 'switchBalancer' && work.kind === 'SwitchBalancer')
     return { ...state, operation: { ...operation, work: { ...work, told: true } } };

@@ -372,8 +372,13 @@ export type OperationWork =
     }
   /** Another member takes this one's place; where it may come to stands in its own record (A13.7). */
   | { readonly kind: 'Replace'; readonly substitute: string }
-  /** `told`: sets that said that it is raised, whose members have not shown it yet. */
-  | { readonly kind: 'RaiseFCV'; readonly version: string; readonly told: readonly string[] }
+  /** `told`: one set name for each command that succeeded. `toldAt`: when the last one did. */
+  | {
+      readonly kind: 'RaiseFCV';
+      readonly version: string;
+      readonly told: readonly string[];
+      readonly toldAt?: Millis;
+    }
   /** `keep`: hosts of the set's configuration that are left, the one with the newest write first; `via` is that member. */
   | {
       readonly kind: 'ForceReconfig';

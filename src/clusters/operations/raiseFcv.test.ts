@@ -129,3 +129,15 @@ test('A8.5 S7 of a sharded cluster it is raised once, through a router', () => {
   expect(after.steps.map((s) => `${s.verb} ${s.targets.join()}`)).toEqual(['setFcv events-cfg']);
   expect(after.state.ended).toMatchObject([{ uid: 'op-1', state: 'Succeeded' }]);
 });
+
+test('a raise without effect is retried, and then fails with advice', () => {
+  const set = play('8.0.32-14', '7.0');
+  const attempts: number[] = [];
+  for (let second = 0; second < 120; second++) {
+    set.fcv = '7.0';
+    if (set.pass() === 'setFcv 8.0') attempts.push(second);
+  }
+  expect(attempts).toEqual([0, 30, 60]);
+  const message = expect.stringMatching(/orders still reports 7\.0 after 3 attempts.*raise-fcv again/);
+  expect(set.state.ended).toMatchObject([{ state: 'Failed', message }]);
+});

@@ -1,8 +1,8 @@
 import { seriesOf } from '../../model/index.ts';
-import { fcvOf, notOfSeries } from '../planners/fcv.ts';
+import { awaitsReport, fcvOf, notOfSeries } from '../planners/fcv.ts';
 import type { Scene } from '../planners/planner.ts';
 import type { OperationRequest, RunningOperation } from '../types.ts';
-import type { OperationRule } from './rule.ts';
+import type { OperationRule, Progress } from './rule.ts';
 
 /**
  * RaiseFCV (A8.5): never by itself, never down, and only when every deployed and every observed binary is of that series
@@ -32,12 +32,26 @@ export const RAISE_FCV: OperationRule = {
     const version = versionOf(operation);
     const raised = scene.state.replicaSets.every((set) => fcvOf(scene.all, set.name) === version);
     const message = `the feature compatibility version is ${version}`;
-    return { completed: [], ended: raised ? { state: 'Succeeded', message } : null };
+    return {
+      completed: [],
+      ended: raised ? { state: 'Succeeded', message } : withoutEffect(scene, operation),
+    };
   },
   // What was raised stays raised; nothing else is under way.
   cancel: ({ state }) => state,
   movesMembers: false,
 };
+
+const MAX_ATTEMPTS = 3;
+
+/** Fails the operation when the command keeps succeeding and a primary still reports another version. */
+function withoutEffect({ state, all, now }: Scene, { work }: RunningOperation): Progress['ended'] {
+  if (work.kind !== 'RaiseFCV' || work.told.length < MAX_ATTEMPTS || awaitsReport(work, now)) return null;
+  const set = state.replicaSets.find(({ name }) => (fcvOf(all, name) ?? work.version) !== work.version);
+  if (set === undefined) return null;
+  const message = `${set.name} still reports ${fcvOf(all, set.name)} after ${work.told.length} attempts to set ${work.version}; read its primary's mongod.log, upgrade any outdated agents, and run belay raise-fcv again`;
+  return { state: 'Failed', message };
+}
 
 const versionOf = ({ work }: RunningOperation): string => (work.kind === 'RaiseFCV' ? work.version : '');
 

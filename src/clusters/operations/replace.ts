@@ -25,6 +25,7 @@ import type {
   State,
 } from '../types.ts';
 import { busyText } from './busy.ts';
+import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 import type { OperationRule, Progress } from './rule.ts';
 
 /** Who is to be replaced, and where the new one may come to. */
@@ -231,8 +232,7 @@ function progress(scene: Scene, operation: RunningOperation): Progress {
   if (substitute.replacement === undefined) {
     const left = whatIsLeft(scene, old);
     if (left === 'goes') return { completed: [], ended: null, current: old, percent: TAKEN };
-    const message = `${name} on host ${host} has the place of ${old}${left}`;
-    return { completed: [old], ended: { state: 'Succeeded', message } };
+    return finish(scene, operation, substitute, `${name} on host ${host} has the place of ${old}${left}`);
   }
   const never = refusedPlace(scene, substitute);
   if (never !== null)
@@ -242,6 +242,23 @@ function progress(scene: Scene, operation: RunningOperation): Progress {
       left: giveUp(state, substitute),
     };
   return { completed: [], ended: null, current: name, percent: percentOf(scene, substitute, old) };
+}
+
+/** Succeeds once the routers have restarted, or says which have not and why. */
+function finish(
+  scene: Scene,
+  { uid, members }: RunningOperation,
+  substitute: MemberState,
+  message: string,
+): Progress {
+  const routers = routersToRestart(scene, substitute);
+  const [current] = routers;
+  if (current === undefined) return { completed: members, ended: { state: 'Succeeded', message } };
+  const wanted = scene.observed.requests.some((r) => r.uid === uid && !r.cancelRequested);
+  const why = wanted ? restartObstacle(scene) : 'the wait was cancelled';
+  if (why === null) return { completed: [], ended: null, current, percent: TAKEN };
+  const note = `${routers.join(', ')} must still restart: ${why}`;
+  return { completed: members, ended: { state: 'Succeeded', message: `${message}; ${note}` } };
 }
 
 const substituteOf = (state: State, { work }: RunningOperation): MemberState | null =>
@@ -307,7 +324,9 @@ function cancel(scene: Scene, operation: RunningOperation): State | string {
   const substitute = substituteOf(state, operation);
   if (substitute === null) return state;
   if (substitute.replacement === undefined)
-    return `${substitute.name} has the place of ${old}, which is being removed`;
+    return whatIsLeft(scene, old) === 'goes'
+      ? `${substitute.name} has the place of ${old}, which is being removed`
+      : state;
   if (!state.members.some((m) => m.name === old))
     return `${old} is out of the set: it goes on until ${substitute.name} has its place`;
   if (isRouter(substitute)) return giveUp(state, substitute);

@@ -1,3 +1,4 @@
+import { type Millis, SECOND } from '../../base/units.ts';
 import { seriesOf } from '../../model/index.ts';
 import type { Decision } from '../decisions.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
@@ -31,6 +32,13 @@ export function notOfSeries(all: readonly MemberView[], series: string): string 
   }
   return null;
 }
+
+/** Agents read a version that is below their binary's well within this time. */
+const REPORT_TIMEOUT: Millis = 30 * SECOND;
+
+/** The command, which covers every set of a cluster, succeeded too recently for all reports to show it. */
+export const awaitsReport = ({ toldAt }: { readonly toldAt?: Millis }, now: Millis): boolean =>
+  toldAt !== undefined && Math.abs(now - toldAt) < REPORT_TIMEOUT;
 
 /** Raises the feature compatibility version when an operation asks for it (A8.5); never otherwise (S7). */
 export const planFcv: Planner = (scene) => {
@@ -69,7 +77,7 @@ function raise(
           `${set.name} is raised when a router reaches the config servers`,
         );
   }
-  if (work.told.includes(set.name))
+  if (awaitsReport(work, scene.now))
     return wait('ObservationStale', soon(scene), `${set.name} was raised; its next report will say so`);
   const from = fcvOf(scene.all, set.name) ?? 'unknown';
   return (

@@ -151,6 +151,16 @@ export const mongodbStatusSchema = z.strictObject({
     })
     .optional()
     .describe('Somebody lets changes go on outside the maintenance windows; absent when nobody does.'),
+  waits: z
+    .array(
+      z.strictObject({
+        reason: z.string().describe('Reason of the wait, as in the Progressing condition.'),
+        member: z.string().optional().describe('Member that is waited for.'),
+        since: timestampText().describe('When the wait began or last made progress.'),
+      }),
+    )
+    .optional()
+    .describe('Waits with a time limit. Past the limit, the Blocked condition has the reason Stalled.'),
   planned: z.array(z.string()).optional().describe('The next steps, in words.'),
 });
 export type MongoDBStatus = DeepReadonly<z.output<typeof mongodbStatusSchema>>;
