@@ -4,19 +4,19 @@
  */
 import { objectPath } from '../src/cli/client.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
+import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
 import { MajorityWriter, type WriterReport } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, median, none, say } from './lib.ts';
 
 export const name = 'gap';
 
-const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 7);
+const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 5);
 
-/** See the head of this file. */
 export async function run(): Promise<readonly BenchResult[]> {
   const stack = await Stack.start();
   try {
-    await stack.apply(replicaSet('gap'));
+    await stack.apply(replicaSet('gap', { version: MONGODB_8 }));
     await stack.apply(user('gap'));
     await stack.untilReady('gap');
     await stack.untilPhase('gap-app', 'Ready', 'default', 'mongodbusers');
@@ -39,7 +39,7 @@ export async function run(): Promise<readonly BenchResult[]> {
         'ms',
         median(gaps(bare)),
         {
-          ratioAtMost: 1.3,
+          ratioAtMost: 1.1,
           detail: {
             against: 'a bare stepDown',
             load: load(),
@@ -66,10 +66,7 @@ async function underWriter(stack: Stack, change: () => Promise<void>): Promise<W
 
 async function stepDown(stack: Stack): Promise<void> {
   const admin = await stack.connect('gap', 'clusterAdmin');
-  await admin
-    .db('admin')
-    .command({ replSetStepDown: 60, secondaryCatchUpPeriodSecs: 10 })
-    .catch(() => undefined);
+  await admin.db('admin').command({ replSetStepDown: 60, secondaryCatchUpPeriodSecs: 10 });
   await admin.close();
 }
 

@@ -1,6 +1,6 @@
 /**
  * Ten real clusters at rest: what the control plane and the agent use of a core, and that passes write nothing.
- * BELAY_BENCH_MEMBERS is the size of each (3; a stand-in takes about 100 MB), BELAY_BENCH_SECONDS how long it is watched.
+ * BELAY_BENCH_MEMBERS is the size of each (3; a mongod takes about 200 MB), BELAY_BENCH_SECONDS how long it is watched.
  */
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';

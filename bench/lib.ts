@@ -1,7 +1,6 @@
 /** What every benchmark uses: results, statistics, and looks at processes from outside. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:net';
 
 /** One measured number. A ratio compares it with a baseline of the same run, so that machines compare. */
@@ -148,15 +147,6 @@ export async function until(
     if (performance.now() > end) throw new Error(`not reached within ${patience} ms: ${what}`);
     await sleep(every);
   }
-}
-
-/** Free ports, all different. */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(servers.map((s) => new Promise<void>((done) => s.listen(0, '127.0.0.1', done))));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
 }
 
 /** The first of so many free ports in a row, away from those that servers and kernels choose by themselves. */
