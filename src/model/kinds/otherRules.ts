@@ -20,7 +20,10 @@ export function taskRules(document: Loose): Found {
       const scope = mapAt(action, 'scope');
       const path = `spec.groups[${g}].actions[${a}].scope`;
       if (scope['address'] !== undefined && scope['host'] === undefined)
-        problems.push({ path: `${path}.address`, message: 'applies only together with host; leave it out' });
+        found.problems.push({
+          path: `${path}.address`,
+          message: 'applies only together with host; leave it out',
+        });
       const named = ['host', 'node', 'disk'].filter((key) => scope[key] !== undefined);
       if (isMap(action) && named.length !== 1) {
         found.problems.push({ path, message: 'must name exactly one of host, node, disk' });
