@@ -78,6 +78,9 @@ test('the lock file holds every dependency it names, or npm ci refuses it', () =
   expect(missing).toEqual([]);
 });
 
-test('an installation runs no scripts: npm would compile what comes built, since the lock file does not say otherwise', () => {
-  expect(readFileSync(path.join(ROOT, '.npmrc'), 'utf8')).toMatch(/^ignore-scripts=true$/m);
+// npm drops this field when it rewrites the lock file. Without it, `npm ci` runs node-gyp although the addon is prebuilt.
+test('npm ci needs no compiler', () => {
+  const { packages } = JSON.parse(readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'));
+  const advice = 'add "gypfile": false to node_modules/better-sqlite3 in package-lock.json';
+  expect(packages['node_modules/better-sqlite3'].gypfile, advice).toBe(false);
 });
