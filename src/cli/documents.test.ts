@@ -68,6 +68,7 @@ test.each([
   ['keys that are equal as text', '1: a\n"1": b', '2:1', 'duplicate key'],
   ['an unknown tag', 'password: !abc def', '1:11', 'unsupported tag'],
   ['an unrendered template', 'a: {{ name }}', '1:5', 'template'],
+  ['a Markdown fence', '```yaml\na: 1\n```', '1:1', 'code fence'],
   ['infinity', 'a: .inf', '1:4', 'not finite'],
   ['an empty List item', 'kind: List\nitems: [null]', '2:9', 'must be a map'],
 ])('refuses %s with position and cause', SLOW, async (_, input, path, cause) => {

@@ -77,6 +77,8 @@ export class Stack {
       BELAY_SIM_SHUTDOWN_MILLIS: '500',
       BELAY_QUIESCE_MILLIS: '300',
       BELAY_INSTALL_SOURCES: 'none',
+      // Builds in the developer's own cache must not be visible to tests.
+      XDG_CACHE_HOME: path.join(this.dir, 'cache'),
       ...options.env,
     } as Record<string, string>;
   }

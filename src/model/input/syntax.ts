@@ -35,7 +35,7 @@ function* tokens(text: string, lines: LineCounter): Generator<CST.Token> {
   let plainScalar = false;
   let errors = 0;
   for (const lexeme of new Lexer().lex(text)) {
-    if (plainScalar) checkSpaces(lexeme, parser.offset);
+    if (plainScalar) checkPastedText(lexeme, parser.offset);
     plainScalar = lexeme === CST.SCALAR && parser.stack.at(-1)?.type !== 'block-scalar';
     for (const token of parser.next(lexeme)) {
       yield token;
@@ -54,6 +54,13 @@ function checkLimits({ stack, offset }: Parser): void {
   const isMap = open.type === 'block-map' || (open.type === 'flow-collection' && open.start.source === '{');
   const limit = isMap ? 'mapKeys' : 'listItems';
   if (open.items.length > INPUT_LIMITS[limit] + 2) throw new SourceError(open.offset, OVER_LIMIT[limit]);
+}
+
+/** Names the cause of two common copy-and-paste mistakes in an unquoted scalar. */
+function checkPastedText(scalar: string, offset: number): void {
+  if (scalar.startsWith('```'))
+    throw new SourceError(offset, 'found a Markdown code fence; remove the lines that start with ```');
+  checkSpaces(scalar, offset);
 }
 
 const UNICODE_SPACE = /[\u00a0\u2000-\u200b\u202f\u2060\u3000]/;
