@@ -77,6 +77,7 @@ function connect(
       },
       startOperation: async () => {},
       operation: () => ({ kind: 'unknown' }),
+      observe: () => Promise.reject(new Error('no database runs here')),
       services: () => [],
       renewIdentity: async () => {},
     },

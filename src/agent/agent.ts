@@ -204,6 +204,7 @@ class Agent implements RunningAgent {
       run: async (serviceId, command, options) => this.#member(serviceId).run(command, options),
       startOperation: async (operation) => this.#operations.start(operation),
       operation: (id) => this.#operations.facts(id),
+      observe: async (serviceId) => this.#member(serviceId).observe(),
       services: () => this.#inventory.facts(),
       renewIdentity: async () => this.#identity?.renew(),
     };

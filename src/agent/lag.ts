@@ -8,7 +8,12 @@ import { type Millis, SECOND } from '../base/units.ts';
  */
 export const LAG_CONFIRM: Millis = 2_500;
 /** A lag up to here may be that noise. */
-export const LAG_NOISE: Millis = 30 * SECOND;
+const LAG_NOISE: Millis = 30 * SECOND;
+/**
+ * After a time without a primary, such as a suspension, the first write makes the whole pause appear as lag until the
+ * secondaries have chosen a sync source. A jump beyond the noise is reported once it has lasted this long.
+ */
+const JUMP_CONFIRM: Millis = 2 * LAG_CONFIRM;
 /** A lag that was not known before is doubted from here on: below it nothing depends on it. */
 export const LAG_DOUBTED: Millis = 5 * SECOND;
 export interface LagMemory {
@@ -17,15 +22,13 @@ export interface LagMemory {
   readonly doubtSince: Millis | null;
 }
 
-/**
- * What to show of a lag just read: a small rise is believed only when it lasts, and so is what is read first after an
- * election; everything else at once.
- */
+/** The lag to report: a rise from a caught-up or unknown state only once it lasts, any other value at once. */
 export function settleLag(memory: LagMemory, read: Millis | null, now: Millis): LagMemory {
   const floor = memory.shown === 0 ? 0 : memory.shown === null ? LAG_DOUBTED : Number.POSITIVE_INFINITY;
   const rises = read !== null && read > floor && read <= LAG_NOISE;
-  if (!rises) return { shown: read, doubtSince: null };
+  const jumps = read !== null && read > LAG_NOISE && (memory.shown ?? 0) <= LAG_DOUBTED;
+  if (!rises && !jumps) return { shown: read, doubtSince: null };
   const since = memory.doubtSince ?? now;
-  if (now - since >= LAG_CONFIRM) return { shown: read, doubtSince: null };
+  if (now - since >= (jumps ? JUMP_CONFIRM : LAG_CONFIRM)) return { shown: read, doubtSince: null };
   return { shown: memory.shown, doubtSince: since };
 }

@@ -32,6 +32,7 @@ import { ANSWERS_KEPT, COUNT_EVERY, MAX_QUEUED_COMMANDS, USED_STEP } from './lim
 import { rotateLog } from './logRotation.ts';
 import { ClientPool } from './mongo.ts';
 import { Observer } from './observer.ts';
+import { withProbedPeers } from './peers.ts';
 import { listenerFor, portHolder } from './procfs.ts';
 import { quiesceMillis } from './quiesce.ts';
 import { renderConfig } from './render.ts';
@@ -145,6 +146,12 @@ export class Member {
   /** There is something to say of its database; of one without a process there is at once. */
   async looked(): Promise<void> {
     if (this.pid !== null) await this.#observer.looked;
+  }
+
+  /** Reads the database's status now and checks the connection to each peer. */
+  async observe(): Promise<MemberFacts> {
+    await this.#observer.observe();
+    return withProbedPeers(this.item.facts);
   }
 
   get #record(): ServiceRecord | null {

@@ -96,6 +96,8 @@ export class Observer {
   #round = 0;
   #refreshing = false;
   #refreshAgain = false;
+  /** Callers of `observe` that wait for the next status. */
+  readonly #waiting: (() => void)[] = [];
   #pace: Millis = STATUS_FIRST;
   #loginWait: Millis = LOGIN_RETRY_FIRST;
   /** Pause before the next reconnect; 0 after a complete observation. */
@@ -157,7 +159,21 @@ export class Observer {
     void this.#refresh(this.#round);
   }
 
+  /** Resolves when `facts` holds a status read after this call, or says that the database does not answer. */
+  observe(): Promise<void> {
+    if (!this.#seen) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      void this.#refresh(this.#round);
+    });
+  }
+
+  #releaseWaiting(): void {
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
   #reset(): void {
+    this.#releaseWaiting();
     this.#round++;
     this.#cancelPoll();
     this.#cancelProbe();
@@ -313,7 +329,10 @@ export class Observer {
     if (this.#refreshAgain) {
       this.#refreshAgain = false;
       void this.#refresh(round);
-    } else this.#schedule(round);
+    } else {
+      this.#releaseWaiting();
+      this.#schedule(round);
+    }
   }
 
   #schedule(round: number): void {

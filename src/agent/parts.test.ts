@@ -220,7 +220,6 @@ test('the ten-second no-op of an idle set is no lag; a lag that stays is one, an
   const shown = settleLag(doubted, 10_000, 102_500);
   expect(shown.shown).toBe(10_000);
   expect(settleLag(shown, 0, 103_000).shown).toBe(0);
-  expect(settleLag(start, 60_000, 100_000).shown).toBe(60_000);
   expect(settleLag({ shown: null, doubtSince: null }, 3_000, 1).shown).toBe(3_000);
 });
 
@@ -231,5 +230,14 @@ test('A7.1 a lag read just after an election is no news until it lasts: the new 
   expect(settleLag(doubted, 0, 102_500)).toEqual({ shown: 0, doubtSince: null });
   expect(settleLag(doubted, 21_000, 102_500)).toEqual({ shown: 21_000, doubtSince: null });
   expect(settleLag({ shown: 0, doubtSince: null }, 19_000, 100_000).shown).toBe(0);
-  expect(settleLag(unknown, 60_000, 100_000).shown).toBe(60_000);
 });
+
+test.each([null, 0, 1_000])(
+  'a pause is not reported as lag unless the lag lasts (lag before: %s)',
+  (shown) => {
+    const jumped = settleLag({ shown, doubtSince: null }, 56_000, 100_000);
+    expect(jumped.shown).toBe(shown);
+    expect(settleLag(jumped, 0, 102_500).shown).toBe(0);
+    expect(settleLag(jumped, 61_000, 105_000).shown).toBe(61_000);
+  },
+);

@@ -3,6 +3,7 @@
  * grants (C1.6, C3.2, S13). Decisions are made by the pure desk one at a time; each is written under a counter that two
  * control planes cannot both move, and made anew by the one that comes second.
  */
+
 import { BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Holder } from '../engine/gate.ts';
@@ -41,6 +42,7 @@ import {
   withdrawPending,
 } from '../maintenance/index.ts';
 import { isDnsName } from '../model/index.ts';
+import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
 import { TaskFeed } from './feed.ts';
 import { LiveFleet } from './fleet.ts';
@@ -73,6 +75,8 @@ export interface AuthorityOptions {
   readonly source: FleetSource;
   readonly desk?: DeskOptions;
 }
+
+type Work<T> = (desk: Desk, now: Millis) => T | Promise<T>;
 
 export class Authority {
   readonly #options: AuthorityOptions;
@@ -199,11 +203,14 @@ export class Authority {
   }
 
   get(uid: string): Promise<TaskReply> {
-    return this.#transact((desk, now) => {
-      const entry = desk.task(uid);
-      const handing = entry !== undefined && waitsForHandOver(entry) && isHandingOver(desk, entry, now);
-      return handing ? getTask(desk, uid, now) : currentTask(desk, uid, now);
-    }).then((reply) => this.#orUndecided(uid, reply));
+    return this.#transact(
+      (desk, now) => {
+        const entry = desk.task(uid);
+        const handing = entry !== undefined && waitsForHandOver(entry) && isHandingOver(desk, entry, now);
+        return handing ? getTask(desk, uid, now) : currentTask(desk, uid, now);
+      },
+      { readOnly: true },
+    ).then((reply) => this.#orUndecided(uid, reply));
   }
 
   /** One that is not known may be a document nobody has decided on yet: whoever made it got no answer. */
@@ -322,7 +329,7 @@ export class Authority {
 
   /** Only asks; nothing is locked and nothing remembered. */
   mayTake(ask: MemberAsk): Promise<Admission> {
-    return this.#transact((desk, now) => admitMember(desk, ask, now, { dry: true }));
+    return this.#transact((desk, now) => admitMember(desk, ask, now, { dry: true }), { readOnly: true });
   }
 
   /** The work is done, or is not wanted any more. */
@@ -392,13 +399,32 @@ export class Authority {
 
   // ── one decision at a time ─────────────────────────────────────────────────────────────────────────────────────────
 
-  #transact<T>(work: (desk: Desk, now: Millis) => T | Promise<T>, { by = '' } = {}): Promise<T> {
-    const turn = this.#turn.then(() => this.#decide(work, by));
-    this.#turn = turn.catch(() => undefined);
-    return turn;
+  /** `readOnly`: the work grants nothing, so it may answer from the statuses alone. */
+  async #transact<T>(work: Work<T>, { by = '', readOnly = false } = {}): Promise<T> {
+    const confirmation = new Confirmation(this.#options.source, this.#options.clock);
+    const confirmed: Work<T> = async (desk, now) => {
+      this.#live.override(confirmation.nodes(this.#live));
+      desk.beforeGrant = (granted) => confirmation.require(desk.fleet, granted);
+      try {
+        return await work(desk, now);
+      } finally {
+        desk.beforeGrant = null;
+        this.#live.override([]);
+      }
+    };
+    for (;;) {
+      const turn = this.#turn.then(() => this.#decide(readOnly ? work : confirmed, by));
+      this.#turn = turn.catch(() => undefined);
+      try {
+        return await turn;
+      } catch (failure) {
+        if (!(failure instanceof Unconfirmed)) throw failure;
+      }
+      await confirmation.observe();
+    }
   }
 
-  async #decide<T>(work: (desk: Desk, now: Millis) => T | Promise<T>, by: string): Promise<T> {
+  async #decide<T>(work: Work<T>, by: string): Promise<T> {
     for (let left = ATTEMPTS; ; left--) {
       await this.#catchUp();
       const book = this.#desk.book();
@@ -411,7 +437,7 @@ export class Authority {
       } catch (failure) {
         // Whatever was decided in memory is not known to be written: only the store tells. Until it does, what was known stands:
         // a hold that was given back in vain is given back again.
-        this.#loaded = false;
+        if (!(failure instanceof Unconfirmed)) this.#loaded = false;
         this.#desk.replaceBook(book);
         const raced = failure instanceof BelayError && failure.code === 'StateConflict';
         if (!raced || left <= 1) throw failure;

@@ -1,6 +1,6 @@
 /** Keeps the authority's fleet up to its source: counters move where health changed, everything is laid out anew elsewhere. */
 import type { Millis } from '../base/units.ts';
-import { Fleet, type FleetSpec, joinFleets } from '../maintenance/index.ts';
+import { Fleet, type FleetSpec, joinFleets, type NodeSpec } from '../maintenance/index.ts';
 import { SMALL_PART } from './limits.ts';
 import type { FleetSource } from './ports.ts';
 
@@ -24,6 +24,7 @@ export class LiveFleet {
   fleet = new Fleet({ nodes: [] });
   /** What is known of every node now, by key. */
   #nodes = new Map<string, FleetSpec['nodes'][number]>();
+  #overrides: ReadonlyMap<string, NodeSpec> = new Map();
 
   constructor(source: FleetSource) {
     this.#source = source;
@@ -57,12 +58,24 @@ export class LiveFleet {
     return this.#parts.get(name);
   }
 
+  /** Decisions see these nodes in place of the source's, until the next call. */
+  override(nodes: readonly NodeSpec[]): void {
+    const before = this.#overrides;
+    this.#overrides = new Map(nodes.map((node) => [node.key, node]));
+    for (const key of [...before.keys(), ...this.#overrides.keys()]) this.#update(key);
+  }
+
   #move(part: FleetSpec): void {
     for (const node of part.nodes) {
-      const n = this.fleet.node(node.key);
       this.#nodes.set(node.key, node);
-      if (n !== undefined) this.fleet.tell(n, node);
+      this.#update(node.key);
     }
+  }
+
+  #update(key: string): void {
+    const n = this.fleet.node(key);
+    const node = this.#overrides.get(key) ?? this.#nodes.get(key);
+    if (n !== undefined && node !== undefined) this.fleet.tell(n, node);
   }
 }
 

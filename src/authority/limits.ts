@@ -13,3 +13,9 @@ export const ADOPT_DELAY: Millis = 5 * SECOND;
 export const SWEEP_RETRY: Millis = 5 * SECOND;
 /** Parts of a fleet up to so many nodes are compared by content, so that a change of health moves counters only. */
 export const SMALL_PART = 500;
+/** An observation confirms a grant for this long; a decision that had to wait longer for its turn observes again. */
+export const CONFIRMATION_AGE: Millis = 5 * SECOND;
+/** Rounds of observation for one decision. After them, members that are still unconfirmed count as unknown. */
+export const CONFIRMATION_ROUNDS = 3;
+/** Databases observed at once, which keeps the requests to one host below the limit of its channel. */
+export const OBSERVED_AT_ONCE = 64;

@@ -1,4 +1,5 @@
 import type { Millis } from '../base/units.ts';
+import type { FreshHealth } from '../clusters/index.ts';
 import type { FleetSpec } from '../maintenance/index.ts';
 
 /**
@@ -7,6 +8,11 @@ import type { FleetSpec } from '../maintenance/index.ts';
  */
 export interface FleetSource {
   parts(now: Millis): ReadonlyMap<string, FleetSpec>;
+  /**
+   * Observes the members of a managed database (`namespace/name`) now, in bounded time. Members that do not answer are
+   * left out. A source whose parts are always current does not need it.
+   */
+  observe?(database: string): Promise<ReadonlyMap<string, FreshHealth>>;
   /** Something changed; the parts are asked for when they are needed. */
   onChange(listener: () => void): () => void;
 }

@@ -60,7 +60,11 @@ function stage(...first: readonly StoredObject[]) {
   const report = (host: string) => (connected.has(host) ? { connected: connected.get(host) } : null);
   const fleet = new InformerFleet(
     { all, onChange: on(changes) },
-    { host: report as never, onChange: on(agentChanges) },
+    {
+      host: report as never,
+      observe: () => Promise.reject(new Error('no answer')),
+      onChange: on(agentChanges),
+    },
   );
   let told = 0;
   const stop = fleet.onChange(() => told++);

@@ -1,5 +1,7 @@
 /** The fleet out of the store's feed: topologies with pushed health, managed databases with their statuses, and hosts. */
+
 import type { Millis } from '../base/units.ts';
+import { type FreshHealth, freshHealth } from '../clusters/index.ts';
 import type { Informer, ObjectChanged } from '../engine/informer.ts';
 import type { Agents, StoredObject } from '../engine/ports.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../maintenance/index.ts';
@@ -18,7 +20,7 @@ export const partName = (kind: string, namespace: string, name: string): string 
 /** See the head of this file. Call `close` when nobody looks any more. */
 export class InformerFleet implements FleetSource {
   readonly #informer: Pick<Informer, 'all' | 'onChange'>;
-  readonly #agents: Pick<Agents, 'host' | 'onChange'>;
+  readonly #agents: Pick<Agents, 'host' | 'observe' | 'onChange'>;
   readonly #listeners = new Set<() => void>();
   readonly #stop: readonly (() => void)[];
   #parts: ReadonlyMap<string, FleetSpec> = new Map();
@@ -28,7 +30,10 @@ export class InformerFleet implements FleetSource {
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
 
-  constructor(informer: Pick<Informer, 'all' | 'onChange'>, agents: Pick<Agents, 'host' | 'onChange'>) {
+  constructor(
+    informer: Pick<Informer, 'all' | 'onChange'>,
+    agents: Pick<Agents, 'host' | 'observe' | 'onChange'>,
+  ) {
     this.#informer = informer;
     this.#agents = agents;
     this.#stop = [
@@ -67,6 +72,19 @@ export class InformerFleet implements FleetSource {
     this.#dirty = new Map();
     this.#parts = parts;
     return parts;
+  }
+
+  async observe(database: string): Promise<ReadonlyMap<string, FreshHealth>> {
+    const object = this.#informer.all('MongoDB').find((o) => nameOf(o) === `mongodb/${database}`);
+    const members = (object?.status as MongoDBStatus | null | undefined)?.members ?? [];
+    const facts = await Promise.all(
+      members.map(({ hostName: host, serviceId }) =>
+        host === undefined || serviceId === undefined
+          ? null
+          : this.#agents.observe({ host, serviceId }).catch(() => null),
+      ),
+    );
+    return freshHealth(members, facts);
   }
 
   #hosts(): FleetSpec {

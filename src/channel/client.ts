@@ -1,7 +1,7 @@
 /** The agent's end of the channel: one connection to every control plane, kept up for ever. */
 import type { BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { HostFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
 import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Clock, HostOperation, Log, Proviso } from '../engine/ports.ts';
@@ -24,6 +24,7 @@ export interface AgentHandlers {
   preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
   /** Gets a new certificate and bundle now; resolves when they are kept. */
   renewIdentity(): Promise<void>;
+  observe(serviceId: string): Promise<MemberFacts>;
   services(): readonly ServiceFacts[];
 }
 

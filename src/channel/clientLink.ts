@@ -224,6 +224,8 @@ export class ControlPlaneLink {
           : fences.pass(ask.fence, async () => handlers.operation(ask.id));
       case 'preflight':
         return handlers.preflight?.(ask.inputs);
+      case 'observe':
+        return handlers.observe(ask.serviceId);
       case 'services':
         return handlers.services();
       case 'renewIdentity':

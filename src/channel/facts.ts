@@ -160,6 +160,7 @@ export const readMemberItem = reader<MemberItem>(
   is.object({ clusterUid: is.nullable(is.text), facts: member }),
   'member',
 );
+export const readMemberFacts = reader<MemberFacts>(member, 'member');
 export const readHostFacts = reader<HostFacts>(host, 'host');
 export const readOperationFacts = reader<OperationFacts>(operation, 'operation');
 export const readServices = reader<readonly ServiceFacts[]>(is.list(service), 'services');

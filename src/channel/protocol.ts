@@ -77,6 +77,7 @@ export type AgentAsk =
   | { readonly method: 'startOperation'; readonly operation: HostOperation; readonly fence: Fence }
   | { readonly method: 'operation'; readonly id: string; readonly fence?: Fence }
   | { readonly method: 'preflight'; readonly inputs: SnapshotInputs }
+  | { readonly method: 'observe'; readonly serviceId: string }
   | { readonly method: 'services' }
   /** The authority changes: it is to get another certificate and bundle by `renew`. */
   | { readonly method: 'renewIdentity' };
@@ -320,6 +321,7 @@ const paramShapes: Readonly<Record<AgentAsk['method'], is.Shape>> = {
       userConfig: is.map,
     }),
   }),
+  observe: is.object({ serviceId: is.text }),
   services: is.anything,
   renewIdentity: is.anything,
 };

@@ -7,7 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { OperationFacts, ServiceFacts } from '../clusters/facts.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
 import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type {
@@ -22,7 +22,7 @@ import type {
   MemberReport,
   Proviso,
 } from '../engine/ports.ts';
-import { readOperationFacts, readOutcome, readServices } from './facts.ts';
+import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
   ANSWER_GRACE,
   CLOSE,
@@ -175,6 +175,18 @@ class ChannelServer implements AgentServer {
 
   async preflight(host: string, inputs: SnapshotInputs): Promise<OperationFacts> {
     return readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
+  }
+
+  observe(ref: MemberRef): Promise<MemberFacts> {
+    return this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(
+      readMemberFacts,
+      (failure) => {
+        // An older agent refuses the request. The refusal proves that it is connected and its reports have arrived.
+        const report = asBelayError(failure).code === 'ProtocolError' ? this.member(ref) : null;
+        if (report === null) throw failure;
+        return report.facts;
+      },
+    );
   }
 
   async services(host: string): Promise<readonly ServiceFacts[]> {

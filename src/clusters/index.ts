@@ -6,6 +6,7 @@ export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.
 export { type Disruption, disruptionsOf, underWay } from './disruption.ts';
 export { type EventDraft, eventsFor } from './events.ts';
 export * from './facts.ts';
+export { type FreshHealth, freshHealth } from './freshHealth.ts';
 export { guard, type Refusal } from './guard.ts';
 export { stateOf, views } from './interpret.ts';
 export { advance } from './learn.ts';

@@ -42,7 +42,7 @@ export function views({ members }: State, { members: seen }: Observed): readonly
   return last.all;
 }
 
-function view(member: MemberState, observed: ObservedMember | null): MemberView {
+export function view(member: MemberState, observed: ObservedMember | null): MemberView {
   const facts = observed?.connected ? observed.facts : null;
   const database = facts?.database?.kind === 'reachable' ? facts.database : null;
   return { member, observed, facts, database };

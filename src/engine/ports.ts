@@ -325,6 +325,8 @@ export interface Agents {
   hosts(): readonly HostReport[];
   host(name: string): HostReport | null;
   member(ref: MemberRef): MemberReport | null;
+  /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
+  observe(ref: MemberRef): Promise<MemberFacts>;
   /** Gives the member its snapshot; resolves when the agent has it safely on disk, not when the process runs with it. */
   publish(ref: MemberRef, snapshot: MemberSnapshot, fence: Fence, proviso?: Proviso): Promise<void>;
   run(

@@ -49,6 +49,8 @@ export class Desk {
   #locks: Locks;
   #judge: Judge;
   #earliest = Number.POSITIVE_INFINITY;
+  /** Called with the actions that passed the availability checks, in dry runs too. Throwing prevents the grant. */
+  beforeGrant: ((granted: readonly Grantable[]) => void) | null = null;
 
   constructor(fleet: Fleet, book: Book = EMPTY_BOOK, options: DeskOptions = {}) {
     this.#options = { compat: BETTER, locksPriority: false, disabled: false, priorities: true, ...options };
@@ -214,6 +216,7 @@ export class Desk {
   #judged(draft: Draft, asks: readonly Ask[], cap: number | null, now: Millis): Answer {
     if (this.#options.disabled) return refused(disabledRefusal(), null);
     const verdict = this.#judge.judge(draft, asks, cap, now);
+    if (draft.mode !== 'force') this.beforeGrant?.(verdict.granted);
     const granted = verdict.granted.map((ask, i) => this.#permission(draft, ask, now, i));
     return { ...verdict, granted, entry: null };
   }

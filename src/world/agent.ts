@@ -264,6 +264,22 @@ export class Agent {
     this.#lookIn(member, inDoubt(member.lags) ? LAG_CONFIRM : Math.round(quiet));
   }
 
+  /** A fresh observation, in which peers that the network does not reach are down. */
+  observe(serviceId: string): MemberFacts {
+    const member = this.#members.get(serviceId);
+    if (member === undefined) throw new BelayError('ServiceNotFound', `no service ${serviceId}`);
+    this.#look(member);
+    const facts = this.#facts(member);
+    if (facts.database?.kind !== 'reachable') return facts;
+    const { fabric, listening } = this.#machine.near;
+    const peers = facts.database.peers.map((peer) => {
+      const place = listening.get(peer.host)?.options.place;
+      const reached = place !== undefined && fabric.reaches(this.#machine.name, place);
+      return reached ? peer : { ...peer, state: 'DOWN' as const, healthy: false };
+    });
+    return { ...facts, database: { ...facts.database, peers } };
+  }
+
   #show(member: Member, facts: DatabaseFacts): void {
     if (equalValues(facts, member.database)) return;
     member.database = facts;

@@ -9,6 +9,7 @@ import type {
   CommandOutcome,
   HostFacts,
   MemberCommand,
+  MemberFacts,
   MemberSnapshot,
   OperationFacts,
   ServiceFacts,
@@ -361,6 +362,10 @@ export class Channel implements Agents {
     const ask = (agent: Agent, answer: (result: () => OperationFacts) => void): void =>
       agent.admit(fence, () => answer(() => read(agent)));
     return this.#ask(host, 'look', ask, LOOK_TIMEOUT, 'later');
+  }
+
+  observe({ host, serviceId }: MemberRef): Promise<MemberFacts> {
+    return this.#look(host, (agent) => agent.observe(serviceId));
   }
 
   services(host: string): Promise<readonly ServiceFacts[]> {

@@ -329,4 +329,14 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
     showed:
       'a set became a shard while another binary was still on its way to a member, which restarted later',
   },
+  {
+    seed: 172_851,
+    kind: 'maintained',
+    showed: 'a task got a strong lock while another voter was partitioned',
+  },
+  {
+    seed: 143_849,
+    kind: 'maintained',
+    showed: 'the control plane got a lock while another voter was partitioned',
+  },
 ];

@@ -172,6 +172,8 @@ export class Stack {
       readonly binDir?: string;
       readonly address?: string;
       readonly portsFrom?: number;
+      /** A command that runs the agent, such as `nsenter`. */
+      readonly prefix?: readonly string[];
     } = {},
   ): Promise<ChildProcess> {
     const urls = options.urls ?? [this.server.agentUrl];
@@ -198,7 +200,7 @@ export class Stack {
       env = { BELAY_JOIN_TOKEN: invitation.token };
       this.#joined.set(name, data);
     }
-    const child = this.spawn(args, env);
+    const child = this.spawn(args, env, options.prefix);
     this.agents.set(name, child);
     await this.#configureHost(name, options.portsFrom ?? 0);
     return child;
@@ -238,8 +240,16 @@ export class Stack {
     return path.join(this.dir, `agent-${name}`);
   }
 
-  spawn(args: readonly string[], env: Readonly<Record<string, string>> = {}): ChildProcess {
-    const child = spawn(this.executable, args, { env: { ...this.#env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
+  spawn(
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    prefix: readonly string[] = [],
+  ): ChildProcess {
+    const [command = this.executable, ...rest] = [...prefix, this.executable, ...args];
+    const child = spawn(command, rest, {
+      env: { ...this.#env, ...env },
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     // Logs are kept with the scratch folder, which BELAY_KEEP=1 leaves behind for a look.
     const log = createWriteStream(path.join(this.dir, `${args[0]}-${this.#spawned++}.log`));
     child.stdout?.pipe(log, { end: false });

@@ -1,11 +1,10 @@
 /** `replSetInitiate`, once in a set's life (S6). */
-import { connect } from 'node:net';
 
 import { BSON, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../clusters/facts.ts';
 import type { CommandOutcome } from '../../clusters/snapshot.ts';
-import { PEER_TIMEOUT } from '../limits.ts';
 import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
+import { probe } from '../peers.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';
 
@@ -73,19 +72,4 @@ function hostsOf(reply: Document): ReadonlySet<string> {
 async function firstUnreachable(config: ReplSetConfig): Promise<string | null> {
   const answers = await Promise.all(config.members.map(({ host }) => probe(host)));
   return answers.find((answer) => answer !== null) ?? null;
-}
-
-function probe(address: string): Promise<string | null> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
-  return new Promise((resolve) => {
-    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: PEER_TIMEOUT });
-    const end = (reason: string | null): void => {
-      socket.destroy();
-      resolve(reason === null ? null : `${address} cannot be reached from here: ${reason}`);
-    };
-    socket.once('connect', () => end(null));
-    socket.once('timeout', () => end('no answer'));
-    socket.once('error', (error) => end(error.message));
-  });
 }

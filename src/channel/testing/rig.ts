@@ -62,6 +62,7 @@ export const noHandlers: AgentHandlers = {
   run: async () => ({ kind: 'done', result: {} }),
   startOperation: async () => {},
   operation: (): OperationFacts => ({ kind: 'unknown' }),
+  observe: () => Promise.reject(new Error('no database runs here')),
   services: () => [],
   renewIdentity: async () => {},
 };

@@ -172,6 +172,12 @@ export class FakeFleet implements Agents {
     return { facts, connected, seenAt: this.#clock.now() };
   }
 
+  async observe(ref: MemberRef): Promise<MemberReport['facts']> {
+    const report = this.host(ref.host)?.connected ? this.member(ref) : null;
+    if (report === null) throw new BelayError('AgentNotConnected', `${ref.host} does not answer`);
+    return report.facts;
+  }
+
   member({ host, serviceId }: MemberRef): MemberReport | null {
     const runtime = this.#machines.get(host)?.runtimes.get(serviceId);
     if (runtime === undefined) return null;

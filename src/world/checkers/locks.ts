@@ -5,6 +5,7 @@
  *
  * What went down a moment ago by itself could not be known yet: such a member counts as it was.
  */
+
 import type { Batch } from '../../engine/ports.ts';
 import type { Entry } from '../../maintenance/index.ts';
 import { entryOf, isHold } from '../../maintenance/index.ts';
@@ -25,6 +26,7 @@ import {
 } from '../truth.ts';
 import type { World } from '../world.ts';
 import { Deaths, Leaders, Told, votesJustChanged } from './known.ts';
+import { Partitions } from './partitions.ts';
 
 /** One grant that is in the store. */
 interface Lock {
@@ -47,16 +49,23 @@ interface Known {
   readonly deaths: Deaths;
   readonly told: Told;
   readonly leaders: Leaders;
+  readonly partitions: Partitions;
 }
 
 export const locks: Checker = (stage) => {
   const { world } = stage;
   const seen = new Set<string>();
-  const known: Known = { deaths: new Deaths(stage), told: new Told(world), leaders: new Leaders(world) };
+  const known: Known = {
+    deaths: new Deaths(stage),
+    told: new Told(world),
+    leaders: new Leaders(world),
+    partitions: new Partitions(stage),
+  };
   const lookAtSets = (): void => {
     for (const part of objectsOf(world, 'MongoDB').flatMap(setsOf)) {
       known.deaths.look(part);
       known.leaders.look(part);
+      known.partitions.update(part);
     }
   };
   const lookAtStatuses = (): void => {
@@ -142,7 +151,8 @@ function exceeds(lock: Lock, others: readonly Lock[], set: SetNow, known: Known)
   return null;
 }
 
-function isOut(host: string, { healthy }: SetNow, { deaths, told }: Known): boolean {
+function isOut(host: string, { part, healthy }: SetNow, { deaths, told, partitions }: Known): boolean {
+  if (partitions.isIsolated(part, host)) return true;
   // C5.3: what is told to be unknown or unwell counts as out, however it really is.
   if (told.isOut(host)) return true;
   return !healthy.has(host) && !told.isJustWell(host) && !deaths.isNews(host);

@@ -132,6 +132,18 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     make: () => seenAs((node) => ({ ...node, state: 'up' })),
   },
   {
+    name: 'grants-unconfirmed',
+    bug: 'a lock is granted on the last reports, without a fresh observation',
+    kind: 'maintained',
+    caughtBy: ['S13'],
+    budget: 1,
+    from: 172_851,
+    make: () => ({
+      agents: (agents) =>
+        over(agents, { observe: async (ref) => agents.member(ref)?.facts ?? agents.observe(ref) }),
+    }),
+  },
+  {
     name: 'primary-unseen',
     bug: 'hosts are granted with the primary still there, though it was to hand over first',
     kind: 'maintained',
