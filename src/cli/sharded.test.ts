@@ -122,7 +122,7 @@ test('A7.4 progress names each set of a sharded cluster and whether it is a shar
   const lines = progressLines(cluster).map((line) => line.trim().replace(/ {2,}/g, '  '));
   expect(lines).toContain('events-cfg  ✔ initiated (term 1)  ✔ users 5/5');
   expect(lines).toContain('events-s0  ✔ initiated (term 2)  ✔ users 5/5  ✔ a shard');
-  expect(lines).toContain('events-s1  · initiated  · users  · a shard');
+  expect(lines).toContain('events-s1  ✔ initiated  · users  · a shard');
 });
 
 test('A7.4 a sharded cluster that nothing is known of yet has no members counted by the default of a replica set', () => {

@@ -60,11 +60,11 @@ async function lockOverGrpc(taskUid: string, host: string): Promise<ActionState_
 }
 
 async function warnings(): Promise<readonly unknown[]> {
-  const { items } = await stack.server.api.get<{ items: readonly { type: string }[] }>(
+  const { items } = await stack.server.api.get<{ items: readonly { spec: { type: string } }[] }>(
     `${objectPath('mongodb', 'default', 'orders')}/events`,
   );
-  expect(items.map((event) => event.type)).toContain('Normal');
-  return items.filter((event) => event.type === 'Warning');
+  expect(items.map((event) => event.spec.type)).toContain('Normal');
+  return items.filter((event) => event.spec.type === 'Warning');
 }
 
 isolated('a replica set on three hosts survives network partitions', import.meta.filename, () => {
