@@ -5,21 +5,21 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MemberItem, makeSigningRequest } from '../src/channel/index.ts';
-import { running, seen } from '../src/clusters/fixtures.ts';
-import { type Desired, desiredFrom, type State, userHash } from '../src/clusters/index.ts';
 import type { Store, StoredObject } from '../src/engine/ports.ts';
 import { type MongoDBSpec, validate } from '../src/model/index.ts';
-import { Credentials } from '../src/provider/credentials.ts';
-import { singleCa } from '../src/provider/databaseCas.ts';
-import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/provider/names.ts';
-import { UserSecrets } from '../src/provider/userObjects.ts';
+import { Credentials } from '../src/mongodb/effects/credentials.ts';
+import { singleCa } from '../src/mongodb/effects/databaseCas.ts';
+import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/mongodb/effects/names.ts';
+import { UserSecrets } from '../src/mongodb/effects/userObjects.ts';
+import { type Desired, desiredFrom, type State, userHash } from '../src/mongodb/plan/index.ts';
 import { openCertificateAuthority } from '../src/security/ca.ts';
 import { readKeyFile } from '../src/security/master-key.ts';
 import { openSecrets } from '../src/security/secrets.ts';
+import { masterKeyFile, storeUrlOf } from '../src/server/auth/masterKey.ts';
 import { systemClock } from '../src/server/clock.ts';
-import { masterKeyFile, storeUrlOf } from '../src/server/masterKey.ts';
 import { openStore } from '../src/store/open.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
+import { running, seen } from '../test/support/plan/fixtures.ts';
 
 export interface FleetSize {
   readonly hosts: number;

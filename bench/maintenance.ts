@@ -1,13 +1,13 @@
-import { Authority } from '../src/authority/index.ts';
-import { PlayedFleet, quiet } from '../src/authority/testing/played.ts';
-import { ManualClock } from '../src/engine/testing/clock.ts';
-import { AvailabilityMode } from '../src/grpc/gen/maintenance_pb.js';
-import { type Caller, serveMaintenance } from '../src/grpc/index.ts';
-import { MaintenanceClient } from '../src/grpc/testing/client.ts';
-import { asTopology, TOPOLOGY } from '../src/grpc/testing/stage.ts';
-import { Desk, Fleet, type FleetSpec, type RequestInput } from '../src/maintenance/index.ts';
-import { plainOf, plainPass } from '../src/maintenance/testing/recount.ts';
+import { Desk, Fleet, type FleetSpec, type RequestInput } from '../src/maintenance/availability/index.ts';
+import { Authority } from '../src/maintenance/service/index.ts';
+import { AvailabilityMode } from '../src/server/grpc/gen/maintenance_pb.js';
+import { type Caller, serveMaintenance } from '../src/server/grpc/index.ts';
 import { openMemoryStore } from '../src/store/memory.ts';
+import { ManualClock } from '../test/support/engine/clock.ts';
+import { MaintenanceClient } from '../test/support/grpc/client.ts';
+import { asTopology, TOPOLOGY } from '../test/support/grpc/stage.ts';
+import { PlayedFleet, quiet } from '../test/support/maintenance/played.ts';
+import { plainOf, plainPass } from '../test/support/maintenance/recount.ts';
 import { type BenchResult, compared, load, measured, median, quantile, round } from './lib.ts';
 
 export const name = 'maintenance';

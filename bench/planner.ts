@@ -1,6 +1,7 @@
 /** What one decision costs: learning from a reading and planning on it, for sets of 5 to 50 members. */
-import { desired, running, seen } from '../src/clusters/fixtures.ts';
-import { advance, type Desired, type Observed, plan, type State } from '../src/clusters/index.ts';
+
+import { advance, type Desired, type Observed, plan, type State } from '../src/mongodb/plan/index.ts';
+import { desired, running, seen } from '../test/support/plan/fixtures.ts';
 import { type BenchResult, compared, measured, median } from './lib.ts';
 
 export const name = 'planner';

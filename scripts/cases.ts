@@ -5,13 +5,13 @@
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
-import { grpcDriver } from '../src/grpc/testing/driver.ts';
-import { openStage } from '../src/grpc/testing/stage.ts';
-import { replayYdbops, ydbopsWorld } from '../src/grpc/testing/ydbops.ts';
-import { playInternal } from '../src/maintenance/cases/internal.ts';
-import { playPublic } from '../src/maintenance/cases/public.ts';
-import { type Scenario, World } from '../src/maintenance/cases/scenario.ts';
-import { BETTER, type Compat, ORIGINAL } from '../src/maintenance/index.ts';
+import { BETTER, type Compat, ORIGINAL } from '../src/maintenance/availability/index.ts';
+import { playInternal } from '../test/cases/runner/internal.ts';
+import { playPublic } from '../test/cases/runner/public.ts';
+import { type Scenario, World } from '../test/cases/runner/scenario.ts';
+import { grpcDriver } from '../test/support/grpc/driver.ts';
+import { openStage } from '../test/support/grpc/stage.ts';
+import { replayYdbops, ydbopsWorld } from '../test/support/grpc/ydbops.ts';
 
 const args = process.argv.slice(2);
 const files = args.filter((arg) => !arg.startsWith('--'));
@@ -65,7 +65,9 @@ for (const file of files) {
       if (passedBy === ORIGINAL) console.log(`compat  ${scenario.id}: passes with the compat switch`);
     } else if (problems === null) {
       count.skipped++;
-      console.log(`skip    ${scenario.id}: notes on the inside, proved by src/maintenance/tasks.test.ts`);
+      console.log(
+        `skip    ${scenario.id}: notes on the inside, proved by src/maintenance/availability/tasks.test.ts`,
+      );
     } else {
       count.failed++;
       console.log(`FAIL    ${scenario.id}${scenario.note === undefined ? '' : ` (${scenario.note})`}`);

@@ -5,9 +5,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { documentJsonSchema, referenceMarkdown } from '../src/model/index.ts';
-import { apiRoutes } from '../src/server/api.ts';
 import type { ApiDeps } from '../src/server/deps.ts';
-import { openApiDocument } from '../src/server/openapi.ts';
+import { apiRoutes } from '../src/server/rest/api.ts';
+import { openApiDocument } from '../src/server/rest/openapi.ts';
 import { ROOMS } from './layers.ts';
 
 const BEGIN = '<!-- generated: rooms -->';

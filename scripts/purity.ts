@@ -31,7 +31,7 @@ function* sources(dir: string): Generator<string> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const dirs = [...ROOMS.filter((r) => r.pure).map((r) => `src/${r.name}`), 'src/simulator/member'];
+  const dirs = [...ROOMS.filter((r) => r.pure).map((r) => `src/${r.name}`), 'simulator/src/member'];
   const found = dirs.flatMap((dir) =>
     [...sources(dir)].flatMap((file) => impurities(readFileSync(file, 'utf8')).map((x) => `${file}:${x}`)),
   );

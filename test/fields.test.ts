@@ -5,10 +5,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
-import { desiredFrom, groupsOf, initialState } from '../src/clusters/index.ts';
-import { placeAll } from '../src/clusters/planners/placement.ts';
 import type { StoredObject } from '../src/engine/ports.ts';
-import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/index.ts';
+import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/availability/index.ts';
 import {
   findKind,
   KINDS,
@@ -18,9 +16,11 @@ import {
 } from '../src/model/index.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
-import { clusterKeyOf, UserSecrets } from '../src/provider/userObjects.ts';
-import { admit } from '../src/server/admission.ts';
-import { type ApiRig, host, makeApi } from '../src/server/testing/rig.ts';
+import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
+import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
+import { placeAll } from '../src/mongodb/plan/planners/placement.ts';
+import { admit } from '../src/server/admission/admission.ts';
+import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
 type Path = readonly (string | number)[];
 type Schema = z.core.$ZodType;

@@ -13,9 +13,9 @@ import { HOUR } from '../src/base/units.ts';
 import { type AgentIdentity, isRejected, joinHost } from '../src/channel/index.ts';
 import { ApiClient } from '../src/cli/client.ts';
 import type { CertificateAuthority } from '../src/engine/ports.ts';
-import { silentLog as log } from '../src/engine/testing/bench.ts';
 import { systemClock as clock } from '../src/server/clock.ts';
 import { type RunningServer, startServer } from '../src/server/start.ts';
+import { silentLog as log } from './support/engine/bench.ts';
 
 const dataDir = mkdtempSync(path.join(os.tmpdir(), 'belay-trust-'));
 let server: RunningServer;

@@ -1,9 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { secret } from '../base/secret.ts';
-import { servicePaths } from './layout.ts';
-import { identify } from './procfs.ts';
 import {
   type Bench,
   configOf,
@@ -15,7 +12,10 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from './testing/bench.ts';
+} from '../../test/support/agent/bench.ts';
+import { secret } from '../base/secret.ts';
+import { servicePaths } from './layout.ts';
+import { identify } from './procfs.ts';
 
 let bench: Bench;
 let member: TestMember;

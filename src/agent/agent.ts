@@ -8,8 +8,8 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
-import type { HostFacts } from '../clusters/facts.ts';
 import type { Clock, Log } from '../engine/ports.ts';
+import type { HostFacts } from '../mongodb/plan/facts.ts';
 import { systemClock } from './clock.ts';
 import { type Executables, openExecutables } from './executables.ts';
 import { readJson, writeJson } from './files.ts';

@@ -3,9 +3,6 @@ import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { secret } from '../base/secret.ts';
-import type { CommandOutcome, MemberSnapshot } from '../clusters/snapshot.ts';
-import { servedCertificate } from './served.ts';
 import {
   type Bench,
   configOf,
@@ -15,7 +12,10 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from './testing/bench.ts';
+} from '../../test/support/agent/bench.ts';
+import { secret } from '../base/secret.ts';
+import type { CommandOutcome, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import { servedCertificate } from './served.ts';
 
 let bench: Bench;
 let member: TestMember;

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
 import { MINUTE } from '../base/units.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import { PRIVATE } from './files.ts';
 import { processEnvironment } from './launch.ts';
 import { servicePaths } from './layout.ts';

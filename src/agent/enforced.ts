@@ -1,4 +1,4 @@
-import type { MemberFacts } from '../clusters/facts.ts';
+import type { MemberFacts } from '../mongodb/plan/facts.ts';
 import { readText } from './files.ts';
 import { serviceManager } from './launch.ts';
 

@@ -5,9 +5,9 @@
  */
 import type { Db, Document } from 'mongodb';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { DatabaseFacts, ReplSetConfig } from '../clusters/facts.ts';
-import type { MemberSnapshot } from '../clusters/snapshot.ts';
 import type { Clock, Log } from '../engine/ports.ts';
+import type { DatabaseFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
+import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { bounded } from './clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from './mongo.ts';
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { availableParallelism, release, totalmem, type } from 'node:os';
 import pkg from '../../package.json' with { type: 'json' };
-import type { HostFacts } from '../clusters/facts.ts';
+import type { HostFacts } from '../mongodb/plan/facts.ts';
 import { readSpace, steadySpace } from './space.ts';
 
 export interface HostFactsOptions {

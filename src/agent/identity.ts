@@ -12,9 +12,9 @@ import {
   RENEW_BELOW,
   RENEW_CHECK,
 } from '../channel/index.ts';
-import { trustOf } from '../clusters/authority.ts';
-import type { HostIdentity } from '../clusters/facts.ts';
 import type { Clock, Log } from '../engine/ports.ts';
+import { trustOf } from '../mongodb/plan/authority.ts';
+import type { HostIdentity } from '../mongodb/plan/facts.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from './files.ts';
 import { JOIN_RETRY } from './limits.ts';
 

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BelayError } from '../base/error.ts';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { OwnerMarker, ServiceFacts } from '../clusters/facts.ts';
+import type { OwnerMarker, ServiceFacts } from '../mongodb/plan/facts.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from './files.ts';
 import type { Layout } from './layout.ts';
 

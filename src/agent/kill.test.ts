@@ -4,9 +4,16 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import {
+  type Bench,
+  makeMember,
+  openBench,
+  SIMULATOR,
+  type TestMember,
+  until,
+} from '../../test/support/agent/bench.ts';
 import { caFingerprint } from '../channel/index.ts';
 import { commandLine } from './procfs.ts';
-import { type Bench, makeMember, openBench, SIMULATOR, type TestMember, until } from './testing/bench.ts';
 
 let bench: Bench;
 let member: TestMember;

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { scratch } from '../../test/support/agent/scratch.ts';
 import { type LaunchSpec, processEnvironment, scoped, serviceManager } from './launch.ts';
-import { scratch } from './testing/scratch.ts';
 
 const spec: LaunchSpec = {
   executable: '/usr/bin/mongod',

@@ -1,8 +1,8 @@
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { expect, test } from 'vitest';
+import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { secret } from '../base/secret.ts';
-import { makeTestCa } from '../channel/testing/pki.ts';
 import { refused } from './commands/refusals.ts';
 import { dropClient, openClient } from './mongo.ts';
 

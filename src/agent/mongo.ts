@@ -4,8 +4,8 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { type Document, MongoClient, type MongoClientOptions, MongoServerError } from 'mongodb';
 import { Secret } from '../base/secret.ts';
 import { HOUR, type Millis } from '../base/units.ts';
-import type { Login, MemberSnapshot } from '../clusters/snapshot.ts';
 import type { Clock } from '../engine/ports.ts';
+import type { Login, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { type Refusal, refused } from './commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from './limits.ts';
 

@@ -7,16 +7,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
 import type { Millis } from '../base/units.ts';
+import type { Clock } from '../engine/ports.ts';
+import { seriesOf } from '../model/index.ts';
 import {
   type DatabaseFacts,
   type PeerFacts,
   type ReplSetConfig,
   ROUTER_UNREACHED,
   type RouterFacts,
-} from '../clusters/facts.ts';
-import type { Login, MemberSnapshot } from '../clusters/snapshot.ts';
-import type { Clock } from '../engine/ports.ts';
-import { seriesOf } from '../model/index.ts';
+} from '../mongodb/plan/facts.ts';
+import type { Login, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { bounded } from './clock.ts';
 import { plain } from './commands/members.ts';
 import { LAG_CONFIRM, type LagMemory, settleLag } from './lag.ts';

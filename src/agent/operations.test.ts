@@ -3,10 +3,12 @@ import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { manualClock } from '../channel/testing/clock.ts';
-import { quiet } from '../channel/testing/facts.ts';
-import type { OperationFacts } from '../clusters/facts.ts';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { owner, spec } from '../../test/support/agent/service.ts';
+import { manualClock } from '../../test/support/channel/clock.ts';
+import { quiet } from '../../test/support/channel/facts.ts';
 import type { HostOperation } from '../engine/ports.ts';
+import type { OperationFacts } from '../mongodb/plan/facts.ts';
 import { openExecutables } from './executables.ts';
 import { PUBLIC, readJson, writeJson } from './files.ts';
 import { Inventory } from './inventory.ts';
@@ -14,8 +16,6 @@ import { openLayout } from './layout.ts';
 import { OPERATIONS_KEPT } from './limits.ts';
 import { Operations, type OperationsOptions } from './operations.ts';
 import { usedBytes } from './space.ts';
-import { type Scratch, scratch } from './testing/scratch.ts';
-import { owner, spec } from './testing/service.ts';
 
 let box: Scratch;
 beforeEach(() => {

@@ -2,11 +2,12 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { manualClock } from '../../test/support/channel/clock.ts';
+import { quiet } from '../../test/support/channel/facts.ts';
+import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { DAY, HOUR } from '../base/units.ts';
 import type { AgentConnection } from '../channel/index.ts';
-import { manualClock } from '../channel/testing/clock.ts';
-import { quiet } from '../channel/testing/facts.ts';
-import { makeTestCa } from '../channel/testing/pki.ts';
 import { openExecutables } from './executables.ts';
 import { judgeExit } from './exits.ts';
 import { atomicWrite, PRIVATE, readText } from './files.ts';
@@ -16,7 +17,6 @@ import { takeLock } from './lock.ts';
 import { listenerOf } from './procfs.ts';
 import { readHello, readStatus } from './reading.ts';
 import { readSpace, steadySpace } from './space.ts';
-import { type Scratch, scratch } from './testing/scratch.ts';
 
 let box: Scratch;
 beforeEach(() => {

@@ -1,6 +1,6 @@
 /** Checks from this host whether a member's peers accept connections. */
 import { connect } from 'node:net';
-import type { MemberFacts, PeerFacts } from '../clusters/facts.ts';
+import type { MemberFacts, PeerFacts } from '../mongodb/plan/facts.ts';
 import { PEER_TIMEOUT } from './limits.ts';
 
 /** Null when `host:port` accepts a TCP connection; otherwise the reason. */

@@ -2,15 +2,15 @@
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { manualClock } from '../channel/testing/clock.ts';
-import { quiet } from '../channel/testing/facts.ts';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { owner, spec } from '../../test/support/agent/service.ts';
+import { manualClock } from '../../test/support/channel/clock.ts';
+import { quiet } from '../../test/support/channel/facts.ts';
 import type { HostOperation } from '../engine/ports.ts';
 import { openExecutables } from './executables.ts';
 import { Inventory } from './inventory.ts';
 import { openLayout } from './layout.ts';
 import { Operations } from './operations.ts';
-import { type Scratch, scratch } from './testing/scratch.ts';
-import { owner, spec } from './testing/service.ts';
 
 let box: Scratch;
 const listening: Server[] = [];

@@ -1,11 +1,11 @@
 /** Prepares a change while the member keeps running: installs the target binary and checks the configuration with it. */
 import { asBelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { OperationFacts } from '../clusters/facts.ts';
-import { RETRY_CAP, RETRY_FIRST } from '../clusters/limits.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
-import { backoff } from '../clusters/state.ts';
 import type { Clock } from '../engine/ports.ts';
+import type { OperationFacts } from '../mongodb/plan/facts.ts';
+import { RETRY_CAP, RETRY_FIRST } from '../mongodb/plan/limits.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import { backoff } from '../mongodb/plan/state.ts';
 import { checkConfig } from './checkConfig.ts';
 import type { Executables } from './executables.ts';
 import { servicePaths } from './layout.ts';

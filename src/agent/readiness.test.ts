@@ -1,14 +1,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ownerOf } from '../../test/support/agent/bench.ts';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { snapshot } from '../../test/support/channel/facts.ts';
+import { freePort } from '../../test/support/engine/freePort.ts';
 import { revealSnapshot } from '../channel/index.ts';
-import { snapshot } from '../channel/testing/facts.ts';
-import type { MemberStateName } from '../clusters/facts.ts';
-import { freePort } from '../engine/testing/freePort.ts';
+import type { MemberStateName } from '../mongodb/plan/facts.ts';
 import { layoutOf } from './layout.ts';
 import { checkMember, judgeLiveness, judgeReadiness, main } from './readiness.ts';
-import { ownerOf } from './testing/bench.ts';
-import { type Scratch, scratch } from './testing/scratch.ts';
 
 let box: Scratch;
 beforeEach(() => {

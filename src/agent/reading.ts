@@ -1,7 +1,7 @@
 /** From the server's replies to facts. Pure. */
 import type { Document } from 'mongodb';
 import type { Millis } from '../base/units.ts';
-import type { MemberStateName, PeerFacts, ReplSetConfig } from '../clusters/facts.ts';
+import type { MemberStateName, PeerFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
 
 const STATES: readonly (MemberStateName | undefined)[] = [
   'STARTUP',

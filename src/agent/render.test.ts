@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { snapshot } from '../channel/testing/facts.ts';
+import { snapshot } from '../../test/support/channel/facts.ts';
 import { servicePaths } from './layout.ts';
 import { renderConfig } from './render.ts';
 

@@ -1,10 +1,10 @@
 /** The server's configuration file, from a snapshot and the paths of its service. Pure. */
 
 import { stringify } from 'yaml';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import { nestConfig } from '../model/managedKeys.ts';
 import { enforcedMechanisms } from '../model/mechanisms.ts';
 import { mapAt } from '../model/paths.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import type { ServicePaths } from './layout.ts';
 
 type Tree = Record<string, unknown>;

@@ -1,6 +1,6 @@
 /** What a router (mongos) tells over loopback, as facts. */
 import { type Document, MongoServerError } from 'mongodb';
-import type { RouterFacts } from '../clusters/facts.ts';
+import type { RouterFacts } from '../mongodb/plan/facts.ts';
 import { codeOf } from './mongo.ts';
 
 /** Runs one command against a database of the router, bounded in time. */

@@ -1,7 +1,7 @@
 /** What a process really shows to those who connect: the certificate on its port, not the one in its file (A9.4). */
 import { connect } from 'node:tls';
 import type { Millis } from '../base/units.ts';
-import type { MemberFacts } from '../clusters/facts.ts';
+import type { MemberFacts } from '../mongodb/plan/facts.ts';
 
 /** A handshake on this machine. */
 const HANDSHAKE: Millis = 3_000;

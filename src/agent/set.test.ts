@@ -9,9 +9,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { secret } from '../base/secret.ts';
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../clusters/facts.ts';
-import { freePort } from '../engine/testing/freePort.ts';
 import {
   type Bench,
   configOf,
@@ -23,7 +20,10 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from './testing/bench.ts';
+} from '../../test/support/agent/bench.ts';
+import { freePort } from '../../test/support/engine/freePort.ts';
+import { secret } from '../base/secret.ts';
+import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
 
 let bench: Bench;
 let members: TestMember[];

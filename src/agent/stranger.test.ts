@@ -5,7 +5,6 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { identify, listenerFor, portHolder, portsInUse } from './procfs.ts';
 import {
   type Bench,
   configOf,
@@ -15,7 +14,8 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from './testing/bench.ts';
+} from '../../test/support/agent/bench.ts';
+import { identify, listenerFor, portHolder, portsInUse } from './procfs.ts';
 
 let bench: Bench;
 let member: TestMember;

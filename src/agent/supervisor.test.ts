@@ -1,14 +1,14 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { type ManualClock, manualClock } from '../../test/support/channel/clock.ts';
+import { quiet } from '../../test/support/channel/facts.ts';
 import { BelayError } from '../base/error.ts';
-import { type ManualClock, manualClock } from '../channel/testing/clock.ts';
-import { quiet } from '../channel/testing/facts.ts';
 import { signal } from './launch.ts';
 import { servicePaths } from './layout.ts';
 import { findByConfig, identify } from './procfs.ts';
 import { type RunPlan, Supervisor } from './supervisor.ts';
-import { type Scratch, scratch } from './testing/scratch.ts';
 
 let box: Scratch;
 let clock: ManualClock;

@@ -5,9 +5,9 @@
  */
 import type { Db } from 'mongodb';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { DatabaseFacts } from '../clusters/facts.ts';
-import type { MemberSnapshot } from '../clusters/snapshot.ts';
 import type { Clock } from '../engine/ports.ts';
+import type { DatabaseFacts } from '../mongodb/plan/facts.ts';
+import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { bounded } from './clock.ts';
 import { dropClient, internalLogin, openClient } from './mongo.ts';
 

@@ -2,21 +2,21 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
-import { BelayError } from '../base/error.ts';
-import { secret } from '../base/secret.ts';
-import type { MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
-import type { AgentChange, Fence } from '../engine/ports.ts';
-import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
-import { manualClock } from './testing/clock.ts';
-import { hostFacts, memberFacts, snapshot } from './testing/facts.ts';
-import { makeTestCa, type TestCa } from './testing/pki.ts';
+import { manualClock } from '../../test/support/channel/clock.ts';
+import { hostFacts, memberFacts, snapshot } from '../../test/support/channel/facts.ts';
+import { makeTestCa, type TestCa } from '../../test/support/channel/pki.ts';
 import {
   type ControlPlane,
   noHandlers,
   startAgent,
   startControlPlane,
   type TestAgent,
-} from './testing/rig.ts';
+} from '../../test/support/channel/rig.ts';
+import { BelayError } from '../base/error.ts';
+import { secret } from '../base/secret.ts';
+import type { AgentChange, Fence } from '../engine/ports.ts';
+import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
 
 const FENCE: Fence = { lease: 'p0', epoch: 1 };
 let ca: TestCa;

@@ -1,10 +1,10 @@
 /** The agent's end of the channel: one connection to every control plane, kept up for ever. */
 import type { BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Clock, HostOperation, Log, Proviso } from '../engine/ports.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import { ControlPlaneLink } from './clientLink.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';

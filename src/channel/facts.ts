@@ -1,6 +1,6 @@
 /** Checks of everything an agent may report: an agent is trusted with its own host, not with the control plane's memory. */
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
-import type { CommandOutcome } from '../clusters/snapshot.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome } from '../mongodb/plan/snapshot.ts';
 import * as is from './shape.ts';
 
 const STATES = [

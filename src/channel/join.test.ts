@@ -2,12 +2,12 @@ import { X509Certificate } from 'node:crypto';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { makeTestCa, type TestCa } from '../../test/support/channel/pki.ts';
+import { startAgent, startControlPlane } from '../../test/support/channel/rig.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { makeSigningRequest } from './csr.ts';
 import { caFingerprint, createJoinHandler, joinHost } from './join.ts';
-import { makeTestCa, type TestCa } from './testing/pki.ts';
-import { startAgent, startControlPlane } from './testing/rig.ts';
 
 let ca: TestCa;
 const open: Server[] = [];

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { memberFacts } from '../../test/support/channel/facts.ts';
+import { makeTestCa } from '../../test/support/channel/pki.ts';
+import { noHandlers, startAgent, startControlPlane } from '../../test/support/channel/rig.ts';
 import type { AgentHandlers } from './client.ts';
 import { decodeAsk } from './protocol.ts';
-import { memberFacts } from './testing/facts.ts';
-import { makeTestCa } from './testing/pki.ts';
-import { noHandlers, startAgent, startControlPlane } from './testing/rig.ts';
 
 const REPORTED = memberFacts('s', { configVersion: 1 });
 

@@ -9,10 +9,10 @@
 import { BelayError, type RetryClass } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
-import type { HostFacts, OperationFacts } from '../clusters/facts.ts';
-import type { Login, ManagedUser, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type { Fence, HostOperation, Proviso } from '../engine/ports.ts';
+import type { HostFacts, OperationFacts } from '../mongodb/plan/facts.ts';
+import type { Login, ManagedUser, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import { type MemberItem, ownerShape } from './facts.ts';
 import * as is from './shape.ts';
 

@@ -7,9 +7,6 @@ import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../clusters/snapshot.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
 import type {
   AgentChange,
   Agents,
@@ -22,6 +19,9 @@ import type {
   MemberReport,
   Proviso,
 } from '../engine/ports.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
   ANSWER_GRACE,

@@ -1,6 +1,6 @@
 /** Documents that are applied together. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type CliRig, makeCli } from './testing/rig.ts';
+import { type CliRig, makeCli } from '../../test/support/cli/rig.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

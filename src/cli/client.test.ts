@@ -5,13 +5,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { belay } from '../../test/support/cli/rig.ts';
 import { secret } from '../base/secret.ts';
 import { openCertificateAuthority } from '../security/ca.ts';
 import { systemClock } from '../server/clock.ts';
 import { ApiClient, serverUrl, type WatchEvent } from './client.ts';
 import { makeContext } from './context.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';
-import { belay } from './testing/rig.ts';
 
 const undo: (() => void)[] = [];
 afterEach(() => {

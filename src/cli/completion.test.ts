@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML } from '../../test/support/cli/rig.ts';
 import { buildProgram } from './program.ts';
-import { type CliRig, makeCli, ORDERS_YAML } from './testing/rig.ts';
 
 let cli: CliRig;
 beforeAll(async () => {

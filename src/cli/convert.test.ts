@@ -1,6 +1,6 @@
 /** mongodb.com/v1 resources through `apply` and `convert`. Where an error gives advice, the test follows it. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { type CliRig, makeCli, ORDERS_YAML, type Ran, USER_YAML } from './testing/rig.ts';
+import { type CliRig, makeCli, ORDERS_YAML, type Ran, USER_YAML } from '../../test/support/cli/rig.ts';
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 let cli: CliRig;

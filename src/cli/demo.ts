@@ -12,6 +12,9 @@ import { Secret } from '../base/secret.ts';
 import { formatDuration } from '../base/units.ts';
 import { distributionOf, type Host } from '../model/index.ts';
 import { ApiClient, type ApiObject, listAll, objectPath } from './client.ts';
+import { apply } from './commands/apply.ts';
+import { keepCa, withCa } from './commands/connect.ts';
+import { goalTest } from './commands/wait.ts';
 import { type Context, kindOf } from './context.ts';
 import type { Io } from './io.ts';
 import { type Terminal, terminalOf } from './output.ts';
@@ -19,9 +22,6 @@ import { readProfile, removeProfile, writeProfile } from './profile.ts';
 import { follow } from './progress.ts';
 import { statusOf } from './rows.ts';
 import { type Local, offerProfile, simulatedBuilds, startLocal, untilSignal } from './up.ts';
-import { apply } from './verbs/apply.ts';
-import { keepCa, withCa } from './verbs/connect.ts';
-import { goalTest } from './verbs/wait.ts';
 
 export interface DemoOptions extends InstallFlags {
   readonly simulate?: boolean;

@@ -1,7 +1,7 @@
 /** What `belay doctor` says of maintenance tasks. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { CliRig } from './testing/rig.ts';
-import { makeTopologyCli } from './testing/topology.ts';
+import type { CliRig } from '../../test/support/cli/rig.ts';
+import { makeTopologyCli } from '../../test/support/cli/topology.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

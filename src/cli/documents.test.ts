@@ -1,10 +1,10 @@
 /** Encodings, YAML features and input limits, through the CLI and the REST API. */
 import { truncateSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { belay, type CliRig, makeCli, ORDERS_YAML, type Ran, USER_YAML } from '../../test/support/cli/rig.ts';
 import { INPUT_LIMITS, OVER_LIMIT } from '../model/input/limits.ts';
 import { parseDocuments } from '../model/yaml.ts';
-import { apiRoutes } from '../server/api.ts';
-import { belay, type CliRig, makeCli, ORDERS_YAML, type Ran, USER_YAML } from './testing/rig.ts';
+import { apiRoutes } from '../server/rest/api.ts';
 
 const SLOW = { timeout: 120_000 };
 let cli: CliRig;

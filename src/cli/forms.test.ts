@@ -1,8 +1,8 @@
 /** Every verb answers in the form that was asked for, on the stream a program reads. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from './testing/rig.ts';
-import { shellArguments } from './verbs/connect.ts';
+import { shellArguments } from './commands/connect.ts';
 
 let cli: CliRig;
 beforeAll(async () => {

@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from './testing/rig.ts';
 
 const BELAY = new URL('../../bin/belay', import.meta.url).pathname;
 let dir: string;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from './testing/rig.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

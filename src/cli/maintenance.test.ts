@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { CliRig } from './testing/rig.ts';
-import { makeTopologyCli, TOPOLOGY } from './testing/topology.ts';
+import type { CliRig } from '../../test/support/cli/rig.ts';
+import { makeTopologyCli, TOPOLOGY } from '../../test/support/cli/topology.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -359,7 +359,7 @@ test('help shows durations as people write them', async () => {
 });
 
 test('C6.4 what is in maintenance is described as that, and as no fault', async () => {
-  const { describeText } = await import('./verbs/describe.ts');
+  const { describeText } = await import('./commands/describe.ts');
   const member = (name: string, health: string) => ({
     name,
     health,
@@ -408,7 +408,7 @@ test('C6.4 what is in maintenance is described as that, and as no fault', async 
 });
 
 test('QRM-01 A14.1 nobody is told to replace a member of what is being deleted, or of a set that has no majority for it', async () => {
-  const { describeText } = await import('./verbs/describe.ts');
+  const { describeText } = await import('./commands/describe.ts');
   const member = (name: string, replicaSet: string, health: string) => ({
     ...{ name, replicaSet, health, hostName: `host-of-${name}`, stage: 'active', state: 'SECONDARY' },
   });

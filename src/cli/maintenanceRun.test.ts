@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, type Ran, type RunOptions } from '../../test/support/cli/rig.ts';
+import { TOPOLOGY } from '../../test/support/cli/topology.ts';
 import { MINUTE } from '../base/units.ts';
-import { type CliRig, makeCli, type Ran, type RunOptions } from './testing/rig.ts';
-import { TOPOLOGY } from './testing/topology.ts';
-import { AWAY_LIMIT } from './verbs/patience.ts';
+import { AWAY_LIMIT } from './commands/patience.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

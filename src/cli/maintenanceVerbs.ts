@@ -1,6 +1,7 @@
 /** The verbs of maintenance tasks and their options. */
 import { type Command, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
+import type { Wanted, Which } from './commands/maintenance.ts';
 import {
   examples,
   flag,
@@ -12,7 +13,6 @@ import {
   text,
   timeOption,
 } from './verbKit.ts';
-import type { Wanted, Which } from './verbs/maintenance.ts';
 
 const parseNames = (value: string, previous: string[]): string[] => [
   ...previous,
@@ -80,7 +80,7 @@ const whichOf = (o: Options): Which => ({
   actions: o['action'] as readonly string[],
 });
 
-const verbs = () => import('./verbs/maintenance.ts');
+const verbs = () => import('./commands/maintenance.ts');
 
 /** Adds them below the program. */
 export function maintenanceVerbs(program: Command, verb: MakeVerb): void {
@@ -194,7 +194,7 @@ function runVerb(parent: Command, verb: MakeVerb): void {
         'run [command...]',
         'run a command on host after host, as they are granted',
         async (c, o, command) =>
-          (await import('./verbs/maintenanceRun.ts')).run(c, wantedOf(o), {
+          (await import('./commands/maintenanceRun.ts')).run(c, wantedOf(o), {
             command,
             allHosts: flag(o, 'allHosts'),
             settleMillis: o['settle'] as number,

@@ -1,6 +1,6 @@
 /** How verbs of operations end when an operation ends in one way or another (A13.1): scripts rely on it. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type CliRig, makeCli } from './testing/rig.ts';
+import { type CliRig, makeCli } from '../../test/support/cli/rig.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

@@ -1,8 +1,8 @@
 /** The verbs of operations (A13.1) and their options. */
 import type { Command } from 'commander';
 import { BelayError } from '../base/error.ts';
+import type { Wish } from './commands/operations.ts';
 import { collect, examples, flag, type MakeVerb, type Options, text, timeOption } from './verbKit.ts';
-import type { Wish } from './verbs/operations.ts';
 
 /** How long an operation is followed when nobody says: the longest is an initial sync. */
 const FOLLOW_DEFAULT = '6h';
@@ -16,7 +16,7 @@ const given = (name: string, value: string | undefined): Readonly<Record<string,
 export function operationVerbs(program: Command, verb: MakeVerb): void {
   const operation: MakeOperation = (parent, spec, description, wish) =>
     verb(parent, spec, description, async (c, o, [name = '', ...words]) =>
-      (await import('./verbs/operations.ts')).ask(c, name, wish(o, words), {
+      (await import('./commands/operations.ts')).ask(c, name, wish(o, words), {
         wait: o['wait'] !== false,
         plan: flag(o, 'plan'),
         timeoutMillis: o['timeout'] as number,
@@ -158,7 +158,7 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
       'ca [name]',
       'replace the CA of a database or of the control plane',
       async (c, o, [database]) =>
-        (await import('./verbs/authority.ts')).rotateCa(c, {
+        (await import('./commands/authority.ts')).rotateCa(c, {
           database,
           clientsUpdated: flag(o, 'clientsUpdated'),
           wait: o['wait'] !== false,
@@ -177,7 +177,7 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
 function recordVerbs(program: Command, verb: MakeVerb): void {
   examples(
     verb(program, 'operations [name]', 'operations asked for, the newest last', async (c, o, [name]) =>
-      (await import('./verbs/operations.ts')).operations(c, name, {
+      (await import('./commands/operations.ts')).operations(c, name, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
       }),
@@ -193,7 +193,7 @@ function recordVerbs(program: Command, verb: MakeVerb): void {
     'cancel <operation>',
     'stop an operation where it can be left safely',
     async (c, o, [name = '']) =>
-      (await import('./verbs/operations.ts')).cancel(c, name, {
+      (await import('./commands/operations.ts')).cancel(c, name, {
         wait: o['wait'] !== false,
         timeoutMillis: o['timeout'] as number,
       }),

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, type Ran } from '../../test/support/cli/rig.ts';
+import { ORDERS } from '../../test/support/server/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { ORDERS } from '../server/testing/rig.ts';
-import { type CliRig, makeCli, ORDERS_YAML, type Ran } from './testing/rig.ts';
-import { isKept } from './verbs/operations.ts';
+import { isKept } from './commands/operations.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
+import { belay } from '../../test/support/cli/rig.ts';
 import { formatLimit } from '../base/units.ts';
+import { goalTest } from './commands/wait.ts';
 import { EXIT, exitCodeFor } from './exit.ts';
 import { age, table } from './output.ts';
 import { buildProgram } from './program.ts';
-import { belay } from './testing/rig.ts';
 import { parseTimeout } from './verbKit.ts';
-import { goalTest } from './verbs/wait.ts';
 
 /** Nothing listens there: whatever answers anyway needs no control plane. */
 const NOWHERE = { env: { BELAY_SERVER: 'http://127.0.0.1:1', XDG_CONFIG_HOME: '/nonexistent' } };

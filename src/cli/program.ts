@@ -147,7 +147,7 @@ All verbs take -n NAMESPACE, -o table|wide|json|yaml|name, --server URL, --token
 function lookVerbs(program: Command, verb: MakeVerb): void {
   examples(
     verb(program, 'get <kind> [names...]', 'list objects or get some of them', async (c, o, words) =>
-      (await import('./verbs/get.ts')).get(c, words, {
+      (await import('./commands/get.ts')).get(c, words, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
         selector: text(o, 'selector'),
@@ -165,10 +165,10 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     program,
     'describe <kind> [name]',
     'everything about one object, and what you can do',
-    async (c, _, words) => (await import('./verbs/describe.ts')).describe(c, words),
+    async (c, _, words) => (await import('./commands/describe.ts')).describe(c, words),
   );
   verb(program, 'events [kind] [name]', 'what happened, the newest last', async (c, o, words) =>
-    (await import('./verbs/events.ts')).events(c, words, {
+    (await import('./commands/events.ts')).events(c, words, {
       limit: o['limit'] as number,
       watch: flag(o, 'watch'),
       allNamespaces: flag(o, 'allNamespaces'),
@@ -179,7 +179,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     .option('-A, --all-namespaces', 'events of all namespaces');
   examples(
     verb(program, 'wait <kind> [names...]', 'wait until something holds', async (c, o, words) =>
-      (await import('./verbs/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
+      (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
     )
       .option(
         '--for <condition>',
@@ -196,7 +196,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
       'connect <name> [shellArguments...]',
       'connection string of a database, or start mongosh',
       async (c, o, [name = '', ...shellArguments]) =>
-        (await import('./verbs/connect.ts')).connect(c, name, {
+        (await import('./commands/connect.ts')).connect(c, name, {
           shellArguments,
           print: flag(o, 'print'),
           user: text(o, 'user'),
@@ -209,7 +209,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     "belay connect orders --user orders-app -- --eval 'db.hello().primary'",
   );
   verb(program, 'doctor', 'look for what could be wrong', async (c, o) =>
-    (await import('./verbs/doctor.ts')).doctor(c, { binDir: text(o, 'binDir') }),
+    (await import('./commands/doctor.ts')).doctor(c, { binDir: text(o, 'binDir') }),
   ).option('--bin-dir <dir>', 'where MongoDB executables are');
 }
 
@@ -218,7 +218,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
 function changeVerbs(program: Command, verb: MakeVerb): void {
   examples(
     verb(program, 'apply', 'create or change what documents ask for', async (c, o) => {
-      const { apply, WAIT_DEFAULT } = await import('./verbs/apply.ts');
+      const { apply, WAIT_DEFAULT } = await import('./commands/apply.ts');
       const timeout = o['timeout'] as number | undefined;
       const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
       await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), waitMillis });
@@ -234,7 +234,7 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
     'belay apply -f clusters/ --dry-run',
   );
   verb(program, 'plan', 'every step a document would take, before anything is touched', async (c, o) =>
-    (await import('./verbs/plan.ts')).plan(c, files(o)),
+    (await import('./commands/plan.ts')).plan(c, files(o)),
   )
     .addOption(fileOption())
     .addHelpText('after', '\nExit codes: 0 nothing to do, 10 there are changes, 4 refused.');
@@ -244,7 +244,7 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
       'delete [kind] [names...]',
       'delete objects; a database with all its data',
       async (c, o, words) =>
-        (await import('./verbs/delete.ts')).remove(c, words, {
+        (await import('./commands/delete.ts')).remove(c, words, {
           keepVolumes: flag(o, 'keepVolumes'),
           yes: flag(o, 'yes'),
           wait: o['wait'] !== false,
@@ -267,11 +267,11 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
   const host = program.command('host').description('machines');
   verb(host, 'token [name]', 'a one-time token for an agent to join with', async (c, o, [name]) =>
-    (await import('./verbs/tokens.ts')).hostToken(c, name, o['ttl'] as number),
+    (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
   ).addOption(timeOption('--ttl <duration>', 'how long it is good for', '1h'));
   const token = program.command('token').description('API tokens');
   verb(token, 'create <name>', 'a new API token', async (c, o, [name = '']) =>
-    (await import('./verbs/tokens.ts')).createToken(
+    (await import('./commands/tokens.ts')).createToken(
       c,
       name,
       String(o['role']),
@@ -285,10 +285,10 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
     )
     .option('--ttl <duration>', 'how long it is good for; without end when not given', parseTimeout);
   verb(token, 'list', 'API tokens without their secrets', async (c) =>
-    (await import('./verbs/tokens.ts')).listTokens(c),
+    (await import('./commands/tokens.ts')).listTokens(c),
   );
   verb(token, 'revoke <id>', 'take an API token back', async (c, _, [id = '']) =>
-    (await import('./verbs/tokens.ts')).revokeToken(c, id),
+    (await import('./commands/tokens.ts')).revokeToken(c, id),
   );
   const key = program.command('key').description('the master key that secrets are sealed with');
   key
@@ -298,7 +298,7 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
     .addOption(storeOption())
     .option('--master-key-file <file>', 'the key to replace; by default DATA/master.key')
     .action(async (o: { data: string; store?: string; masterKeyFile?: string }) =>
-      (await import('./verbs/key.ts')).rotateKey(withStore(o, io), (line) => io.out(`${line}\n`)),
+      (await import('./commands/key.ts')).rotateKey(withStore(o, io), (line) => io.out(`${line}\n`)),
     );
 }
 
@@ -307,19 +307,19 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
 function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
   examples(
     verb(program, 'explain [what]', 'what a kind or a field means', async (c, _, [what]) =>
-      (await import('./verbs/local.ts')).explainKind(c, what),
+      (await import('./commands/local.ts')).explainKind(c, what),
     ),
     'belay explain',
     'belay explain mongodb.spec.members',
   );
   verb(program, 'catalog', 'builds of Percona Server for MongoDB on offer', async (c) =>
-    (await import('./verbs/local.ts')).catalog(c),
+    (await import('./commands/local.ts')).catalog(c),
   );
   verb(program, 'convert', 'a document of mongodb.com/v1 in the words of belay.dev/v1', async (c, o) =>
-    (await import('./verbs/local.ts')).convert(c, files(o)),
+    (await import('./commands/local.ts')).convert(c, files(o)),
   ).addOption(fileOption());
   verb(program, 'version', 'versions of this program and of the control plane', async (c) =>
-    (await import('./verbs/version.ts')).version(c),
+    (await import('./commands/version.ts')).version(c),
   );
   examples(
     program

@@ -1,9 +1,9 @@
 /** Problems and remarks about documents: file, line and column, field, message, aligned (experience.md, Errors). */
 import type { BelayError, Problem } from '../base/error.ts';
 import { formatCount } from '../base/units.ts';
-import { type NamedSpec, nameClash } from '../clusters/nameClash.ts';
 import { documentId, type SourceDocument, type SourceProblem } from '../model/index.ts';
 import { mapAt, textAt } from '../model/paths.ts';
+import { type NamedSpec, nameClash } from '../mongodb/plan/nameClash.ts';
 import { type Context, structured } from './context.ts';
 import { asText } from './output.ts';
 

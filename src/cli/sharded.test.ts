@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { ApiObject } from './client.ts';
+import { describeText } from './commands/describe.ts';
 import { progressLines } from './progress.ts';
 import { rowsOf } from './rows.ts';
-import { describeText } from './verbs/describe.ts';
 
 const member = (name: string, role: string, more: Record<string, unknown> = {}) => ({
   name,

@@ -1,6 +1,6 @@
 /** Whoever takes a primary is told that it could hand over first. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type CliRig, makeCli, ORDERS_YAML } from './testing/rig.ts';
+import { type CliRig, makeCli, ORDERS_YAML } from '../../test/support/cli/rig.ts';
 
 let cli: CliRig;
 beforeEach(async () => {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
+import { ORDERS } from '../../test/support/server/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { ORDERS } from '../server/testing/rig.ts';
-import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from './testing/rig.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -83,7 +83,7 @@ test('a wrong second document leaves the first one unapplied', async () => {
 test('B1.4 a document with twenty mistakes gets all of them with line, column and field, sorted and aligned', async () => {
   const file = cli.file(
     'bad.yaml',
-    readFileSync(new URL('../model/testing/twenty-mistakes.yaml', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../test/support/model/twenty-mistakes.yaml', import.meta.url), 'utf8'),
   );
   const { code, err } = await cli.belay(['apply', '-f', file]);
   expect(code).toBe(4);

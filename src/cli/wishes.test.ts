@@ -1,7 +1,7 @@
 /** What verbs of operations ask a server for, word for word. */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { belay } from './testing/rig.ts';
+import { belay } from '../../test/support/cli/rig.ts';
 
 let server: Server;
 let url: string;

@@ -1,11 +1,11 @@
 /** What changes between a plan and its effect. */
 import { expect, test } from 'vitest';
+import { createToy, silentLog, startToyEngine, toyKey } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
+import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
-import { createToy, silentLog, startToyEngine, toyKey } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
-import { type ToyHooks, ToyWorld, toyProvider } from './testing/toy.ts';
 
 /** Plays until nothing is to do; `meanwhile` happens once, during the first look. */
 async function play(meanwhile: (store: ReturnType<typeof openMemoryStore>) => Promise<unknown>) {

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { createToy, Reaper, startToyEngine, toyKey } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
+import { type ToyHooks, ToyWorld } from '../../test/support/engine/toy.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import type { Store } from './ports.ts';
-import { createToy, Reaper, startToyEngine, toyKey } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
-import { type ToyHooks, ToyWorld } from './testing/toy.ts';
 
 function scene(hooks?: ToyHooks) {
   const clock = new ManualClock();

@@ -6,7 +6,7 @@ import {
   Fleet,
   type MemberAsk,
   releaseMember,
-} from '../maintenance/index.ts';
+} from '../maintenance/availability/index.ts';
 import { passGate } from './gate.ts';
 
 /** Three members of one set on three hosts, and the real desk. */

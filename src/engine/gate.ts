@@ -3,7 +3,7 @@
  * step waits with the authority's own words. What the engine holds is given back as soon as nothing is under way any more.
  */
 import type { Millis } from '../base/units.ts';
-import type { Admission, Grant, HandOver, MemberAsk } from '../maintenance/index.ts';
+import type { Admission, Grant, HandOver, MemberAsk } from '../maintenance/availability/index.ts';
 import type { AnyPlan, AnyStep } from './provider.ts';
 
 /** A person's task that holds something. `until` null: until it is dropped. */

@@ -1,15 +1,21 @@
 /** The engine with a gate: what is asked, kept and given back over several passes (C3.2, S2, S13). */
 import { expect, test } from 'vitest';
+import { createToy, silentLog } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
+import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
 import { SECOND } from '../base/units.ts';
-import { admitMember, Desk, Fleet, type MemberAsk, releaseMember } from '../maintenance/index.ts';
+import {
+  admitMember,
+  Desk,
+  Fleet,
+  type MemberAsk,
+  releaseMember,
+} from '../maintenance/availability/index.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 import type { Gate } from './gate.ts';
 import { heldBefore, heldSince } from './heldBack.ts';
-import { createToy, silentLog } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
-import { type ToyHooks, ToyWorld, toyProvider } from './testing/toy.ts';
 
 const LONG = 3_600 * SECOND;
 

@@ -1,4 +1,4 @@
-import type { Grant } from '../maintenance/index.ts';
+import type { Grant } from '../maintenance/availability/index.ts';
 import { type Gate, type Passed, passGate } from './gate.ts';
 import { REQUEUE_PENDING } from './limits.ts';
 import type { Memory } from './memory.ts';

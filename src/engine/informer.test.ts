@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { silentLog } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { askedForMore, Informer, type ObjectChanged } from './informer.ts';
 import type { Store } from './ports.ts';
-import { silentLog } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
 
 async function scene(over: (store: Store) => Store = (store) => store) {
   const clock = new ManualClock();

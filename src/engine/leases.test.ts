@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { silentLog } from '../../test/support/engine/bench.ts';
+import { ManualClock } from '../../test/support/engine/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { LeaseKeeper } from './leases.ts';
 import type { Store } from './ports.ts';
-import { silentLog } from './testing/bench.ts';
-import { ManualClock } from './testing/clock.ts';
 
 function scene() {
   const clock = new ManualClock();

@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest';
+import { createToy, silentLog, startToyEngine } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
+import { type ToyHooks, type ToyState, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
 import { BelayError } from '../base/error.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
@@ -6,9 +9,6 @@ import { Executor } from './executor.ts';
 import { LeaseKeeper } from './leases.ts';
 import { LEASE_MARGIN, LEASE_TTL } from './limits.ts';
 import type { Batch, Store } from './ports.ts';
-import { createToy, silentLog, startToyEngine } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
-import { type ToyHooks, type ToyState, ToyWorld, toyProvider } from './testing/toy.ts';
 
 const same = (state: ToyState): ToyState => state;
 

@@ -1,14 +1,14 @@
 /** What is written down of steps whose end is not plain: replaced, over, broken, or held back by a clock. */
 import { expect, test } from 'vitest';
+import { createToy, silentLog, toyKey } from '../../test/support/engine/bench.ts';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
+import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
 import { BelayError } from '../base/error.ts';
 import { HOUR, SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 import type { Clock } from './ports.ts';
-import { createToy, silentLog, toyKey } from './testing/bench.ts';
-import { ManualClock, settle } from './testing/clock.ts';
-import { type ToyHooks, ToyWorld, toyProvider } from './testing/toy.ts';
 
 type Toy = ReturnType<typeof toyProvider>;
 const lost = new BelayError('NoAnswer', 'no answer', { retry: 'unknown-outcome' });

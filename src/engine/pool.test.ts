@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { settle } from '../../test/support/engine/clock.ts';
 import { runPool } from './pool.ts';
-import { settle } from './testing/clock.ts';
 
 /** Work that ends when told. */
 function work() {

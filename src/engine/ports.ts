@@ -4,10 +4,10 @@
  */
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../clusters/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../clusters/snapshot.ts';
-import type { SnapshotInputs } from '../clusters/snapshotInputs.ts';
-import type { Authority, Capabilities } from '../clusters/types.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { Authority, Capabilities } from '../mongodb/plan/types.ts';
 
 // ── clock and log ──────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -3,8 +3,8 @@
  * under which right, with which record, and never looks inside. Everything but `observe` and `perform` is pure.
  */
 import type { Millis } from '../base/units.ts';
-import type { StepOutcome } from '../clusters/decisions.ts';
-import type { MemberAsk } from '../maintenance/index.ts';
+import type { MemberAsk } from '../maintenance/availability/index.ts';
+import type { StepOutcome } from '../mongodb/plan/decisions.ts';
 import type { Batch, Fence, NewEvent, ObjectKey, StoredObject } from './ports.ts';
 
 /** A decided effect, as plain data: it is kept in the journal and recognised after a crash by being equal. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { SECOND } from '../base/units.ts';
 import { WorkQueue } from './queue.ts';
-import { ManualClock, settle } from './testing/clock.ts';
 
 /** A queue whose passes end when told. */
 function bench(options: { parallelism?: number; slowParallelism?: number } = {}) {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { ManualClock } from '../../test/support/engine/clock.ts';
 import { Schedule } from './schedule.ts';
-import { ManualClock } from './testing/clock.ts';
 
 type Wish = { readonly key: string; readonly after: number; readonly cancel: boolean };
 

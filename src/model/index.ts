@@ -1,12 +1,12 @@
 /** The language: kinds, one schema each, and everything derived from it. Pure: no I/O, no clock, no Node types. */
 export * from './builds.ts';
 export * from './catalog.ts';
+export { KEPT_FIELDS_ANNOTATION, ORIGIN_ANNOTATION, type ReportEntry } from './convert/conversion.ts';
+export type { SecretDocument } from './convert/kubernetes.ts';
+export { convertMongodbCom, keptFields, MONGODB_COM } from './convert/mongodbCom.ts';
+export { operatorRules } from './convert/operatorRules.ts';
 export * from './explain.ts';
 export { type DeepReadonly, lineText } from './fields.ts';
-export { KEPT_FIELDS_ANNOTATION, ORIGIN_ANNOTATION, type ReportEntry } from './frontdoor/conversion.ts';
-export type { SecretDocument } from './frontdoor/kubernetes.ts';
-export { convertMongodbCom, keptFields, MONGODB_COM } from './frontdoor/mongodbCom.ts';
-export { operatorRules } from './frontdoor/operatorRules.ts';
 export * from './kinds/backup.ts';
 export * from './kinds/event.ts';
 export * from './kinds/host.ts';

@@ -44,7 +44,10 @@ const messageAt = (document: unknown, path: string): string =>
     .join(' | ');
 
 test('B1.4 a document with more than twenty mistakes gets every one of them, each with its path and line', () => {
-  const text = readFileSync(new URL('./testing/twenty-mistakes.yaml', import.meta.url), 'utf8');
+  const text = readFileSync(
+    new URL('../../test/support/model/twenty-mistakes.yaml', import.meta.url),
+    'utf8',
+  );
   const [document] = parseDocuments(text, 'twenty-mistakes.yaml').documents;
   const found = validate(document?.value).problems;
   const paths = [

@@ -1,8 +1,8 @@
 import type { Problem } from '../base/error.ts';
-import type { ConversionResult, ReportEntry } from './frontdoor/conversion.ts';
-import { readSecretDocument, type SecretDocument, skipReason } from './frontdoor/kubernetes.ts';
-import { convertMongodbCom, MONGODB_COM } from './frontdoor/mongodbCom.ts';
-import { refuseOtherOperator } from './frontdoor/otherOperators.ts';
+import type { ConversionResult, ReportEntry } from './convert/conversion.ts';
+import { readSecretDocument, type SecretDocument, skipReason } from './convert/kubernetes.ts';
+import { convertMongodbCom, MONGODB_COM } from './convert/mongodbCom.ts';
+import { refuseOtherOperator } from './convert/otherOperators.ts';
 import { specSizeProblem } from './input/limits.ts';
 import { withCpuStrings } from './input/numericCpu.ts';
 import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './meta.ts';

@@ -6,8 +6,6 @@ import * as x509 from '@peculiar/x509';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
-import { type AuthorityPhase, trustOf } from '../clusters/authority.ts';
-import type { Authority } from '../clusters/types.ts';
 import type {
   CertificateAuthority,
   CertificateRequest,
@@ -15,6 +13,8 @@ import type {
   IssuedCertificate,
   Secrets,
 } from '../engine/ports.ts';
+import { type AuthorityPhase, trustOf } from '../mongodb/plan/authority.ts';
+import type { Authority } from '../mongodb/plan/types.ts';
 
 type Key = webcrypto.CryptoKey;
 type KeyPair = webcrypto.CryptoKeyPair;

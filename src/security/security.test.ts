@@ -11,12 +11,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ManualClock } from '../../test/support/store/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
 import type { Store } from '../engine/ports.ts';
 import { openMemoryStore } from '../store/memory.ts';
-import { ManualClock } from '../store/testing/clock.ts';
 import { atomicWriteFile } from './files.ts';
 import { makeLog } from './log.ts';
 import { createKeyFile, loadMasterKey } from './master-key.ts';

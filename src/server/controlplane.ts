@@ -4,25 +4,25 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { Authority, FLEET_KINDS, InformerFleet } from '../authority/index.ts';
 import { asBelayError } from '../base/error.ts';
 import { type AgentServer, createAgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
 import type { Clock, Log, Secrets, Store } from '../engine/ports.ts';
+import { Authority, FLEET_KINDS, InformerFleet } from '../maintenance/service/index.ts';
+import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
-import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../provider/setup.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openTokens, type Tokens } from '../security/tokens.ts';
 import { openStore } from '../store/open.ts';
-import { type AgentListener, type ListenOptions, listenForAgents } from './agentListener.ts';
-import { AuthorityRotation } from './authorityRotation.ts';
+import { resolveStoredVersions } from './admission/versions.ts';
+import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
+import { AuthorityRotation } from './auth/authorityRotation.ts';
+import { StoredDatabaseCas } from './auth/databaseCas.ts';
+import { authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
 import { systemClock } from './clock.ts';
-import { StoredDatabaseCas } from './databaseCas.ts';
-import { authenticateHost, forgetHost, renewHost } from './hostKeys.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
-import { resolveStoredVersions } from './versions.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
   readonly storeUrl: string;

@@ -1,8 +1,8 @@
-import type { Authority } from '../authority/index.ts';
 import type { Agents, Clock, Log, Secrets, Store } from '../engine/ports.ts';
-import type { MongoDBProvider } from '../provider/mongodb.ts';
+import type { Authority } from '../maintenance/service/index.ts';
+import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
 import type { Tokens } from '../security/tokens.ts';
-import type { AuthorityRotation } from './authorityRotation.ts';
+import type { AuthorityRotation } from './auth/authorityRotation.ts';
 
 /** Who is asking: the token's name and what its role permits. */
 export interface Identity {

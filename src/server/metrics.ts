@@ -4,7 +4,7 @@ import type { Engine } from '../engine/engine.ts';
 import type { EngineMetrics } from '../engine/metrics.ts';
 import type { Agents, Store } from '../engine/ports.ts';
 import { PHASES } from '../model/index.ts';
-import { openStreams } from './stream.ts';
+import { openStreams } from './rest/stream.ts';
 
 export interface Metrics {
   readonly text: () => Promise<string>;

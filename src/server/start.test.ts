@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { Log } from '../engine/ports.ts';
+import { masterKeyFile, rotateMasterKeyOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
-import { masterKeyFile, rotateMasterKeyOf } from './masterKey.ts';
 import { isLoopback, parseAddress, type RunningServer, type ServerOptions, startServer } from './start.ts';
 
 const folders: string[] = [];

@@ -6,22 +6,22 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../engine/ports.ts';
-import type { Endpoint } from '../grpc/index.ts';
 import { atomicWriteFile } from '../security/files.ts';
 import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { hasMasterKey } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
-import { namesOf } from './agentListener.ts';
-import { buildApi, type ServerFactory } from './api.ts';
+import { namesOf } from './auth/agentListener.ts';
+import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
+import { isWildcard, ownCertificate } from './auth/ownCertificate.ts';
 import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { ApiDeps, JoinInvitation } from './deps.ts';
+import type { Endpoint } from './grpc/index.ts';
+import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import { HostMembers } from './hostMembers.ts';
-import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
-import { masterKeyFile, storeUrlOf } from './masterKey.ts';
 import { makeMetrics } from './metrics.ts';
-import { isWildcard, ownCertificate } from './ownCertificate.ts';
+import { buildApi, type ServerFactory } from './rest/api.ts';
 
 export interface Address {
   readonly host: string;
@@ -196,7 +196,7 @@ async function maintenanceEndpoint(
   controlPlane: ControlPlane,
 ): Promise<Endpoint | null> {
   if (maintenance === undefined) return null;
-  const { openMaintenanceEndpoint } = await import('./maintenanceEndpoint.ts');
+  const { openMaintenanceEndpoint } = await import('./grpc/maintenanceEndpoint.ts');
   return openMaintenanceEndpoint(controlPlane, { ...maintenance, tls, names: namesOf(publicUrls ?? []) });
 }
 

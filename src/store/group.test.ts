@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ManualClock } from '../../test/support/store/clock.ts';
 import type { NewObject, Store } from '../engine/ports.ts';
 import type { Dialect, Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
 import { SqlStore } from './sql-store.ts';
 import { openSqlite } from './sqlite.ts';
-import { ManualClock } from './testing/clock.ts';
 
 let folder: string;
 let dialect: Dialect;

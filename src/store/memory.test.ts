@@ -1,4 +1,4 @@
-import { describeStore } from './conformance.ts';
+import { describeStore } from '../../test/support/store/conformance.ts';
 import { openMemoryStore } from './memory.ts';
 import { memoryDisk } from './memory-tables.ts';
 

@@ -1,10 +1,10 @@
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { describeStore } from './conformance.ts';
+import { expectAlike, LIMITS } from '../../test/support/store/alike.ts';
+import { ManualClock } from '../../test/support/store/clock.ts';
+import { describeStore } from '../../test/support/store/conformance.ts';
+import { postgresMissing, startPostgres, type TestPostgres } from '../../test/support/store/postgres.ts';
 import { openStore } from './open.ts';
-import { expectAlike, LIMITS } from './testing/alike.ts';
-import { ManualClock } from './testing/clock.ts';
-import { postgresMissing, startPostgres, type TestPostgres } from './testing/postgres.ts';
 
 const skip = postgresMissing();
 let server: TestPostgres;

@@ -7,16 +7,16 @@ import { fileURLToPath } from 'node:url';
 import SqliteDatabase from 'better-sqlite3';
 import { sql } from 'kysely';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ManualClock } from '../../test/support/store/clock.ts';
+import { describeStore } from '../../test/support/store/conformance.ts';
 import { makeRng } from '../base/rng.ts';
 import type { Store } from '../engine/ports.ts';
-import { describeStore } from './conformance.ts';
 import type { Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
 import { MIGRATIONS, migrate } from './migrations.ts';
 import { openStore } from './open.ts';
 import { SqlStore } from './sql-store.ts';
 import { openSqlite } from './sqlite.ts';
-import { ManualClock } from './testing/clock.ts';
 
 const temporary = (): string => mkdtempSync(join(tmpdir(), 'belay-store-'));
 
@@ -243,7 +243,7 @@ describe('SQLite alone', () => {
 
 /** Starts a writer and kills it after so many acknowledged writes; gives the number of the last acknowledged one. */
 async function writeUntilKilled(file: string, acknowledged: number, first: number): Promise<number> {
-  const script = fileURLToPath(new URL('./testing/writer.ts', import.meta.url));
+  const script = fileURLToPath(new URL('../../test/support/store/writer.ts', import.meta.url));
   const child: ChildProcess = spawn(process.execPath, [script, file, String(first + 1)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { postgresMissing, startPostgres } from '../../src/store/testing/postgres.ts';
 import { replicaSet, user } from '../support/documents.ts';
 import { freePorts, LONG, type Server, Stack } from '../support/stack.ts';
+import { postgresMissing, startPostgres } from '../support/store/postgres.ts';
 
 const missing = postgresMissing();
 let stack: Stack;

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ExitVerdict, judgeExit } from '../../src/agent/exits.ts';
 import { readTail } from '../../src/agent/files.ts';
 import { LOG_TAIL } from '../../src/agent/limits.ts';
-import { freePort } from '../../src/engine/testing/freePort.ts';
+import { freePort } from '../support/engine/freePort.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
 import { LONG, PATIENCE } from '../support/stack.ts';
 

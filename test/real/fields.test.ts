@@ -8,11 +8,11 @@ import { type AuthMechanism, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { serviceManager } from '../../src/agent/launch.ts';
 import { GIB } from '../../src/base/units.ts';
-import { create } from '../../src/provider/testing/rig.ts';
 import { systemClock } from '../../src/server/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { Database, type Fields } from '../support/database.ts';
 import { user } from '../support/documents.ts';
+import { create } from '../support/effects/rig.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { freePorts, Stack } from '../support/stack.ts';
 

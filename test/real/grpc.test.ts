@@ -1,9 +1,9 @@
 /** The gRPC maintenance endpoint, configured by its flags, in front of a real replica set. */
 import { expect, onTestFinished, test } from 'vitest';
 import { objectPath } from '../../src/cli/client.ts';
-import { AvailabilityMode } from '../../src/grpc/gen/maintenance_pb.js';
-import { MaintenanceClient } from '../../src/grpc/testing/client.ts';
+import { AvailabilityMode } from '../../src/server/grpc/gen/maintenance_pb.js';
 import { replicaSet } from '../support/documents.ts';
+import { MaintenanceClient } from '../support/grpc/client.ts';
 import { freePorts, Stack } from '../support/stack.ts';
 
 test('members have an id, address, location and tenant, and the primary is granted last, after a step-down', async () => {

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { scratch } from '../../src/agent/testing/scratch.ts';
+import { scratch } from '../support/agent/scratch.ts';
 import { MONGODB_7, MONGODB_DIR } from '../support/mongodb.ts';
 import { BELAY, freePorts, has } from '../support/stack.ts';
 

@@ -3,12 +3,12 @@ import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { checkConfig } from '../../src/agent/checkConfig.ts';
-import { scratch } from '../../src/agent/testing/scratch.ts';
-import { desired } from '../../src/clusters/fixtures.ts';
-import { Play } from '../../src/clusters/play.ts';
-import { type SnapshotInputs, snapshotInputs } from '../../src/clusters/snapshotInputs.ts';
-import type { MemberState } from '../../src/clusters/types.ts';
+import { type SnapshotInputs, snapshotInputs } from '../../src/mongodb/plan/snapshotInputs.ts';
+import type { MemberState } from '../../src/mongodb/plan/types.ts';
+import { scratch } from '../support/agent/scratch.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
+import { desired } from '../support/plan/fixtures.ts';
+import { Play } from '../support/plan/play.ts';
 
 const folder = scratch();
 afterAll(() => folder.remove());

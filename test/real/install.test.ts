@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { scratch } from '../../src/agent/testing/scratch.ts';
-import { checksumLine, releaseArchive, type Site, startSite } from '../../src/agent/testing/site.ts';
+import { scratch } from '../support/agent/scratch.ts';
+import { checksumLine, releaseArchive, type Site, startSite } from '../support/agent/site.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_DIR } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { objectPath } from '../../src/cli/client.ts';
-import type { TaskRow } from '../../src/cli/verbs/taskText.ts';
-import { ActionState_ActionStatus, AvailabilityMode } from '../../src/grpc/gen/maintenance_pb.js';
-import { MaintenanceClient } from '../../src/grpc/testing/client.ts';
+import type { TaskRow } from '../../src/cli/commands/taskText.ts';
+import { ActionState_ActionStatus, AvailabilityMode } from '../../src/server/grpc/gen/maintenance_pb.js';
 import { Database } from '../support/database.ts';
+import { MaintenanceClient } from '../support/grpc/client.ts';
 import { killHost } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { CONTROL, createNetwork, cut, HOSTS, heal, isolated, onHost } from '../support/namespaces.ts';

@@ -12,7 +12,7 @@ import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../src/base/secret.ts';
 import { ApiClient, type ApiObject, objectPath } from '../../src/cli/client.ts';
 import { type StatusRow, statusOf } from '../../src/cli/rows.ts';
-import { freePort } from '../../src/engine/testing/freePort.ts';
+import { freePort } from './engine/freePort.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));

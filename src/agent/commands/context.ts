@@ -1,6 +1,6 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
-import type { CommandOutcome, Login, MemberSnapshot } from '../../clusters/snapshot.ts';
+import type { CommandOutcome, Login, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
 import { type ClientPool, codeOf, dropClient, endpointOf, openClient, refusal } from '../mongo.ts';
 import { type Refusal, refused } from './refusals.ts';
 

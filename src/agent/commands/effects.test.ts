@@ -2,10 +2,10 @@
 import { createServer, type Server } from 'node:net';
 import { type Document, MongoNetworkError, MongoServerError, MongoServerSelectionError } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import { manualClock } from '../../channel/testing/clock.ts';
-import type { ConfigMember, ReplSetConfig } from '../../clusters/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../clusters/snapshot.ts';
+import type { ConfigMember, ReplSetConfig } from '../../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 

@@ -1,8 +1,8 @@
 /** `replSetInitiate`, once in a set's life (S6). */
 
 import { BSON, type Document } from 'mongodb';
-import type { ReplSetConfig } from '../../clusters/facts.ts';
-import type { CommandOutcome } from '../../clusters/snapshot.ts';
+import type { ReplSetConfig } from '../../mongodb/plan/facts.ts';
+import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
 import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
 import { probe } from '../peers.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';

@@ -1,8 +1,8 @@
 import { type Document, MongoNetworkError } from 'mongodb';
 import { expect, test } from 'vitest';
+import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import { manualClock } from '../../channel/testing/clock.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../clusters/snapshot.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 

@@ -1,8 +1,8 @@
 /** Runs one command within its time limit. */
 
 import type { Millis } from '../../base/units.ts';
-import type { CommandOutcome, MemberCommand } from '../../clusters/snapshot.ts';
 import type { Clock } from '../../engine/ports.ts';
+import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { rotateCertificates } from './certificates.ts';
 import { type CommandContext, tryLogin } from './context.ts';

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
+import { checksumLine, releaseArchive, type Site, startSite } from '../../../test/support/agent/site.ts';
 import { DEFAULT_VERSION } from '../../model/index.ts';
-import { type Scratch, scratch } from '../testing/scratch.ts';
-import { checksumLine, releaseArchive, type Site, startSite } from '../testing/site.ts';
 import { Installer } from './installer.ts';
 import { type InstallFlags, MONGODB, mongodbInstaller } from './mongodb.ts';
 import { communitySource, perconaPlatform, perconaSource } from './vendor.ts';

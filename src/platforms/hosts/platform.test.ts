@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../engine/testing/clock.ts';
-import { FakeFleet } from '../../engine/testing/fleet.ts';
-import { describePlatform } from '../conformance.ts';
+import { ManualClock } from '../../../test/support/engine/clock.ts';
+import { FakeFleet } from '../../../test/support/engine/fleet.ts';
+import { describePlatform } from '../../../test/support/platforms/conformance.ts';
 import { HostsPlatform } from './platform.ts';
 
 describePlatform('hosts', async () => {

@@ -5,8 +5,8 @@
  */
 import { BelayError } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
-import type { Capabilities, OperationFacts, ServiceFacts, ServiceSpec } from '../../clusters/index.ts';
 import type { Agents, Fence, HostOperation, Platform, Proviso } from '../../engine/ports.ts';
+import type { Capabilities, OperationFacts, ServiceFacts, ServiceSpec } from '../../mongodb/plan/index.ts';
 
 /** What machines offer: limits for processes, nothing that needs a router or a disk service in front (A4.9). */
 const CAPABILITIES: Capabilities = {

@@ -1,0 +1,83 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { PlayedFleet, playedSet, quiet } from '../../../test/support/maintenance/played.ts';
+import { HOSTS, host, member, stage, states, task } from '../../../test/support/maintenance/stage.ts';
+import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import { Confirmation, Unconfirmed } from './confirmation.ts';
+import { LiveFleet } from './fleet.ts';
+import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS } from './limits.ts';
+import { Authority } from './service.ts';
+
+const HEALTHY: FreshHealth = { healthy: true, primary: false };
+
+/** A replica set whose status says that all members are healthy, whatever an observation finds. */
+class ObservedFleet extends PlayedFleet {
+  readonly health = new Map(['a-0', 'a-1', 'a-2'].map((name) => [name, HEALTHY]));
+  answered: Promise<void> = Promise.resolve();
+  observations = 0;
+
+  async observe(): Promise<ReadonlyMap<string, FreshHealth>> {
+    this.observations++;
+    await this.answered;
+    return new Map(this.health);
+  }
+}
+
+async function open() {
+  const { store, clock } = stage();
+  const source = new ObservedFleet({ 'mongodb/default/a': playedSet('a', HOSTS) });
+  const authority = new Authority({ store, clock, log: quiet, source });
+  await authority.open();
+  onTestFinished(() => authority.close());
+  return { authority, source, clock };
+}
+
+test('S13 no request is granted while a fresh observation misses another voter', async () => {
+  const { authority, source } = await open();
+  source.health.delete('a-2');
+  expect(states(await authority.create(task('dry', ['h1'], { dryRun: true }), undefined))).toEqual([
+    'h1 PENDING',
+  ]);
+  expect((await authority.acquire(member('a-1'))).kind).toBe('refused');
+  await authority.release(member('a-1').id);
+  expect(states(await authority.create(task('t', ['h1']), undefined))).toEqual(['h1 PENDING']);
+  source.health.set('a-2', { healthy: false, primary: false });
+  expect(states(await authority.refresh('t'))).toEqual(['h1 PENDING']);
+  source.health.set('a-2', HEALTHY);
+  expect(states(await authority.refresh('t'))).toEqual(['h1 PERFORMED']);
+});
+
+test('S3 a member that has just been elected steps down first', async () => {
+  const { authority, source } = await open();
+  source.health.set('a-1', { healthy: true, primary: true });
+  const reply = await authority.create(task('t', ['h1'], { stepDown: true }), undefined);
+  expect(reply.groups.flat()[0]?.refusal?.reason).toBe('PrimaryStepsDown');
+});
+
+test('a slow observation delays no other request, and a lock granted meanwhile counts', async () => {
+  const { authority, source } = await open();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  source.answered = promise;
+  const slow = authority.create(task('slow', ['h1']), undefined);
+  expect(states(await authority.create(task('forced', ['h0'], { mode: 'force' }), undefined))).toEqual([
+    'h0 PERFORMED',
+  ]);
+  resolve();
+  expect(states(await slow)).toEqual(['h1 PENDING']);
+  await authority.refresh('slow');
+  expect(source.observations).toBe(1);
+});
+
+test('an expired observation is repeated a bounded number of times; then the members are unknown', async () => {
+  const { source, clock } = await open();
+  let now = 0;
+  const confirmation = new Confirmation(source, { now: () => now, at: (time, call) => clock.at(time, call) });
+  const live = new LiveFleet(source);
+  live.refresh(now);
+  for (let round = 0; round <= CONFIRMATION_ROUNDS; round++) {
+    expect(() => confirmation.require(live.fleet, [{ action: host('h1') }])).toThrow(Unconfirmed);
+    await confirmation.observe();
+    now += CONFIRMATION_AGE + 1;
+  }
+  confirmation.require(live.fleet, [{ action: host('h1') }]);
+  expect(confirmation.nodes(live).map((node) => node.state)).toEqual(['unknown', 'unknown', 'unknown']);
+});

@@ -1,0 +1,86 @@
+/**
+ * Confirms the health of managed databases before a lock on them is granted. A status follows a partition only after
+ * heartbeats time out. So a decision that would grant is abandoned, the affected databases are observed, and the decision
+ * is made again with the result. Observing happens between decisions, so a silent host delays no other request.
+ */
+import type { Millis } from '../../base/units.ts';
+import type { Clock } from '../../engine/ports.ts';
+import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import { type Action, type Fleet, type NodeSpec, resolve } from '../availability/index.ts';
+import type { LiveFleet } from './fleet.ts';
+import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS, OBSERVED_AT_ONCE } from './limits.ts';
+import type { FleetSource } from './ports.ts';
+
+/** Abandons a decision that needs an observation first. */
+export class Unconfirmed extends Error {}
+
+/** The observations for one request. They are never shared: each must be newer than the request it confirms. */
+export class Confirmation {
+  readonly #source: FleetSource;
+  readonly #clock: Clock;
+  /** By database; null: not observed. */
+  readonly #health = new Map<string, ReadonlyMap<string, FreshHealth> | null>();
+  #expiresAt: Millis = Number.POSITIVE_INFINITY;
+  #rounds = 0;
+
+  constructor(source: FleetSource, clock: Clock) {
+    this.#source = source;
+    this.#clock = clock;
+  }
+
+  /** Throws `Unconfirmed` unless every managed database that these actions lock has just been observed. */
+  require(fleet: Fleet, granted: readonly { readonly action: Action }[]): void {
+    if (this.#source.observe === undefined || fleet.sets.length === 0) return;
+    const databases = granted.flatMap(({ action }) => databasesOf(fleet, action));
+    const missing =
+      this.#now() > this.#expiresAt ? databases : databases.filter((name) => !this.#health.has(name));
+    for (const name of missing) this.#health.set(name, null);
+    if (missing.length > 0) throw new Unconfirmed();
+  }
+
+  /** Observes every database required so far. */
+  async observe(): Promise<void> {
+    const queue = [...this.#health.keys()];
+    if (++this.#rounds > CONFIRMATION_ROUNDS) {
+      for (const name of queue) this.#health.set(name, null);
+      this.#expiresAt = Number.POSITIVE_INFINITY;
+      return;
+    }
+    const drain = async (): Promise<void> => {
+      for (let name = queue.pop(); name !== undefined; name = queue.pop())
+        this.#health.set(name, (await this.#source.observe?.(name)) ?? null);
+    };
+    await Promise.all(queue.slice(0, OBSERVED_AT_ONCE).map(drain));
+    this.#expiresAt = this.#now() + CONFIRMATION_AGE;
+  }
+
+  /** The observed nodes. A node is up only if its status and the observation both say so. */
+  nodes(live: LiveFleet): readonly NodeSpec[] {
+    return [...this.#health].flatMap(([database, health]) =>
+      (live.part(`mongodb/${database}`)?.nodes ?? []).map((node) => confirmed(node, health?.get(node.name))),
+    );
+  }
+
+  #now(): Millis {
+    return this.#clock.monotonic?.() ?? this.#clock.now();
+  }
+}
+
+function confirmed(node: NodeSpec, fresh: FreshHealth | undefined): NodeSpec {
+  const observed = fresh === undefined ? 'unknown' : fresh.healthy ? 'up' : 'down';
+  return {
+    ...node,
+    state: node.state === 'up' ? observed : node.state,
+    ...(fresh?.primary ? { role: 'PRIMARY' } : {}),
+  };
+}
+
+function databasesOf(fleet: Fleet, action: Action): readonly string[] {
+  const target = action.type === 'lock' ? resolve(fleet, action) : null;
+  if (target?.kind !== 'nodes') return [];
+  return target.nodes.flatMap((n) => {
+    const node = fleet.nodes[n];
+    // Only the nodes of a Topology have ids; their health is pushed.
+    return node?.cluster === undefined || node.id !== undefined ? [] : [node.cluster];
+  });
+}

@@ -1,0 +1,18 @@
+import type { Millis } from '../../base/units.ts';
+import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import type { FleetSpec } from '../availability/index.ts';
+
+/**
+ * Where the authority's picture of the fleet comes from: one part per topology or database. A part that has not changed is
+ * the same object as before, so that looking costs nothing when nothing happened.
+ */
+export interface FleetSource {
+  parts(now: Millis): ReadonlyMap<string, FleetSpec>;
+  /**
+   * Observes the members of a managed database (`namespace/name`) now, in bounded time. Members that do not answer are
+   * left out. A source whose parts are always current does not need it.
+   */
+  observe?(database: string): Promise<ReadonlyMap<string, FreshHealth>>;
+  /** Something changed; the parts are asked for when they are needed. */
+  onChange(listener: () => void): () => void;
+}

@@ -1,0 +1,29 @@
+/** Asks agents whether they are ready for a pending change of version or configuration. */
+
+import type { Agents, Clock } from '../../engine/ports.ts';
+import type { Desired, Observed, OperationFacts, State } from '../plan/index.ts';
+import { preflightsNeeded } from '../plan/planners/preflight.ts';
+import { OBSERVATION_LIMIT, within } from './within.ts';
+
+/** An unanswered request is `unknown`, which holds the rollout. */
+export function readPreflights(
+  { agents, clock }: { readonly agents: Agents; readonly clock: Clock },
+  state: State,
+  desired: Desired,
+): Promise<NonNullable<Observed['preflights']>> {
+  return Promise.all(
+    preflightsNeeded(state, desired).flatMap(({ host, inputs }) => {
+      const report = agents.host(host);
+      // Agents that do not report `installable` predate this request.
+      if (
+        agents.preflight === undefined ||
+        report?.connected !== true ||
+        report.facts.installable === undefined
+      )
+        return [];
+      return within(clock, OBSERVATION_LIMIT, 'preflight', agents.preflight(host, inputs))
+        .catch((): OperationFacts => ({ kind: 'unknown' }))
+        .then((facts) => ({ member: inputs.member, host, facts }));
+    }),
+  );
+}

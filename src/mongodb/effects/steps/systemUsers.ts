@@ -1,0 +1,73 @@
+/** Effects on the system users in the database. */
+
+import type { Effect } from '../../../engine/provider.ts';
+import { SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { type MemberCommand, oldestVersion, type Step, systemUsersHash } from '../../plan/index.ts';
+import { stagedPasswords } from '../names.ts';
+import { managedRoles, removedRoles, type SystemUsername, systemUser, USER_ADMIN } from '../users.ts';
+import { command, commandAs } from './commands.ts';
+import { invalidateRouterCaches } from './userCaches.ts';
+import { done, member, type Work } from './work.ts';
+
+export async function createFirstUser(work: Work, via: string): Promise<Effect> {
+  const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
+  const user = systemUser(USER_ADMIN, oldestVersion(work.state, work.desired), password);
+  return command(work, via, { kind: 'createFirstUser', user });
+}
+
+export async function reconcileSystemUsers(work: Work, via: string): Promise<Effect> {
+  const { desired, state, credentials } = work;
+  const users = await Promise.all(
+    SYSTEM_USERNAMES.map(async (name) =>
+      systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
+    ),
+  );
+  const as = await credentials.login(state.uid);
+  const set = state.replicaSets.find(({ name }) => name === member(work, via).replicaSet);
+  const what: MemberCommand = {
+    kind: 'reconcileUsers',
+    as,
+    roles: managedRoles(desired),
+    dropRoles: removedRoles(set?.usersHash ?? null, desired),
+    users,
+    drop: [],
+  };
+  const effect = await command(work, via, what, { usersHash: systemUsersHash({ desired, state }) });
+  if (set?.stage === 'ready') await refreshRouters(work, via, effect);
+  return effect;
+}
+
+/** Best effort: a router that misses the invalidation refreshes its cache by itself. */
+async function refreshRouters(work: Work, via: string, { outcome }: Effect): Promise<void> {
+  if (outcome.kind === 'done' && member(work, via).role === 'configServer')
+    await invalidateRouterCaches(work, via);
+}
+
+/** A13.4: one set; after a crash or a lost answer userAdmin itself may have the old password or the new one. */
+export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotateUsers' }>): Promise<Effect> {
+  const { desired, state, credentials } = work;
+  const version = oldestVersion(state, desired);
+  const users = await Promise.all(
+    step.users.map(async (name) => {
+      const user = name as SystemUsername;
+      const next =
+        (await credentials.stagedLogin(state.uid, user)) ?? (await credentials.login(state.uid, user));
+      return systemUser(user, version, next.password);
+    }),
+  );
+  const effect = await commandAs(work, step.via, USER_ADMIN, (as) => ({
+    kind: 'reconcileUsers',
+    as,
+    roles: [],
+    users,
+    drop: [],
+  }));
+  // A router may accept only the old userAdmin password, which the next step discards.
+  await refreshRouters(work, step.via, effect);
+  return effect;
+}
+
+export async function keepLogins({ credentials, state }: Work, users: readonly string[]): Promise<Effect> {
+  await credentials.keep(state.uid, users);
+  return { ...done({}), also: { secretPrefixesToDelete: [stagedPasswords(state.uid)] } };
+}

@@ -1,0 +1,128 @@
+/** Effects on the users that people declare. */
+import { BelayError } from '../../../base/error.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import type { StoredObject } from '../../../engine/ports.ts';
+import type { Effect } from '../../../engine/provider.ts';
+import { EXTERNAL_DB } from '../../../model/index.ts';
+import type { DesiredUser, State, Step, StepOutcome } from '../../plan/index.ts';
+import { USER_FINALIZER } from '../names.ts';
+import type { UserObject } from '../userObjects.ts';
+import { USER_ADMIN } from '../users.ts';
+import { commandAs, outcomeOf, runAs } from './commands.ts';
+import { invalidateRouterCaches, invalidateUserCache } from './userCaches.ts';
+import { done, type Work } from './work.ts';
+
+/** Creates or updates the user and publishes its connection string. Restrictions may forbid a login, so none is tried. */
+export async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>): Promise<Effect> {
+  const { desired, state, userSecrets } = work;
+  const { username, db, roles, passwordRef } = step.user;
+  const document = documentOf(work, step.user.uid);
+  const password = passwordRef === null ? null : await userSecrets.password(passwordRef);
+  if (password === null && db !== EXTERNAL_DB) {
+    throw new BelayError('UserPasswordMissing', `the password of ${username} is gone`, { retry: 'later' });
+  }
+  await holdUser(work, document.object);
+  const options = optionsToSend(state, step.user);
+  const unsupported = await checkAgent(work, step.via, Object.keys(step.user.options ?? {}));
+  if (unsupported !== null) return { outcome: unsupported };
+  const users = [{ user: username, db, password, roles, options }];
+  const answer = await runAs(work, step.via, USER_ADMIN, (as) => ({
+    kind: 'reconcileUsers',
+    as,
+    roles: [],
+    users,
+    drop: [],
+  }));
+  if (answer.kind !== 'done') return { outcome: withAdvice(outcomeOf(answer, {})) };
+  await userSecrets.publishConnection(document.object, desired, state);
+  const stale = await invalidateRouterCaches(work, step.via);
+  if (stale !== null) return { outcome: stale };
+  const former = state.users.find((u) => u.uid === step.user.uid);
+  const rows =
+    former === undefined
+      ? []
+      : await userSecrets.formerRows(document.object, former.connectionSecret ?? null);
+  return { ...done({}), also: { secretPrefixesToDelete: rows } };
+}
+
+/** Values that reset an option. Setting the password resets `mechanisms`. */
+const RESET = { authenticationRestrictions: [], customData: {} } as const;
+
+/** The declared options, and a reset of those that were removed. Options set outside Belay are left alone. */
+function optionsToSend(state: State, user: DesiredUser): Readonly<Record<string, unknown>> {
+  const former = state.users.filter((u) => u.uid === user.uid).flatMap((u) => u.options ?? []);
+  const resets = Object.entries(RESET).filter(([name]) => former.includes(name));
+  return { ...Object.fromEntries(resets), ...user.options };
+}
+
+/**
+ * An older agent would ignore the options and create the user without its restrictions. Agents gained
+ * `options` and `invalidateCache` together, so the harmless one serves as the probe.
+ */
+async function checkAgent(work: Work, via: string, options: readonly string[]): Promise<StepOutcome | null> {
+  if (options.length === 0) return null;
+  // Under the same step id, the agent would take the write that follows for a repeat of this command.
+  const answer = await invalidateUserCache({ ...work, stepId: `${work.stepId}/probe` }, via);
+  if (answer.kind !== 'done') return outcomeOf(answer, {});
+  if (answer.result['cacheInvalidated'] === true) return null;
+  const message = `the agent of ${via} does not support ${options.join(', ')}; upgrade Belay on its host`;
+  return { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' };
+}
+
+function withAdvice(outcome: StepOutcome): StepOutcome {
+  if (outcome.kind !== 'failed') return outcome;
+  const { code, message } = outcome;
+  if (code === 'RoleNotFound')
+    return {
+      ...outcome,
+      message: `${message}; correct spec.roles, or add the role to the database's spec.security.roles`,
+    };
+  if (/U_STRING|password.*empty/i.test(message))
+    return {
+      ...outcome,
+      code: 'PasswordRejected',
+      message: `SCRAM-SHA-256 does not allow this password (${message}); use one that is not empty and has no newline, control character or emoji`,
+    };
+  if (message.includes('authMechanisms'))
+    return {
+      ...outcome,
+      message: `${message}; correct spec.mechanisms, or the database's spec.security.authentication.modes`,
+    };
+  return outcome;
+}
+
+function documentOf(work: Work, uid: string): UserObject {
+  const document = work.reading.userObjects.find((user) => user.desired.uid === uid);
+  if (document !== undefined) return document;
+  throw new BelayError('NotFound', 'the MongoDBUser is gone', { retry: 'later' });
+}
+
+/** The document may not vanish while the database knows the user (B3.5). */
+async function holdUser(work: Work, user: StoredObject): Promise<void> {
+  const latest = await work.store.get(keyOf(user));
+  if (latest === null || latest.metadata.uid !== user.metadata.uid) {
+    throw new BelayError('NotFound', 'the MongoDBUser is gone', { retry: 'later' });
+  }
+  const { finalizers, deletionTimestamp, resourceVersion } = latest.metadata;
+  if (finalizers.includes(USER_FINALIZER)) return;
+  if (deletionTimestamp !== null) throw new BelayError('NotFound', 'the MongoDBUser is being deleted');
+  const held = await work.store.update(
+    keyOf(user),
+    { finalizers: [...finalizers, USER_FINALIZER] },
+    resourceVersion,
+  );
+  if (held !== null) work.informer.learn(held);
+}
+
+export async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
+  const drop = [{ user: step.username, db: step.db }];
+  const { outcome } = await commandAs(work, step.via, USER_ADMIN, (as) => ({
+    kind: 'reconcileUsers',
+    as,
+    roles: [],
+    users: [],
+    drop,
+  }));
+  if (outcome.kind !== 'done') return { outcome };
+  return { outcome: (await invalidateRouterCaches(work, step.via)) ?? outcome };
+}

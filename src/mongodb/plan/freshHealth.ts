@@ -1,0 +1,31 @@
+/** Applies the definition of health to observations made outside a reconcile. */
+import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { MemberFacts } from './facts.ts';
+import { isHealthy, stateOf, view } from './interpret.ts';
+import { plannedMember } from './state.ts';
+
+export interface FreshHealth {
+  readonly healthy: boolean;
+  readonly primary: boolean;
+}
+
+/** Health by member name. `facts` has one entry for each of `members`; a member with null is left out of the result. */
+export function freshHealth(
+  members: readonly MemberStatus[],
+  facts: readonly (MemberFacts | null)[],
+): ReadonlyMap<string, FreshHealth> {
+  const all = members.map(({ name, role, replicaSet = '', host, port }, i) => {
+    const group = {
+      name: replicaSet,
+      role: role === 'router' ? role : 'replicaSet',
+      shardIndex: null,
+    } as const;
+    const member = { ...plannedMember(group, i), name, address: host ?? null, port: port ?? null };
+    return view(member, { name, connected: true, observedAt: null, facts: facts[i] ?? null });
+  });
+  return new Map(
+    all
+      .filter((v) => v.facts !== null)
+      .map((v) => [v.member.name, { healthy: isHealthy(v, all), primary: stateOf(v) === 'PRIMARY' }]),
+  );
+}

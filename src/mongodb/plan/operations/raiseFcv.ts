@@ -1,0 +1,77 @@
+import { seriesOf } from '../../../model/index.ts';
+import { awaitsReport, fcvOf, notOfSeries } from '../planners/fcv.ts';
+import type { Scene } from '../planners/planner.ts';
+import type { OperationRequest, RunningOperation } from '../types.ts';
+import type { OperationRule, Progress } from './rule.ts';
+
+/**
+ * RaiseFCV (A8.5): never by itself, never down, and only when every deployed and every observed binary is of that series
+ * (S7). `planFcv` does it. While an upgrade is under way it waits for its end.
+ */
+export const RAISE_FCV: OperationRule = {
+  refuse: (scene, request) => {
+    const target = targetOf(scene, request);
+    if (!/^\d+\.\d+$/.test(target)) return `${target} is no feature compatibility version; write X.Y`;
+    const wanted = seriesOf(scene.desired.version) ?? '';
+    const known = knownFcv(scene);
+    if (known !== null && Number(target) < Number(known))
+      return `it is ${known} and does not go down to ${target}`;
+    if (target === wanted || deployed(scene).includes(target)) return null;
+    return `binaries of ${target} are needed everywhere, and spec.version is ${scene.desired.version}: upgrade first`;
+  },
+  waitFor: (scene, request) => {
+    const target = targetOf(scene, request);
+    const differs = notOfSeries(scene.all, target);
+    return differs === null ? null : `${target} needs binaries of ${target} everywhere: ${differs}`;
+  },
+  begin: (scene, request) => ({
+    begun: { members: [], work: { kind: 'RaiseFCV', version: targetOf(scene, request), told: [] } },
+    state: scene.state,
+  }),
+  progress: (scene, operation) => {
+    const version = versionOf(operation);
+    const raised = scene.state.replicaSets.every((set) => fcvOf(scene.all, set.name) === version);
+    const message = `the feature compatibility version is ${version}`;
+    return {
+      completed: [],
+      ended: raised ? { state: 'Succeeded', message } : withoutEffect(scene, operation),
+    };
+  },
+  // What was raised stays raised; nothing else is under way.
+  cancel: ({ state }) => state,
+  movesMembers: false,
+};
+
+const MAX_ATTEMPTS = 3;
+
+/** Fails the operation when the command keeps succeeding and a primary still reports another version. */
+function withoutEffect({ state, all, now }: Scene, { work }: RunningOperation): Progress['ended'] {
+  if (work.kind !== 'RaiseFCV' || work.told.length < MAX_ATTEMPTS || awaitsReport(work, now)) return null;
+  const set = state.replicaSets.find(({ name }) => (fcvOf(all, name) ?? work.version) !== work.version);
+  if (set === undefined) return null;
+  const message = `${set.name} still reports ${fcvOf(all, set.name)} after ${work.told.length} attempts to set ${work.version}; read its primary's mongod.log, upgrade any outdated agents, and run belay raise-fcv again`;
+  return { state: 'Failed', message };
+}
+
+const versionOf = ({ work }: RunningOperation): string => (work.kind === 'RaiseFCV' ? work.version : '');
+
+const deployed = ({ state }: Scene): readonly string[] => [
+  ...new Set(state.members.flatMap((m) => seriesOf(m.deployedVersion ?? '') ?? [])),
+];
+
+/** The lowest of all sets, as far as it is known. */
+function knownFcv({ state, all }: Scene): string | null {
+  const known = state.replicaSets.flatMap((set) => fcvOf(all, set.name) ?? []);
+  return known.sort((a, b) => Number(a) - Number(b))[0] ?? null;
+}
+
+/**
+ * By default that of the running binaries: also when the next series is asked for already and waits for this very step
+ * (FcvTooOld). When they have it, or differ, that of `spec.version`.
+ */
+function targetOf(scene: Scene, { spec }: OperationRequest): string {
+  if (spec.type === 'RaiseFCV' && spec.version !== undefined) return spec.version;
+  const wanted = seriesOf(scene.desired.version) ?? '';
+  const [running, ...others] = deployed(scene);
+  return running === undefined || others.length > 0 || knownFcv(scene) === running ? wanted : running;
+}

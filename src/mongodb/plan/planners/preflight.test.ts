@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import { desired, host, observed } from '../../../../test/support/plan/fixtures.ts';
+import { Play } from '../../../../test/support/plan/play.ts';
+import type { Plan } from '../decisions.ts';
+import type { OperationFacts } from '../facts.ts';
+import { advance } from '../learn.ts';
+import { plan } from '../plan.ts';
+import { initialState } from '../state.ts';
+import { preflightsNeeded } from './preflight.ts';
+
+test('a change is checked from the first observation on, unless the database is paused', () => {
+  const { state } = new Play(desired());
+  const mongodConfig = { setParameter: { notablescan: true } };
+  expect(preflightsNeeded(state, desired())).toEqual([]);
+  expect(preflightsNeeded(state, desired({ mongodConfig, paused: true }))).toEqual([]);
+  expect(preflightsNeeded(state, desired({ mongodConfig }))).toHaveLength(3);
+  expect(preflightsNeeded(state, desired({ version: '8.0.23' }))[0]?.inputs.version).toBe('8.0.23');
+});
+
+test.each<[OperationFacts, string]>([
+  [{ kind: 'unknown' }, 'OperationRunning'],
+  [{ kind: 'running', detail: 'installing' }, 'OperationRunning'],
+  [{ kind: 'failed', code: 'InstallFailed', message: '' }, 'NoExecutables'],
+  [{ kind: 'failed', code: 'SnapshotRejected', message: '' }, 'SnapshotRejected'],
+  [{ kind: 'succeeded', result: {} }, 'VersionChanged'],
+])('A1.7 the check of the last member decides about the first: %o gives %s', (facts, reason) => {
+  const play = new Play(desired({ version: '8.0.29-13' }));
+  const reading = { ...play.reading(), preflights: [{ member: 'orders-0', host: 'db1', facts }] };
+  const { act, blocks, waits } = plan(
+    reading,
+    desired(),
+    advance(play.state, desired(), reading, 1000),
+    1000,
+  );
+  expect(act?.because ?? blocks[0]?.by ?? waits[0]?.on).toBe(reason);
+});
+
+test('A1.7 placement waits for probes and spreads over hosts that can install the version', () => {
+  const place = (installable: readonly string[] | null): Plan => {
+    const reading = observed({ hosts: [host('a'), host('b', { executables: {}, installable })] });
+    return plan(
+      reading,
+      desired(),
+      advance({ ...initialState(desired()), credentialsReady: true }, desired(), reading, 0),
+      0,
+    );
+  };
+  const hosts = ({ act }: Plan): unknown =>
+    act?.steps.map((step) => step.kind === 'import' && step.placement.host);
+  expect(place(null).act).toBeNull();
+  expect(hosts(place(['8.0.29-13']))).toEqual(['a', 'b', 'a']);
+  expect(hosts(place(['8.0.23']))).toEqual(['a', 'a', 'a']);
+});

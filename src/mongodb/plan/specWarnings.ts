@@ -1,0 +1,82 @@
+/** Warnings about fields of a MongoDB spec that are accepted but have no effect, or only part of it. */
+import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../model/specRevision.ts';
+import { stable } from './snapshotInputs.ts';
+
+const MODES = 'spec.security.authentication.modes';
+const NO_CLASSES = 'has no effect on hosts, which have no storage classes';
+
+const when = (applies: boolean, path: string, message: string): readonly Warning[] =>
+  applies ? [{ path, message }] : [];
+
+/** Changes that do not reach existing members or users. */
+export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
+  const kept = 'members that have their place keep it; only new ones follow this';
+  const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
+  return [
+    ...when(before.port !== after.port, 'spec.port', kept),
+    ...when(stable(before.placement) !== stable(after.placement), 'spec.placement', kept),
+    ...when(
+      hasSha1(after) && !hasSha1(before),
+      MODES,
+      'a user whose password was set while SCRAM-SHA-1 was off cannot use it yet; change that password after the members have restarted',
+    ),
+  ];
+}
+
+export function remarks(spec: MongoDBSpec): readonly Warning[] {
+  const { tls, authentication } = spec.security;
+  return [
+    ...when(
+      !spec.persistent,
+      'spec.persistent',
+      'has no effect on hosts: data is kept on a volume all the same',
+    ),
+    ...when(spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
+    ...when(
+      spec.placement.spread === 'none',
+      'spec.placement.spread',
+      'none has no effect: members are always spread; to keep them together, name one host in spec.placement.hosts',
+    ),
+    ...when(
+      !authentication.modes.includes('SCRAM-SHA-256'),
+      MODES,
+      'SCRAM-SHA-256 stays enabled for every user with a password, because Belay’s system users need it',
+    ),
+    ...when(
+      tls.mode === 'disabled' && tls.additionalCertificateDomains.length > 0,
+      'spec.security.tls.additionalCertificateDomains',
+      'has no effect while spec.security.tls.mode is disabled',
+    ),
+    ...componentRemarks(spec),
+  ];
+}
+
+function componentRemarks(spec: MongoDBSpec): readonly Warning[] {
+  if (spec.type !== 'ShardedCluster') return [];
+  const { shard, configSrv, storage } = spec;
+  const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
+  return [
+    ...when(shard.storage.class !== undefined, 'spec.shard.storage.class', NO_CLASSES),
+    ...when(configSrv.storage.class !== undefined, 'spec.configSrv.storage.class', NO_CLASSES),
+    ...when(
+      overridden && storage.size !== DEFAULT_VOLUME_SIZE,
+      'spec.storage.size',
+      `has no effect: spec.shard.storage.size (${shard.storage.size}) and spec.configSrv.storage.size (${configSrv.storage.size}) override it`,
+    ),
+  ];
+}
+
+/** Status warnings for a spec that an earlier release admitted. */
+export function earlierRevisionWarnings(spec: MongoDBSpec): readonly string[] {
+  const listed = new Set<string>(spec.security.authentication.modes);
+  const extra = ['SCRAM-SHA-1', 'X509'].filter((mode) => !listed.has(mode));
+  return [
+    ...remarks(spec),
+    ...when(
+      extra.length > 0,
+      MODES,
+      `is not enforced yet: members also accept ${extra.join(' and ')}. The next spec change enforces it with a rolling restart (a single member needs spec.maintenance.interruption: Allowed); list every mechanism that clients use in that change`,
+    ),
+  ].map(({ path, message }) => `${path}: ${message}`);
+}

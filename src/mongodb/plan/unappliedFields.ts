@@ -1,0 +1,43 @@
+/** Status warnings about spec fields that are not in effect on running members. */
+import { enforcedMechanisms } from '../../model/mechanisms.ts';
+import { type MemberView, runsItsSnapshot } from './interpret.ts';
+import { pendingOplogSize, resizeObstacle } from './planners/oplog.ts';
+import { goalHash } from './snapshotInputs.ts';
+import { componentOf } from './topology.ts';
+import type { Desired, State } from './types.ts';
+
+/** One warning per cause, with the members that it affects. */
+export function unappliedFields(
+  desired: Desired,
+  state: State,
+  all: readonly MemberView[],
+): readonly string[] {
+  const affected = new Map<string, string[]>();
+  for (const view of all.filter((v) => v.member.stage === 'active' && runsItsSnapshot(v))) {
+    for (const warning of warningsOf(desired, state, view))
+      affected.set(warning, [...(affected.get(warning) ?? []), view.member.name]);
+  }
+  return [
+    ...(desired.earlierRevision?.warnings ?? []),
+    ...[...affected].map(([warning, names]) => `${warning} (${names.join(', ')})`),
+  ];
+}
+
+function warningsOf(desired: Desired, state: State, view: MemberView): readonly string[] {
+  const { member, facts } = view;
+  const warnings: string[] = [];
+  const upToDate = state.goal !== null && member.activated?.configHash === goalHash(state.goal, member.role);
+  const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member.role) ?? desired;
+  if (upToDate && enforcedMechanisms(mongodConfig) !== null && facts?.enforced?.authenticationModes !== true)
+    warnings.push(
+      `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run belay restart ${desired.name}`,
+    );
+  if ((cpus !== null || memoryBytes !== null) && facts?.enforced?.resourceLimits === false)
+    warnings.push(
+      'spec.resources: CPU and memory are not limited on hosts without systemd; memory still sizes the cache',
+    );
+  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
+  if (obstacle !== null)
+    warnings.push(`replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`);
+  return warnings;
+}

@@ -1,0 +1,175 @@
+/**
+ * Turns the version that a document asks for into an exact build, and records it in the stored `spec.version`. This happens at
+ * admission, or, for a database that was applied before any host offered a build, as soon as one does.
+ */
+import { BelayError, type Problem } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { type Informer, keyOf } from '../../engine/informer.ts';
+import type { Agents, Clock, Log, Store, StoredObject } from '../../engine/ports.ts';
+import {
+  type BuildChoice,
+  type BuildRequest,
+  chooseBuild,
+  DEFAULT_SERIES,
+  distributionOf,
+  type HostBuilds,
+  MONGODB_COM,
+  resolveVersion,
+  seriesOf,
+  type Warning,
+} from '../../model/index.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { knownStatus } from '../../mongodb/plan/index.ts';
+
+/** The version of the last `mongodb.com/v1` document. It tells a re-applied document from one with a new version. */
+const REQUESTED_VERSION = 'belay.dev/requested-version';
+/** How long admission waits for agents that are querying their installation sources. Shorter than the CLI's request timeout. */
+const PROBE_WAIT: Millis = 20 * SECOND;
+const RETRY_DELAY: Millis = 250;
+const PATH = 'spec.version';
+
+interface Deps {
+  readonly agents: Pick<Agents, 'hosts' | 'onChange'>;
+  readonly clock: Clock;
+}
+
+export interface VersionedDocument {
+  readonly document: unknown;
+  readonly problems?: readonly Problem[];
+  readonly warnings?: readonly Warning[];
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+/** The document with an exact version where one can be chosen. An invalid version is left for validation to report. */
+export async function withExactVersion(
+  deps: Deps,
+  document: unknown,
+  current: StoredObject | null,
+): Promise<VersionedDocument> {
+  if (!isMap(document) || document['kind'] !== 'MongoDB' || !isMap(document['spec'])) return { document };
+  const spec = document['spec'];
+  const request = requestOf(document, current);
+  if (request === null) return { document };
+  const { series, preferred } = request;
+  const choice = keepsBuild(request, current) ? null : await choose(deps, request, spec, current);
+  const chosen = choice?.kind === 'chosen' ? choice.version : undefined;
+  const sameSeries = seriesOf(request.current ?? '') === series;
+  // A substitute never replaces a running build of the same series.
+  const version = sameSeries && (chosen === undefined || chosen !== preferred) ? request.current : chosen;
+  const given = textAt(spec, 'version') ?? series;
+  const message = `${given} runs as ${version ?? 'the best available build'}, a build of series ${series} that the hosts offer`;
+  return {
+    document: { ...document, spec: { ...spec, version: version ?? series } },
+    problems: version === undefined && request.current !== undefined ? [unavailable(series)] : [],
+    warnings: preferred === undefined || version === given ? [] : [{ path: PATH, message }],
+    annotations: preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred },
+  };
+}
+
+/** Null when there is nothing to choose. In `mongodb.com/v1`, a Community or Enterprise release is only a preference. */
+function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
+  const recorded = textAt(stored, 'spec', 'version') ?? DEFAULT_SERIES;
+  const current = distributionOf(recorded) === undefined ? undefined : recorded;
+  const isConverted = document['apiVersion'] === MONGODB_COM;
+  const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
+  if (typeof given !== 'string') return null;
+  const preferred = isConverted ? preferenceOf(given) : undefined;
+  const parsed = resolveVersion(preferred ?? given);
+  if (parsed.kind === 'refused' || (parsed.kind === 'exact' && preferred === undefined)) return null;
+  return { series: parsed.series, preferred, current };
+}
+
+const preferenceOf = (version: string): string | undefined =>
+  /^(\d+\.\d+\.\d+)(-\D.{0,30})?$/.exec(version)?.[1];
+
+/** Re-applying a document changes no binary. An object without the annotation counts as re-applied. */
+function keepsBuild({ series, preferred, current }: BuildRequest, stored: StoredObject | null): boolean {
+  if (seriesOf(current ?? '') !== series) return false;
+  return (
+    preferred === undefined || preferred === (stored?.metadata.annotations[REQUESTED_VERSION] ?? preferred)
+  );
+}
+
+const unavailable = (series: string): Problem => ({
+  path: PATH,
+  message: `no connected host of this database has or can install a build of series ${series}; run belay install ${series} on its hosts, then apply again`,
+});
+
+async function choose(
+  { agents, clock }: Deps,
+  request: BuildRequest,
+  spec: Loose,
+  stored: StoredObject | null,
+): Promise<BuildChoice> {
+  const deadline = clock.now() + PROBE_WAIT;
+  for (;;) {
+    const choice = chooseBuild(request, hostBuilds(agents, spec, stored));
+    if (choice.kind !== 'probing' || clock.now() >= deadline) return choice;
+    await new Promise<void>((resolve) => clock.at(clock.now() + RETRY_DELAY, resolve));
+  }
+}
+
+/** The builds of the hosts that run the database's members or, before it has any, of the hosts that its placement allows. */
+function hostBuilds(agents: Deps['agents'], spec: Loose, stored: StoredObject | null): readonly HostBuilds[] {
+  const used = (knownStatus(stored?.status)?.members ?? []).flatMap(({ hostName }) => hostName ?? []);
+  const names: readonly unknown[] = used.length > 0 ? used : listAt(spec, 'placement', 'hosts');
+  return agents
+    .hosts()
+    .filter(({ connected, facts }) => connected && (names.length === 0 || names.includes(facts.name)))
+    .map(({ facts: { executables, installable = [] } }) => ({
+      installed: (executables['mongod'] ?? []).filter(
+        (version) => spec['type'] !== 'ShardedCluster' || executables['mongos']?.includes(version),
+      ),
+      installable,
+    }));
+}
+
+interface ResolverDeps extends Deps {
+  readonly informer: Pick<Informer, 'onChange'>;
+  readonly store: Store;
+  readonly log: Log;
+}
+
+/** Resolves stored databases whose version is still a series. Call it before the informer opens. Returns a function that stops it. */
+export function resolveStoredVersions(deps: ResolverDeps): () => void {
+  const unresolved = new Map<string, StoredObject>();
+  let cancel: (() => void) | null = null;
+  const schedule = (delay: Millis): void => {
+    if (unresolved.size === 0) return;
+    cancel ??= deps.clock.at(deps.clock.now() + delay, async () => {
+      cancel = null;
+      for (const object of [...unresolved.values()]) if (!(await record(deps, object))) schedule(5 * SECOND);
+    });
+  };
+  const stopObjects = deps.informer.onChange(({ before, after }) => {
+    if (before !== null) unresolved.delete(before.metadata.uid);
+    if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null) return;
+    if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series') return;
+    unresolved.set(after.metadata.uid, after);
+    schedule(RETRY_DELAY);
+  });
+  const stopAgents = deps.agents.onChange(({ kind }) => kind === 'host' && schedule(RETRY_DELAY));
+  return () => {
+    stopObjects();
+    stopAgents();
+    unresolved.clear();
+    cancel?.();
+  };
+}
+
+/** False when the store failed. After a conflict, the informer delivers the newer object. */
+async function record({ agents, store, log }: ResolverDeps, object: StoredObject): Promise<boolean> {
+  const { name, annotations, resourceVersion } = object.metadata;
+  const spec = mapAt(object, 'spec');
+  const request = { series: String(spec['version']), preferred: annotations[REQUESTED_VERSION] };
+  const choice = chooseBuild(request, hostBuilds(agents, spec, object));
+  if (choice.kind !== 'chosen') return true;
+  try {
+    await store.update(keyOf(object), { spec: { ...spec, version: choice.version } }, resourceVersion);
+    return true;
+  } catch (error) {
+    if (error instanceof BelayError && ['Conflict', 'NotFound'].includes(error.code)) return true;
+    log.warn('could not record the version of a database', { name, error: String(error) });
+    return false;
+  }
+}

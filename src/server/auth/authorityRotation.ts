@@ -1,0 +1,300 @@
+/**
+ * Rotates the control-plane CA or a database's CA. A user starts a rotation and confirms that clients have the new bundle.
+ * Members follow through their planner and agents through the channel. The phase is stored with the CA, so any control
+ * plane can continue a rotation.
+ */
+import { asBelayError, BelayError } from '../../base/error.ts';
+import { DAY, type Millis, SECOND } from '../../base/units.ts';
+import type { AgentServer } from '../../channel/index.ts';
+import type { Clock, Log, ObjectMetadata, Store, StoredObject } from '../../engine/ports.ts';
+import { DATABASE_CAS } from '../../mongodb/effects/names.ts';
+import { watchSealed } from '../../mongodb/effects/sealedWatch.ts';
+import {
+  type AuthorityHolder,
+  type AuthorityPhase,
+  CERTIFICATE_RENEWAL,
+  holdersOf,
+  lackingIn,
+  type State,
+} from '../../mongodb/plan/index.ts';
+import type { ReplaceableAuthority } from '../../security/ca.ts';
+import type { StoredDatabaseCas } from './databaseCas.ts';
+
+const POLL_INTERVAL: Millis = 5 * SECOND;
+/** Minimum length of a phase: every control plane has read it by then, and effects that started before it have ended. */
+export const AUTHORITY_SETTLES: Millis = 40 * SECOND;
+/** Maximum number of names in a list of the status. */
+const LISTED = 20;
+
+export interface AuthorityStatus {
+  readonly phase: AuthorityPhase;
+  /** Members and hosts that have not reached this phase. */
+  readonly waitsFor: readonly string[];
+  readonly waiting: number;
+  /** The next step may be taken: by a user in `introduced`, automatically in `switched`. */
+  readonly ready: boolean;
+  readonly notAfter: string;
+  /** `sha256:` fingerprint of the issuing CA. */
+  readonly fingerprint: string;
+  /** Databases that use the control-plane CA, as `namespace/name`. A database's status lists at most itself. */
+  readonly sharedWith: readonly string[];
+}
+
+export interface AuthorityRotationDeps {
+  /** The control-plane CA. */
+  readonly ca: ReplaceableAuthority;
+  readonly databaseCas: StoredDatabaseCas;
+  readonly store: Store;
+  readonly agents: Pick<AgentServer, 'host' | 'hosts' | 'renewIdentity'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called when the control-plane CA's bundle or issuer has changed. */
+  readonly changed: () => void;
+}
+
+type Database = Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'>;
+
+/** Methods with an optional database act on the control-plane CA without one. */
+export class AuthorityRotation {
+  readonly #deps: AuthorityRotationDeps;
+  readonly #renewing = new Set<string>();
+  /** Databases whose CA another control plane may have changed. */
+  readonly #stale = new Set<string>();
+  readonly #subscriptions: readonly (() => void)[];
+  #cancel: () => void = () => {};
+  #closed = false;
+  #warnedAt: Millis = 0;
+
+  constructor(deps: AuthorityRotationDeps) {
+    this.#deps = deps;
+    this.#subscriptions = [
+      deps.ca.onChange(() => {
+        deps.log.info('certificate authority', { phase: deps.ca.phase });
+        deps.changed();
+      }),
+      watchSealed({
+        ...deps,
+        prefix: DATABASE_CAS,
+        changed: (name) => this.#stale.add(name.split('/')[1] ?? ''),
+        ready: () => {},
+      }),
+    ];
+    this.#schedule();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#cancel();
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
+  }
+
+  #schedule(): void {
+    const { clock } = this.#deps;
+    if (this.#closed) return;
+    this.#cancel = clock.at(
+      clock.now() + POLL_INTERVAL,
+      () => void this.look().finally(() => this.#schedule()),
+    );
+  }
+
+  /** Takes the automatic steps of all rotations. A failure of one CA does not delay the others. */
+  async look(): Promise<void> {
+    const { databaseCas, log } = this.#deps;
+    const warn = (failure: unknown): void =>
+      log.warn('certificate authority', { error: asBelayError(failure).message });
+    await this.#advanceControlPlane().catch(warn);
+    for (const uid of new Set([...this.#stale, ...databaseCas.rotating()]))
+      await this.#advanceDatabase(uid).catch(warn);
+  }
+
+  async #advanceControlPlane(): Promise<void> {
+    const { ca, clock, log } = this.#deps;
+    await ca.refresh();
+    this.#renewAgents();
+    if (ca.authority.notAfter - clock.now() <= CERTIFICATE_RENEWAL && clock.now() - this.#warnedAt >= DAY) {
+      this.#warnedAt = clock.now();
+      const notAfter = new Date(ca.authority.notAfter).toISOString();
+      log.warn('the control-plane CA expires soon; run belay rotate ca', { notAfter });
+    }
+    if (ca.phase === 'switched' && this.#settled(ca) && (await this.status()).ready) await ca.retire();
+  }
+
+  async #advanceDatabase(uid: string): Promise<void> {
+    const { databaseCas } = this.#deps;
+    const ca = databaseCas.cached(uid) === null ? null : await databaseCas.read(uid);
+    this.#stale.delete(uid);
+    if (ca === this.#deps.ca || ca?.phase !== 'switched' || !this.#settled(ca)) return;
+    if (lackingIn(ca.authority, await this.#members(uid, '')).length === 0) await ca.retire();
+  }
+
+  #settled(ca: ReplaceableAuthority): boolean {
+    return this.#deps.clock.now() - ca.changedAt >= AUTHORITY_SETTLES;
+  }
+
+  /** Renews the certificate of each agent whose issuer or trust bundle is out of date. */
+  #renewAgents(): void {
+    const { ca, agents, log } = this.#deps;
+    for (const { facts, connected } of agents.hosts()) {
+      const { name, identity } = facts;
+      if (!connected || identity === undefined || this.#renewing.has(name)) continue;
+      if (lackingIn(ca.authority, [{ name, ...identity }]).length === 0) continue;
+      this.#renewing.add(name);
+      agents
+        .renewIdentity(name)
+        .catch((failure) => {
+          log.warn('agent keeps its certificate', { host: name, error: asBelayError(failure).message });
+        })
+        .finally(() => this.#renewing.delete(name));
+    }
+  }
+
+  async #members(uid: string, prefix: string): Promise<readonly AuthorityHolder[]> {
+    const state = (await this.#deps.store.loadState(uid))?.value as State | undefined;
+    return state === undefined ? [] : holdersOf(prefix, state);
+  }
+
+  /** A disconnected host delays the rotation, which would otherwise lock it out. */
+  async #hosts(): Promise<readonly AuthorityHolder[]> {
+    const { store, agents } = this.#deps;
+    const holders: AuthorityHolder[] = [];
+    for await (const { metadata } of allOf(store, 'Host')) {
+      const report = agents.host(metadata.name);
+      const identity = report?.connected ? report.facts.identity : undefined;
+      const why = !report?.connected
+        ? ' (not connected)'
+        : identity === undefined
+          ? ' (its agent is too old)'
+          : '';
+      const name = `host ${metadata.name}${why}`;
+      holders.push({ name, trust: identity?.trust ?? null, issuer: identity?.issuer ?? null });
+    }
+    return holders;
+  }
+
+  async #databases(matches: (ca: ReplaceableAuthority) => boolean): Promise<readonly Database[]> {
+    const { store, databaseCas } = this.#deps;
+    const found: Database[] = [];
+    for await (const { metadata } of allOf(store, 'MongoDB')) {
+      if (databaseCas.cached(metadata.uid) === null) await databaseCas.read(metadata.uid);
+      const ca = databaseCas.cached(metadata.uid);
+      if (ca !== null && matches(ca)) found.push(metadata);
+    }
+    return found;
+  }
+
+  async #caOf(database: Database | undefined): Promise<ReplaceableAuthority> {
+    const { ca, databaseCas } = this.#deps;
+    if (database === undefined) {
+      await ca.refresh();
+      return ca;
+    }
+    const found = await databaseCas.read(database.uid);
+    if (databaseCas.cached(database.uid) !== null) return found;
+    throw notReady(
+      `${database.name} has no certificate authority yet`,
+      `wait for it: belay wait mongodb ${argumentsOf(database)} --for Ready`,
+    );
+  }
+
+  async status(database?: Database): Promise<AuthorityStatus> {
+    const ca = await this.#caOf(database);
+    const databases = database === undefined ? await this.#databases((used) => used === ca) : [database];
+    const holders: AuthorityHolder[] = [];
+    for (const { uid, namespace } of databases) holders.push(...(await this.#members(uid, `${namespace}/`)));
+    if (database === undefined) holders.push(...(await this.#hosts()));
+    const lacking = lackingIn(ca.authority, holders);
+    const shared = ca === this.#deps.ca;
+    // A rotation of the control-plane CA is not a rotation of the database's own CA.
+    const phase = shared && database !== undefined ? 'stable' : ca.phase;
+    return {
+      phase,
+      waitsFor: lacking.slice(0, LISTED),
+      waiting: lacking.length,
+      ready: lacking.length === 0 && (phase === 'stable' || this.#settled(ca)),
+      notAfter: new Date(ca.authority.notAfter).toISOString(),
+      fingerprint: `sha256:${ca.authority.issuer}`,
+      sharedWith: shared ? databases.slice(0, LISTED).map((d) => `${d.namespace}/${d.name}`) : [],
+    };
+  }
+
+  /** Starts a rotation unless one is in progress. `NotReady` (later). */
+  async introduce(database?: Database): Promise<AuthorityStatus> {
+    const before = await this.status(database);
+    if (before.phase !== 'stable') return before;
+    if (!before.ready) throw waitingFor('the last replacement has not reached', before, database);
+    const ca = await this.#caOf(database);
+    if (database === undefined) await this.#refuseDuringSeparation();
+    if (database === undefined || ca !== this.#deps.ca) await ca.introduce();
+    else if (ca.phase === 'stable') await this.#deps.databaseCas.separate(database.uid);
+    else {
+      throw notReady(
+        `${database.name} uses the control-plane CA, which is being rotated`,
+        'finish that rotation first: belay rotate ca --clients-updated',
+      );
+    }
+    await this.look();
+    return this.status(database);
+  }
+
+  /** Clients of a database that is moving to its own CA may still rely on the control-plane bundle. */
+  async #refuseDuringSeparation(): Promise<void> {
+    const { ca } = this.#deps;
+    const [moving] = await this.#databases(
+      (own) => own !== ca && own.authority.issuer === ca.authority.issuer,
+    );
+    if (moving === undefined) return;
+    throw notReady(
+      `${moving.name} is moving from the control-plane CA to its own CA`,
+      `finish that rotation first: ${commandFor(moving)} --clients-updated`,
+    );
+  }
+
+  /** Makes the new CA the issuer. `NotReady` (later), `Refused` (never) if no rotation was started. */
+  async switchOver(database?: Database): Promise<AuthorityStatus> {
+    const before = await this.status(database);
+    if (before.phase === 'switched') return before;
+    if (before.phase === 'stable') {
+      throw new BelayError('Refused', 'no replacement of the certificate authority is under way', {
+        retry: 'never',
+        fix: `begin it: ${commandFor(database)}`,
+      });
+    }
+    if (!before.ready) throw waitingFor('the new authority is not trusted yet by', before, database);
+    await (await this.#caOf(database)).switchOver();
+    await this.look();
+    return this.status(database);
+  }
+}
+
+const argumentsOf = ({ namespace, name }: Database): string =>
+  namespace === 'default' ? name : `${name} -n ${namespace}`;
+
+const commandFor = (database: Database | undefined): string =>
+  database === undefined ? 'belay rotate ca' : `belay rotate ca ${argumentsOf(database)}`;
+
+const notReady = (message: string, fix: string): BelayError =>
+  new BelayError('NotReady', message, { retry: 'later', fix });
+
+function waitingFor(
+  what: string,
+  { waitsFor, waiting }: AuthorityStatus,
+  database: Database | undefined,
+): BelayError {
+  const names = waiting === 0 ? 'all control planes' : waitsFor.slice(0, 5).join(', ');
+  const more = waiting > 5 ? ` and ${waiting - 5} more` : '';
+  const hosts = database === undefined ? '; delete a host that is gone with belay delete host NAME' : '';
+  return notReady(
+    `${what} ${names}${more}`,
+    `run ${commandFor(database)} again when they are available${hosts}`,
+  );
+}
+
+async function* allOf(store: Store, kind: string): AsyncGenerator<StoredObject> {
+  let next: string | null = null;
+  do {
+    const query: { kind: string; continue?: string } = next === null ? { kind } : { kind, continue: next };
+    const page: Awaited<ReturnType<Store['list']>> = await store.list(query);
+    yield* page.items;
+    next = page.continue;
+  } while (next !== null);
+}

@@ -1,0 +1,170 @@
+/**
+ * Agent authentication. A certificate identifies a host only while its public key is recorded in the Host's status, so
+ * deleting the Host or joining again revokes every earlier certificate.
+ */
+import { createHash, X509Certificate } from 'node:crypto';
+import { asBelayError, BelayError } from '../../base/error.ts';
+import { DAY, type Millis, SECOND } from '../../base/units.ts';
+import type { CertificateAuthority, ObjectKey, Store, StoredObject } from '../../engine/ports.ts';
+import { BACKDATE } from '../../security/ca.ts';
+
+/** Agents renew their certificate in the last third of this time. */
+const CERTIFICATE_LIFE: Millis = 90 * DAY;
+/** OU of agent certificates. */
+const AGENT_UNIT = 'hosts';
+/** OU of agent certificates issued by Belay 0.1.0, which recorded no keys. */
+const LEGACY_UNIT = 'agents';
+/** Belay 0.1.0 signed a joining host's certificate just before it created the Host. */
+const LEGACY_JOIN_DELAY: Millis = 10 * SECOND;
+/** Renewals can overlap, and the agent may store the result of any of them. */
+const RECENT_KEYS = 3;
+const WRITE_ATTEMPTS = 10;
+
+interface AgentKey {
+  /** SHA-256 of the DER-encoded public key, in hex. */
+  readonly sha256: string;
+  readonly issuedAt: string;
+  readonly notAfter: string;
+}
+
+interface Deps {
+  readonly store: Store;
+  readonly ca: CertificateAuthority;
+}
+
+/** The keys that identify a host, oldest first. */
+export const agentKeysOf = (host: StoredObject): readonly AgentKey[] =>
+  (host.status as { agentKeys?: readonly AgentKey[] } | null)?.agentKeys ?? [];
+
+/** Returns the name of the host that a certificate identifies, or null. The caller has verified its chain. */
+export async function authenticateHost(store: Store, certificate: X509Certificate): Promise<string | null> {
+  const unit = subjectField(certificate, 'OU');
+  if (unit !== AGENT_UNIT && unit !== LEGACY_UNIT) return null;
+  const name = subjectField(certificate, 'CN');
+  const key = keyOf(certificate);
+  const host = await store.get(hostKey(name));
+  if (host === null) return null;
+  if (hasKey(host, key)) return name;
+  if (unit !== LEGACY_UNIT) return null;
+  const adopted = await updateKeys(store, name, (latest) => {
+    if (hasKey(latest, key)) return agentKeysOf(latest);
+    return isNewestKey(latest, key) ? [key] : null;
+  });
+  return adopted ? name : null;
+}
+
+/** A certificate that predates the Host, or a recorded key, belongs to an earlier host of that name. */
+function isNewestKey(host: StoredObject, key: AgentKey): boolean {
+  return (
+    Date.parse(key.issuedAt) >= Date.parse(host.metadata.creationTimestamp) - LEGACY_JOIN_DELAY &&
+    agentKeysOf(host).every((recorded) => recorded.issuedAt < key.issuedAt)
+  );
+}
+
+/** Certifies a joining host's key and makes it the host's only key. Creates the Host if necessary. */
+export async function enrollHost({ store, ca }: Deps, name: string, csrPem: string): Promise<string> {
+  const certificatePem = await sign(ca, name, csrPem);
+  const spec = { unschedulable: false, failureDomains: {} };
+  await store.create({ ...hostKey(name), spec }).catch((failure: unknown) => {
+    if (asBelayError(failure).code !== 'AlreadyExists') throw failure;
+  });
+  const key = keyOf(new X509Certificate(certificatePem));
+  if (!(await updateKeys(store, name, () => [key]))) throw revoked(name);
+  return certificatePem;
+}
+
+/** Certifies a connected agent's next key. The response can be lost, so the keys that the agent has stay valid. */
+export async function renewHost(
+  { store, ca }: Deps,
+  agent: {
+    /** The certificate that opened the connection. */
+    readonly certificate: X509Certificate;
+    /** Expiry of the certificate that the agent reports having on disk. */
+    readonly storedNotAfter: Millis | undefined;
+  },
+  csrPem: string,
+): Promise<string> {
+  const name = subjectField(agent.certificate, 'CN');
+  const connected = keyOf(agent.certificate);
+  const certificatePem = await sign(ca, name, csrPem);
+  const recorded = await updateKeys(store, name, (host) => {
+    if (!hasKey(host, connected)) return null;
+    const keys = [...agentKeysOf(host), keyOf(new X509Certificate(certificatePem))];
+    return keys.filter(
+      (key, index) =>
+        index >= keys.length - RECENT_KEYS ||
+        key.sha256 === connected.sha256 ||
+        Date.parse(key.notAfter) === agent.storedNotAfter,
+    );
+  });
+  if (!recorded) throw revoked(name);
+  return certificatePem;
+}
+
+/** Removes the state row of a deleted Host. */
+export async function forgetHost(store: Store, uid: string): Promise<void> {
+  const state = await store.loadState(uid);
+  if (state !== null) await store.commit({ state: { uid, version: state.version, value: null } });
+}
+
+/**
+ * Returns false if the Host does not exist or `change` returns null. Status writes are unconditional, so a counter in the
+ * Host's state row, written in the same transaction, detects concurrent updates.
+ */
+async function updateKeys(
+  store: Store,
+  name: string,
+  change: (host: StoredObject) => readonly AgentKey[] | null,
+): Promise<boolean> {
+  const key = hostKey(name);
+  const uid = (await store.get(key))?.metadata.uid;
+  if (uid === undefined) return false;
+  for (let attempt = 1; ; attempt++) {
+    const version = (await store.loadState(uid))?.version ?? 0;
+    const host = await store.get(key);
+    const agentKeys = host?.metadata.uid === uid ? change(host) : null;
+    if (agentKeys === null) return false;
+    try {
+      await store.commit({
+        state: { uid, version, value: { keyUpdates: version + 1 } },
+        status: [{ key, uid, value: { agentKeys } }],
+      });
+      return true;
+    } catch (failure) {
+      if (asBelayError(failure).code !== 'StateConflict' || attempt === WRITE_ATTEMPTS) throw failure;
+    }
+  }
+}
+
+async function sign(ca: CertificateAuthority, name: string, csrPem: string): Promise<string> {
+  const { certificatePem } = await ca.sign(csrPem, {
+    commonName: name,
+    organizationalUnit: AGENT_UNIT,
+    names: [],
+    usages: ['client'],
+    validForMillis: CERTIFICATE_LIFE,
+  });
+  return certificatePem;
+}
+
+const hostKey = (name: string): ObjectKey => ({ kind: 'Host', namespace: 'default', name });
+
+const hasKey = (host: StoredObject, key: AgentKey): boolean =>
+  agentKeysOf(host).some(({ sha256 }) => sha256 === key.sha256);
+
+const subjectField = (certificate: X509Certificate, field: 'CN' | 'OU'): string =>
+  new RegExp(`^${field}=(.+)$`, 'm').exec(certificate.subject)?.[1] ?? '';
+
+const keyOf = ({ publicKey, validFromDate, validToDate }: X509Certificate): AgentKey => ({
+  sha256: createHash('sha256')
+    .update(publicKey.export({ type: 'spki', format: 'der' }))
+    .digest('hex'),
+  issuedAt: new Date(validFromDate.getTime() + BACKDATE).toISOString(),
+  notAfter: validToDate.toISOString(),
+});
+
+const revoked = (name: string): BelayError =>
+  new BelayError('Refused', `host ${name} was deleted or has joined with another key`, {
+    retry: 'never',
+    fix: `start its agent with a new join token: belay host token ${name}`,
+  });

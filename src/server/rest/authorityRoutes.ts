@@ -1,0 +1,88 @@
+/** Routes about the certificate authority: the bundle to trust, and its replacement. */
+import { z } from 'zod';
+import type { ObjectMetadata } from '../../engine/ports.ts';
+import { getObject } from '../admission/objects.ts';
+import type { ApiDeps } from '../deps.ts';
+import type { Call, Json, Route } from './routes.ts';
+
+const STEP = z.strictObject({
+  step: z
+    .enum(['introduce', 'switch'])
+    .describe(
+      'introduce: make a new authority that is trusted besides · switch: it issues from now on; clients have the bundle',
+    ),
+});
+
+/** Routes of this file. */
+export function authorityRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
+  const tag = 'access';
+  return [
+    {
+      method: 'GET',
+      path: '/api/v1/ca',
+      id: 'readCertificateAuthority',
+      tag,
+      summary:
+        'The control-plane CA as PEM, two during a rotation. A database’s CA comes with its connection',
+      role: 'viewer',
+      answers: { 200: { description: 'caPem' } },
+      handle: () => ({ caPem: caPem() }),
+    },
+    ...rotationRoutes(deps, {
+      path: '/api/v1/ca/rotation',
+      id: 'CertificateAuthority',
+      tag,
+      subject: 'the control-plane CA',
+      database: async () => undefined,
+    }),
+    ...rotationRoutes(deps, {
+      path: '/api/v1/namespaces/{ns}/mongodb/{name}/ca/rotation',
+      id: 'DatabaseCertificateAuthority',
+      tag: 'MongoDB',
+      subject: 'a database’s CA',
+      database: async (call) => {
+        const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
+        return (await getObject(deps, key)).metadata;
+      },
+    }),
+  ];
+}
+
+interface RotationTarget extends Pick<Route, 'path' | 'id' | 'tag'> {
+  readonly subject: string;
+  readonly database: (call: Call) => Promise<ObjectMetadata | undefined>;
+}
+
+function rotationRoutes(
+  deps: ApiDeps,
+  { path, id, tag, subject, database }: RotationTarget,
+): readonly Route[] {
+  const base = { path, tag, answers: { 200: { description: 'phase, waitsFor, ready, sharedWith' } } };
+  return [
+    {
+      ...base,
+      method: 'GET',
+      id: `read${id}Rotation`,
+      summary: `Progress of the rotation of ${subject}`,
+      role: 'viewer',
+      handle: async (call) => deps.caRotation.status(await database(call)),
+    },
+    {
+      ...base,
+      method: 'POST',
+      id: `rotate${id}`,
+      summary: `Start a rotation of ${subject}, or make the new CA the issuer`,
+      role: 'admin',
+      body: {
+        check: STEP,
+        required: true,
+        types: ['application/json'],
+        schema: z.toJSONSchema(STEP, { io: 'input' }) as Json,
+      },
+      handle: async (call) =>
+        (call.body as z.infer<typeof STEP>).step === 'introduce'
+          ? deps.caRotation.introduce(await database(call))
+          : deps.caRotation.switchOver(await database(call)),
+    },
+  ];
+}
