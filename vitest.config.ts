@@ -14,7 +14,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'unit',
-          include: ['{src,test,scripts}/**/*.test.ts'],
+          include: ['{src,simulator,test,scripts}/**/*.test.ts'],
           exclude: WITH_SERVERS,
           testTimeout: 30_000,
           hookTimeout: 60_000,

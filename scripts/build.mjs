@@ -15,6 +15,7 @@ await build({
   input: {
     main: 'src/cli/main.ts',
     communityWorker: 'src/agent/install/communityWorker.ts',
+    yamlBody: 'src/server/rest/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',
     mongod: 'simulator/src/process/mongod.ts',
     mongos: 'simulator/src/process/mongos.ts',

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
-const ROOTS = ['src', 'test', 'scripts'];
+const ROOTS = ['src', 'simulator', 'test', 'scripts'];
 const TITLE =
   /\b(?:test|it|describe)(?:\.\w+)*(?:\([^)]*\))?\(\s*(?:'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"|`((?:[^`\\]|\\.)*)`)/g;
 const ID = /\b(?:[ABC]\d+\.\d+|[SL]\d{1,2}|[A-Z]{3}-\d{2})\b/g;

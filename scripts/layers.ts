@@ -10,7 +10,7 @@ export interface Room {
   readonly purpose: string;
 }
 
-const PURE = ['base', 'model', 'clusters', 'maintenance'];
+const PURE = ['base', 'model', 'mongodb/plan', 'maintenance/availability'];
 
 export const ROOMS: readonly Room[] = [
   { name: 'base', imports: [], pure: true, purpose: 'units, results, secrets, errors, seeded randomness' },
@@ -21,27 +21,27 @@ export const ROOMS: readonly Room[] = [
     purpose: 'the language: kinds, schemas, validation, converters',
   },
   {
-    name: 'clusters',
+    name: 'mongodb/plan',
     imports: ['base', 'model'],
     pure: true,
     purpose: 'the brain: planners, guard, preview, status',
   },
   {
-    name: 'maintenance',
-    imports: ['base', 'model', 'clusters'],
+    name: 'maintenance/availability',
+    imports: ['base', 'model', 'mongodb/plan'],
     pure: true,
     purpose: 'may this go down now: fleet, availability rules, limits, tasks',
   },
   { name: 'engine', imports: PURE, pure: false, purpose: 'ports, queue, leases, journal, executor' },
   {
-    name: 'authority',
+    name: 'maintenance/service',
     imports: [...PURE, 'engine'],
     pure: false,
     purpose: 'maintenance tasks and locks kept in the store, granted by one control plane at a time',
   },
   {
-    name: 'provider',
-    imports: [...PURE, 'engine', 'authority'],
+    name: 'mongodb/effects',
+    imports: [...PURE, 'engine', 'maintenance/service'],
     pure: false,
     purpose: 'readings and effects of one cluster through the ports',
   },
@@ -55,23 +55,16 @@ export const ROOMS: readonly Room[] = [
   { name: 'platforms', imports: [...PURE, 'engine'], pure: false, purpose: 'where services run: hosts' },
   { name: 'channel', imports: [...PURE, 'engine'], pure: false, purpose: 'the agent channel, both ends' },
   {
-    name: 'grpc',
-    imports: [...PURE, 'engine', 'authority', 'security'],
-    pure: false,
-    purpose: 'YDB’s maintenance service over gRPC',
-  },
-  {
     name: 'server',
     imports: [
       ...PURE,
       'engine',
-      'authority',
-      'provider',
+      'maintenance/service',
+      'mongodb/effects',
       'store',
       'security',
       'platforms',
       'channel',
-      'grpc',
     ],
     pure: false,
     purpose: 'REST and the control plane’s composition',
@@ -87,17 +80,5 @@ export const ROOMS: readonly Room[] = [
     imports: [...PURE, 'engine', 'store', 'security', 'channel', 'server', 'agent'],
     pure: false,
     purpose: 'verbs, tables, progress; up and demo',
-  },
-  {
-    name: 'simulator',
-    imports: ['base'],
-    pure: false,
-    purpose: 'the stand-in mongod: data, replication, wire, process',
-  },
-  {
-    name: 'world',
-    imports: [...PURE, 'engine', 'authority', 'provider', 'platforms', 'store', 'agent', 'simulator'],
-    pure: false,
-    purpose: 'the deterministic world: virtual time, faults, checkers, seeds',
   },
 ];

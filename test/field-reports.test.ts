@@ -31,7 +31,7 @@ const EXCUSED: Readonly<Record<string, string>> = {
 /** Ids in the titles of all tests, with the files they stand in. */
 function titled(): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
-  for (const root of ['src', 'test', 'scripts']) {
+  for (const root of ['src', 'simulator', 'test', 'scripts']) {
     for (const name of readdirSync(path.join(ROOT, root), { recursive: true, encoding: 'utf8' })) {
       if (!/\.test\.ts$|conformance\.ts$/.test(name)) continue;
       const file = path.join(root, name);
