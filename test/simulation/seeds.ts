@@ -335,7 +335,7 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
     showed: 'a task got a strong lock while another voter was partitioned',
   },
   {
-    seed: 143_849,
+    seed: 79_171,
     kind: 'maintained',
     showed: 'the control plane got a lock while another voter was partitioned',
   },

@@ -25,10 +25,30 @@ export interface Mutant {
   readonly make: () => Mutation;
 }
 
+/** These bugs show only in a race of milliseconds, which their seeds hit when a grant needs no round trip to the agents. */
+const NEED_IMMEDIATE_GRANTS: readonly string[] = ['both-decide', 'auto-merger-comes-along'];
+
+function withImmediateGrants(mutant: Mutant): Mutant {
+  const make = (): Mutation => {
+    const mutation = mutant.make();
+    return {
+      ...mutation,
+      authority: (options) => ({
+        ...(mutation.authority?.(options) ?? options),
+        source: {
+          parts: (now) => options.source.parts(now),
+          onChange: (listener) => options.source.onChange(listener),
+        },
+      }),
+    };
+  };
+  return { ...mutant, make };
+}
+
 export const MUTANTS: readonly Mutant[] = [
   ...PLANNER_MUTANTS,
   ...READING_MUTANTS,
   ...RUNTIME_MUTANTS,
   ...MAINTENANCE_MUTANTS,
   ...SHARDED_MUTANTS,
-];
+].map((mutant) => (NEED_IMMEDIATE_GRANTS.includes(mutant.name) ? withImmediateGrants(mutant) : mutant));

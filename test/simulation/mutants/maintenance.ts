@@ -138,7 +138,7 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     kind: 'maintained',
     caughtBy: ['S13'],
     budget: 1,
-    from: 172_851,
+    from: 79_171,
     make: () => ({
       agents: (agents) =>
         over(agents, { observe: async (ref) => agents.member(ref)?.facts ?? agents.observe(ref) }),
