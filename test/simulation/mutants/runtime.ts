@@ -86,7 +86,7 @@ export const RUNTIME_MUTANTS: readonly Mutant[] = [
     bug: 'an agent does not look whether the member it restarts leads by now',
     caughtBy: ['S3'],
     budget: 3,
-    from: 971483,
+    from: 680_645,
     make: () => ({ agentBugs: { stopsPrimaries: true } }),
   },
   {
