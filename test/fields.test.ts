@@ -18,7 +18,7 @@ import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
-import { placeAll } from '../src/mongodb/plan/planners/placement.ts';
+import { placeAll } from '../src/mongodb/plan/provisioning/placement.ts';
 import { admit } from '../src/server/admission/admission.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 

@@ -13,8 +13,8 @@ import {
   RENEW_CHECK,
 } from '../channel/index.ts';
 import type { Clock, Log } from '../engine/ports.ts';
-import { trustOf } from '../mongodb/plan/authority.ts';
 import type { HostIdentity } from '../mongodb/plan/facts.ts';
+import { trustOf } from '../mongodb/plan/tls/caRotation.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from './files.ts';
 import { JOIN_RETRY } from './limits.ts';
 

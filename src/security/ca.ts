@@ -13,7 +13,7 @@ import type {
   IssuedCertificate,
   Secrets,
 } from '../engine/ports.ts';
-import { type AuthorityPhase, trustOf } from '../mongodb/plan/authority.ts';
+import { type AuthorityPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
 import type { Authority } from '../mongodb/plan/types.ts';
 
 type Key = webcrypto.CryptoKey;

@@ -26,7 +26,7 @@ import {
   type State,
   serviceHostname,
 } from '../plan/index.ts';
-import { preflightsNeeded } from '../plan/planners/preflight.ts';
+import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import type { Credentials } from './credentials.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';

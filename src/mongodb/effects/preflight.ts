@@ -2,7 +2,7 @@
 
 import type { Agents, Clock } from '../../engine/ports.ts';
 import type { Desired, Observed, OperationFacts, State } from '../plan/index.ts';
-import { preflightsNeeded } from '../plan/planners/preflight.ts';
+import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 
 /** An unanswered request is `unknown`, which holds the rollout. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, running } from '../../../test/support/plan/fixtures.ts';
-import { placeAll } from './planners/placement.ts';
+import { placeAll } from './provisioning/placement.ts';
 import { initialState } from './state.ts';
 import { placementWarnings } from './statusWarnings.ts';
 import type { Observed } from './types.ts';

@@ -3,7 +3,6 @@
  * Unknown never agrees.
  */
 import type { Millis } from '../../base/units.ts';
-import { hasExpired } from './certificates.ts';
 import type { Step } from './decisions.ts';
 import type { ConfigMember } from './facts.ts';
 import {
@@ -24,14 +23,15 @@ import {
   views,
 } from './interpret.ts';
 import { MAX_VOTERS } from './limits.ts';
-import { notOfSeries } from './planners/fcv.ts';
-import { lostItsPort } from './planners/infrastructure.ts';
-import { healthyMajorities } from './planners/membership.ts';
-import { lostQuorum } from './planners/quorum.ts';
-import { heirOf, isDown } from './planners/rollout.ts';
-import { isIndispensable, leadsAlone, unwellBeside, votesWithout } from './planners/sparing.ts';
+import { healthyMajorities } from './membership/membership.ts';
+import { lostQuorum } from './membership/quorum.ts';
+import { lostItsPort } from './provisioning/infrastructure.ts';
+import { isIndispensable, leadsAlone, unwellBeside, votesWithout } from './rollout/availability.ts';
+import { notOfSeries } from './rollout/fcv.ts';
+import { heirOf, isDown } from './rollout/rollout.ts';
 import { goalHash, restartToken } from './snapshotInputs.ts';
 import { everyMember, losesItsRuntime, memberOf, pendingOf } from './state.ts';
+import { hasExpired } from './tls/certificates.ts';
 import { memberHost, untouched } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
 import { majorStep, newestRunOf } from './versions.ts';

@@ -6,7 +6,7 @@ import type { Step } from './decisions.ts';
 import { guard, type Refusal } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { foresee } from './preview.ts';
+import { foresee } from './preview/preview.ts';
 import { initialState, withMember } from './state.ts';
 import { startStep } from './steps.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from './types.ts';

@@ -1,6 +1,5 @@
 /** The provider's brain: pure decisions about one cluster. */
-export { type AuthorityHolder, type AuthorityPhase, holdersOf, lackingIn, trustOf } from './authority.ts';
-export { certificateNeed, takesOnline } from './certificates.ts';
+
 export type * from './decisions.ts';
 export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
 export { type Disruption, disruptionsOf, underWay } from './disruption.ts';
@@ -17,8 +16,7 @@ export { OPERATION_TYPES, operationIdle, operationRefusal, operationWait } from 
 export { loginsNow } from './operations/rotateUsers.ts';
 export { operationStatus } from './operations/status.ts';
 export { plan } from './plan.ts';
-export { oldestVersion, systemUsersHash, userHash } from './planners/users.ts';
-export { type Foreseen, foresee, type Preview, type PreviewStep, preview } from './preview.ts';
+export { type Foreseen, foresee, type Preview, type PreviewStep, preview } from './preview/preview.ts';
 export { recordOf } from './record.ts';
 export type * from './snapshot.ts';
 export {
@@ -34,7 +32,16 @@ export { changeRemarks, remarks } from './specWarnings.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './state.ts';
 export { causedByUs, knownStatus, type StatusInput, status } from './status.ts';
 export { applyOutcome, cancelStep, EFFORTS, startStep, targetOf } from './steps.ts';
+export {
+  type AuthorityHolder,
+  type AuthorityPhase,
+  holdersOf,
+  lackingIn,
+  trustOf,
+} from './tls/caRotation.ts';
+export { certificateNeed, takesOnline } from './tls/certificates.ts';
 export * from './topology.ts';
 export type * from './types.ts';
-export { enablesMechanism } from './userMechanisms.ts';
+export { enablesMechanism } from './users/mechanisms.ts';
+export { oldestVersion, systemUsersHash, userHash } from './users/users.ts';
 export { activeOverride } from './windows.ts';

@@ -2,7 +2,6 @@
 
 import { unreachable } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { presentsItsCertificate } from './certificates.ts';
 import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
@@ -17,9 +16,9 @@ import {
   runsItsSnapshot,
   views,
 } from './interpret.ts';
+import { learnReplacements } from './membership/replacements.ts';
 import { holdsMembership, learnOperations } from './operations/index.ts';
 import { learnRefusals } from './refusals.ts';
-import { learnReplacements } from './replacements.ts';
 import { trackResume } from './resume.ts';
 import { goalOf } from './snapshotInputs.ts';
 import {
@@ -35,6 +34,7 @@ import {
   withoutRetry,
   withReplicaSet,
 } from './state.ts';
+import { presentsItsCertificate } from './tls/certificates.ts';
 import {
   componentOf,
   type Group,
@@ -47,7 +47,7 @@ import {
   wantedMember,
 } from './topology.ts';
 import type { Desired, Goal, MemberState, Observed, PendingOperation, State } from './types.ts';
-import { learnScramSha1 } from './userMechanisms.ts';
+import { learnScramSha1 } from './users/mechanisms.ts';
 import { newestRunOf } from './versions.ts';
 
 /**

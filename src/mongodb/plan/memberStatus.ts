@@ -13,7 +13,7 @@ import {
   quorumOf,
 } from './interpret.ts';
 import { holderOf, maintenanceText } from './maintained.ts';
-import { withoutClock } from './planners/planner.ts';
+import { withoutClock } from './planner.ts';
 import { pendingOf } from './state.ts';
 import { isRouter, memberHost } from './topology.ts';
 import type { Desired, InMaintenance, MemberState, Observed, ReplicaSetState, State } from './types.ts';

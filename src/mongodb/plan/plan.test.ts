@@ -5,7 +5,7 @@ import type { TlsMode } from '../../model/index.ts';
 import { guard } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { preview } from './preview.ts';
+import { preview } from './preview/preview.ts';
 import { backoff, initialState } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
 import { connectionString } from './topology.ts';

@@ -4,15 +4,16 @@
  */
 
 import type { Millis } from '../../base/units.ts';
+import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
+import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
 import type { Decision, Plan } from './decisions.ts';
+import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
 import { asMaintenance } from './maintained.ts';
+import { planMembership, planRetirement } from './membership/membership.ts';
+import { planForcedReconfig } from './membership/quorum.ts';
 import { planSuspension } from './operations/suspension.ts';
-import { planFirstUser, planIdentity, planInitiate } from './planners/bootstrap.ts';
-import { planChangedBeforeBootstrap } from './planners/changes.ts';
-import { planFcv } from './planners/fcv.ts';
-import { planHandOver } from './planners/handOver.ts';
-import { planHealth } from './planners/health.ts';
+import { blocked, type Planner, type Scene } from './planner.ts';
 import {
   planCredentials,
   planDeploy,
@@ -21,19 +22,18 @@ import {
   planOtherPort,
   planPending,
   planStarting,
-} from './planners/infrastructure.ts';
-import { planLogins } from './planners/logins.ts';
-import { planMembership, planRetirement } from './planners/membership.ts';
-import { planOplog } from './planners/oplog.ts';
-import { planOwnership } from './planners/ownership.ts';
-import { blocked, type Planner, type Scene } from './planners/planner.ts';
-import { planForcedReconfig } from './planners/quorum.ts';
-import { planDeletion, planSuspend } from './planners/removal.ts';
-import { planRollout } from './planners/rollout.ts';
-import { planBalancer, planShards } from './planners/sharding.ts';
-import { planSystemUsers, planUsers, userWork } from './planners/users.ts';
-import { planVolumes } from './planners/volumes.ts';
+} from './provisioning/infrastructure.ts';
+import { planOwnership } from './provisioning/ownership.ts';
+import { planVolumes } from './provisioning/volumes.ts';
+import { planDeletion, planSuspend } from './removal/removal.ts';
+import { planFcv } from './rollout/fcv.ts';
+import { planOplog } from './rollout/oplog.ts';
+import { planRollout } from './rollout/rollout.ts';
+import { planHandOver } from './rollout/stepDown.ts';
+import { planBalancer, planShards } from './sharding/sharding.ts';
 import type { Desired, Observed, State } from './types.ts';
+import { planLogins } from './users/passwordRotation.ts';
+import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 
 /** In order: the first that acts wins; a barrier hides everything after it; other waits and blocks stand beside. */
 const PLANNERS: readonly (readonly [string, Planner])[] = [

@@ -8,7 +8,7 @@ import type { Plan, WaitReason } from './decisions.ts';
 import { views } from './interpret.ts';
 import { holderOf } from './maintained.ts';
 import { operationWait } from './operations/index.ts';
-import { type Scene, withoutClock } from './planners/planner.ts';
+import { type Scene, withoutClock } from './planner.ts';
 
 interface Bound {
   readonly limit: Millis;

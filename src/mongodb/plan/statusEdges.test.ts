@@ -6,7 +6,7 @@ import { GIB } from '../../base/units.ts';
 import type { Step } from './decisions.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { foresee } from './preview.ts';
+import { foresee } from './preview/preview.ts';
 import { snapshotInputs } from './snapshotInputs.ts';
 import { initialState } from './state.ts';
 import { status } from './status.ts';

@@ -1,6 +1,6 @@
 /** Warnings of the status about where members are, and about what is left of those that were replaced. */
 import { domainWarnings } from './failureDomains.ts';
-import { REMOVE_BY_HAND, strangeVolume } from './planners/ownership.ts';
+import { REMOVE_BY_HAND, strangeVolume } from './provisioning/ownership.ts';
 import { groupsOf, isSubstitute } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
 

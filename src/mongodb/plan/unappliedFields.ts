@@ -1,7 +1,7 @@
 /** Status warnings about spec fields that are not in effect on running members. */
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
 import { type MemberView, runsItsSnapshot } from './interpret.ts';
-import { pendingOplogSize, resizeObstacle } from './planners/oplog.ts';
+import { pendingOplogSize, resizeObstacle } from './rollout/oplog.ts';
 import { goalHash } from './snapshotInputs.ts';
 import { componentOf } from './topology.ts';
 import type { Desired, State } from './types.ts';

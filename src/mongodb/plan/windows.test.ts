@@ -5,7 +5,7 @@ import type { MongoDBStatus } from '../../model/index.ts';
 import { eventsFor } from './events.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { preview } from './preview.ts';
+import { preview } from './preview/preview.ts';
 import { status } from './status.ts';
 import type { State } from './types.ts';
 import { closedWindow, type DesiredWindow, windowAt } from './windows.ts';

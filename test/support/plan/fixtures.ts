@@ -8,7 +8,7 @@ import type {
   OwnerMarker,
   ServiceFacts,
 } from '../../../src/mongodb/plan/facts.ts';
-import { UNINITIATED } from '../../../src/mongodb/plan/previewRouters.ts';
+import { UNINITIATED } from '../../../src/mongodb/plan/preview/routers.ts';
 import { configFingerprint, goalOf } from '../../../src/mongodb/plan/snapshotInputs.ts';
 import { initialState } from '../../../src/mongodb/plan/state.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';

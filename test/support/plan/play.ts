@@ -1,15 +1,14 @@
 /** A set that plays along, for the tests of planners: steps work, members come back. */
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
-import { modelCertificate } from '../../../src/mongodb/plan/certificates.ts';
 import type { Step } from '../../../src/mongodb/plan/decisions.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/mongodb/plan/facts.ts';
 import { guard } from '../../../src/mongodb/plan/guard.ts';
 import { advance } from '../../../src/mongodb/plan/learn.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
-import { systemUsersHash } from '../../../src/mongodb/plan/planners/users.ts';
 import { activatedSnapshot } from '../../../src/mongodb/plan/snapshotInputs.ts';
 import { applyOutcome, startStep } from '../../../src/mongodb/plan/steps.ts';
+import { modelCertificate } from '../../../src/mongodb/plan/tls/certificates.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {
   ActivatedSnapshot,
@@ -22,6 +21,7 @@ import type {
   OperationRequest,
   State,
 } from '../../../src/mongodb/plan/types.ts';
+import { systemUsersHash } from '../../../src/mongodb/plan/users/users.ts';
 import { facts, running, seen } from './fixtures.ts';
 
 /** A set that plays along: steps work, members come back, the highest index of the healthy ones is elected. */

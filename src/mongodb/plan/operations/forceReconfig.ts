@@ -1,7 +1,7 @@
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
-import type { Scene } from '../planners/planner.ts';
-import { isReduced, type LostQuorum, lostQuorum } from '../planners/quorum.ts';
+import { isReduced, type LostQuorum, lostQuorum } from '../membership/quorum.ts';
+import type { Scene } from '../planner.ts';
 import { withMember } from '../state.ts';
 import { memberHost } from '../topology.ts';
 import type { OperationWork, State } from '../types.ts';

@@ -5,9 +5,9 @@
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { isHealthy, views } from '../interpret.ts';
-import type { Scene } from '../planners/planner.ts';
-import { needOf } from '../planners/rollout.ts';
-import { neverSpared } from '../planners/sparing.ts';
+import type { Scene } from '../planner.ts';
+import { neverSpared } from '../rollout/availability.ts';
+import { needOf } from '../rollout/rollout.ts';
 import { groupsOf } from '../topology.ts';
 import type {
   Desired,

@@ -5,7 +5,7 @@ import type { Step } from '../decisions.ts';
 import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { foresee } from '../preview.ts';
+import { foresee } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 import { applyOutcome } from '../steps.ts';
 import type { OperationRequest } from '../types.ts';

@@ -1,6 +1,6 @@
 import { seriesOf } from '../../../model/index.ts';
-import { awaitsReport, fcvOf, notOfSeries } from '../planners/fcv.ts';
-import type { Scene } from '../planners/planner.ts';
+import type { Scene } from '../planner.ts';
+import { awaitsReport, fcvOf, notOfSeries } from '../rollout/fcv.ts';
 import type { OperationRequest, RunningOperation } from '../types.ts';
 import type { OperationRule, Progress } from './rule.ts';
 

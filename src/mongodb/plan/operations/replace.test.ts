@@ -5,7 +5,7 @@ import type { ServiceFacts } from '../facts.ts';
 import { views } from '../interpret.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { preview } from '../preview.ts';
+import { preview } from '../preview/preview.ts';
 import { configServerList } from '../snapshotInputs.ts';
 import { withFailure, withMember } from '../state.ts';
 import { status } from '../status.ts';

@@ -10,9 +10,9 @@ import {
   runsItsSnapshot,
 } from '../interpret.ts';
 import { MAX_VOTERS } from '../limits.ts';
-import { conflict, strangeVolume } from '../planners/ownership.ts';
-import { placeAll } from '../planners/placement.ts';
-import type { Scene } from '../planners/planner.ts';
+import type { Scene } from '../planner.ts';
+import { conflict, strangeVolume } from '../provisioning/ownership.ts';
+import { placeAll } from '../provisioning/placement.ts';
 import { goalHash } from '../snapshotInputs.ts';
 import { memberOf, pendingOf, plannedMember, retryOf } from '../state.ts';
 import { isRouter, memberHost, placeOf, wantedMember } from '../topology.ts';

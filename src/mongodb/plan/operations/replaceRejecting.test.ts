@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { desired, host, ref, requested } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { advance } from '../learn.ts';
-import { preview } from '../preview.ts';
+import { preview } from '../preview/preview.ts';
 import { memberOf } from '../state.ts';
 import type { Desired, Observed } from '../types.ts';
 import { operationWait } from './index.ts';

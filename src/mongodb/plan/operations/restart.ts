@@ -1,5 +1,5 @@
-import type { Scene } from '../planners/planner.ts';
-import { neverSpared } from '../planners/sparing.ts';
+import type { Scene } from '../planner.ts';
+import { neverSpared } from '../rollout/availability.ts';
 import { restartToken } from '../snapshotInputs.ts';
 import type { OperationRequest, RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';

@@ -5,7 +5,7 @@ import { DAY } from '../../../base/units.ts';
 import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { preview } from '../preview.ts';
+import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
 import type { OperationRequest, State } from '../types.ts';
 

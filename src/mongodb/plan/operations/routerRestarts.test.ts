@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
-import { foresee } from '../preview.ts';
+import { foresee } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 import type { Desired } from '../types.ts';
 

@@ -1,7 +1,7 @@
 /** The last part of replacing a config server: the routers restart with the new list of config servers. */
 import type { Decision } from '../decisions.ts';
-import type { Scene } from '../planners/planner.ts';
-import { isUnderWay, lacksSnapshot, planRollout } from '../planners/rollout.ts';
+import type { Scene } from '../planner.ts';
+import { isUnderWay, lacksSnapshot, planRollout } from '../rollout/rollout.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 

@@ -1,4 +1,4 @@
-import type { Scene } from '../planners/planner.ts';
+import type { Scene } from '../planner.ts';
 import type { EndedOperation, OperationRequest, RunningOperation, State } from '../types.ts';
 
 /** What the record knows of an operation while it runs. */

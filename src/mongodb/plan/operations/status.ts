@@ -1,7 +1,7 @@
 import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../decisions.ts';
 import { views } from '../interpret.ts';
-import { type Scene, withoutClock } from '../planners/planner.ts';
+import { type Scene, withoutClock } from '../planner.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
 

@@ -1,5 +1,5 @@
-import type { Scene } from '../planners/planner.ts';
-import { act, type Planner, verdict } from '../planners/planner.ts';
+import type { Scene } from '../planner.ts';
+import { act, type Planner, verdict } from '../planner.ts';
 import type { RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 

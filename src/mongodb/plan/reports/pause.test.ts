@@ -4,7 +4,7 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { guard } from '../guard.ts';
 import { plan } from '../plan.ts';
-import { preview } from '../preview.ts';
+import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
 import type { Desired, Observed } from '../types.ts';
 

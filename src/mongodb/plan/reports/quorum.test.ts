@@ -5,7 +5,7 @@ import type { Step } from '../decisions.ts';
 import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { preview } from '../preview.ts';
+import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
 import type { Observed, OperationRequest } from '../types.ts';
 

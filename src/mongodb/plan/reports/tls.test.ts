@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { TlsMode } from '../../../model/index.ts';
-import { foresee } from '../preview.ts';
+import { foresee } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 
 const MODES: readonly TlsMode[] = ['disabled', 'allowTLS', 'preferTLS', 'requireTLS'];

@@ -1,0 +1,175 @@
+import { formatCount } from '../../../base/units.ts';
+import { noPrimary } from '../bootstrap/bootstrap.ts';
+import type { Decision, Plan, Step } from '../decisions.ts';
+import { primaryOf } from '../interpret.ts';
+import { UNCONFIRMED } from '../limits.ts';
+import { rotationUnderWay } from '../operations/rotateUsers.ts';
+import { act, blocked, isDue, type Planner, type Scene, soon, together, verdict, wait } from '../planner.ts';
+import { workingRouter } from '../sharding/routers.ts';
+import { stable } from '../snapshotInputs.ts';
+import { isUserAction, retryOf } from '../state.ts';
+import { connectionString } from '../topology.ts';
+import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
+
+/** The oldest binary among the members: what users and roles must fit while an upgrade is under way. */
+export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desired, 'version'>): string {
+  const deployed = state.members.flatMap((m) => (m.deployedVersion === null ? [] : [m.deployedVersion]));
+  return deployed.sort(byNumbers.compare)[0] ?? desired.version;
+}
+
+/** Made once: a comparison with options makes one of these for every call. */
+const byNumbers = new Intl.Collator('en', { numeric: true });
+
+/** Roles of the system users and the user's own roles, as one fingerprint; a change is applied by the next pass. */
+export const systemUsersHash = (scene: Pick<Scene, 'desired' | 'state'>): string =>
+  JSON.stringify({
+    schema: 1,
+    series: oldestVersion(scene.state, scene.desired).split('.')[0],
+    roles: scene.desired.roles,
+  });
+
+/**
+ * A5.2, A5.4, CRD-01: system users are made, and made again whenever an agent finds that its own login does not work.
+ * Transient failures wait and are tried again; wrong credentials need a person, since no login is left that could repair them.
+ */
+export const planSystemUsers: Planner = (scene) => {
+  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
+  // Made equal to what is kept they would lose the passwords that are on their way (A13.4).
+  if (rotationUnderWay(scene.state)?.begun === true && !rotationUnderWay(scene.state)?.kept) return null;
+  const decisions = together(
+    scene.state.replicaSets.filter((r) => r.stage !== 'bootstrap').map((set) => systemUsers(scene, set)),
+  );
+  const first = scene.state.replicaSets.some((r) => r.stage === 'users');
+  return verdict(decisions, first && decisions.some((d) => d !== null));
+};
+
+function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
+  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+  const primary = primaryOf(members);
+  const retry = retryOf(scene.state, 'reconcileSystemUsers', set.name);
+  const drift = primary?.database?.authenticated === false;
+  const due = set.stage === 'users' || set.usersHash !== systemUsersHash(scene) || drift || retry !== null;
+  if (!due) return null;
+  if (primary === null) return noPrimary(scene, set, members);
+  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, scene.now)) {
+    return blocked(
+      'CredentialRepairRequired',
+      'person',
+      retry.message,
+      `set the userAdmin password of ${set.name} back, or restore its secret; it is tried again at any change, at the latest in ten minutes`,
+    );
+  }
+  if (retry?.code === 'RoleRejected' && !isDue(retry, scene.now))
+    return blocked('Refused', 'spec', retry.message, 'correct the role in spec.security.roles');
+  if (retry !== null && !isDue(retry, scene.now))
+    return wait('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
+  const step: Step = { kind: 'reconcileSystemUsers', replicaSet: set.name, via: primary.member.name };
+  return act(
+    set.stage === 'users' ? 'UsersMissing' : 'UsersChanged',
+    [step],
+    `system users on ${primary.member.name}`,
+  );
+}
+
+/**
+ * What identifies an applied user: names, roles, the password's fingerprint, and where clients connect: a set that grew
+ * or changed its TLS mode gets its users' connection secrets written anew.
+ */
+export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desired'>): string =>
+  JSON.stringify([
+    user.username,
+    user.db,
+    [...user.roles].map((r) => `${r.db}.${r.role}`).sort(),
+    user.passwordFingerprint,
+    connectionString(cluster.state, cluster.desired),
+    // Only where there is one: users that were applied before stay applied.
+    ...(user.connectionSecret === undefined ? [] : [user.connectionSecret]),
+    ...(user.options === undefined ? [] : [stable(user.options)]),
+    ...(cluster.state.scramSha1 === true ? ['SCRAM-SHA-1'] : []),
+    // Dropping a role revokes it, so the user is applied again when one of its roles is removed or added.
+    ...user.roles
+      .filter((held) => cluster.desired.roles.some((r) => r.role === held.role && r.db === held.db))
+      .map((r) => `${r.db}.${r.role}`)
+      .sort(),
+  ]);
+
+/**
+ * MongoDBUser documents (B3, USR-08, USR-10): changed ones are applied; a changed name is a new user first and the old
+ * one dropped after; removed ones are dropped. Users nobody declared are never touched. A user that cannot
+ * be applied adds no wait or block to the plan: its own status reports the problem.
+ */
+export const planUsers: Planner = (scene) => {
+  if (
+    scene.desired.deleting !== null ||
+    scene.desired.suspend ||
+    scene.state.replicaSets.some((r) => r.stage !== 'ready')
+  )
+    return null;
+  const mayTry = (action: string, target: string): boolean => {
+    const retry = retryOf(scene.state, action, target);
+    return retry === null || isDue(retry, scene.now);
+  };
+  const changed = scene.observed.users.filter((u) => needsApply(scene, u) && mayTry('applyUser', u.uid));
+  const removed = drops(scene).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
+  if (changed.length + removed.length === 0) return null;
+  // A sharded cluster keeps its users on the config servers and speaks of them through its routers.
+  const door = scene.desired.sharded === null ? primaryOf(scene.all) : workingRouter(scene.all);
+  if (door === null) return verdict([noDoor(scene)], false);
+  const via = door.member.name;
+  const steps = [
+    ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, scene) })),
+    ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
+  ];
+  const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
+  return verdict([act(because, steps, formatCount(steps.length, 'user'))], false);
+};
+
+/** The plan's fields about MongoDBUsers. */
+export function userWork(
+  { state, now }: Scene,
+  decisions: readonly Decision[],
+): Pick<Plan, 'usersOnly' | 'retryAt'> {
+  const times = state.retries.filter((r) => isUserAction(r.action) && !isDue(r, now)).map((r) => r.nextTryAt);
+  const usersOnly =
+    decisions.length > 0 &&
+    decisions.every((d) => d.kind === 'act' && d.steps.every((step) => isUserAction(step.kind)));
+  return {
+    ...(usersOnly ? { usersOnly } : {}),
+    ...(times.length > 0 ? { retryAt: Math.min(...times) } : {}),
+  };
+}
+
+const noDoor = (scene: Scene): Decision =>
+  scene.desired.sharded === null
+    ? noPrimary(scene, scene.state.replicaSets[0]!, scene.all)
+    : wait('WaitingForRouter', soon(scene), 'users are changed when a router reaches the config servers');
+
+function needsApply(scene: Scene, user: DesiredUser): boolean {
+  if (user.deleting || user.skipped === true) return false;
+  if (user.passwordFingerprint === null && user.db !== '$external') return false;
+  // A failed attempt may have changed the user, even if the document has been reverted since.
+  if (retryOf(scene.state, 'applyUser', user.uid) !== null) return true;
+  const applied = scene.state.users.find(
+    (u) => u.uid === user.uid && u.username === user.username && u.db === user.db,
+  );
+  return applied?.hash !== userHash(user, scene);
+}
+
+function drops(scene: Scene): State['users'] {
+  return scene.state.users.filter((applied) => {
+    const wanted = scene.observed.users.find((u) => u.uid === applied.uid);
+    if (wanted === undefined || wanted.deleting) return true;
+    const renamed = wanted.username !== applied.username || wanted.db !== applied.db;
+    // The new name comes first, so that the application is never without a login.
+    return (
+      renamed &&
+      scene.state.users.some(
+        (u) =>
+          u.uid === wanted.uid &&
+          u.username === wanted.username &&
+          u.db === wanted.db &&
+          u.hash !== UNCONFIRMED,
+      )
+    );
+  });
+}
