@@ -22,8 +22,6 @@ const reports = parse(readFileSync(CASES, 'utf8')) as readonly Report[];
 
 /** Reports that cannot apply, each with its reason. */
 const EXCUSED: Readonly<Record<string, string>> = {
-  'TLS-06':
-    'certificates and authorities that people supply are refused at admission (spec.security.tls.certsSecretPrefix, spec.security.tls.ca), so there is no secret of theirs that could go missing',
   'DEL-09':
     'backups are refused at admission (spec.backup), so a deleted database has no snapshots to keep or to delete',
 };
