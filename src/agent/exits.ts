@@ -43,6 +43,9 @@ export function judgeExit(
       rejectsConfig: false,
       retry: true,
     };
+  // On a full disk, mongod cannot log the real cause and prints only this.
+  if (last.includes('Writing to log file failed'))
+    return { message: say('the disk of its log file is full or failing'), rejectsConfig: false, retry: true };
   switch (exit.code) {
     case 2:
       return { message: say('the options were refused'), rejectsConfig: true, retry: false };
