@@ -27,7 +27,7 @@ import {
 } from './protocol.ts';
 import { disconnected, Requests } from './requests.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
-import { misfit } from './shape.ts';
+import { decode, object, text } from './wire.ts';
 
 export class ControlPlaneLink {
   readonly url: string;
@@ -106,9 +106,7 @@ export class ControlPlaneLink {
       { csrPem },
       { timeoutMillis: LOOK_TIMEOUT, unanswered: 'later' },
     );
-    const { certificatePem, caPem } = (answer ?? {}) as Record<string, unknown>;
-    if (typeof certificatePem !== 'string' || typeof caPem !== 'string')
-      return misfit('renewal', 'a certificate');
+    const { certificatePem, caPem } = decode(object({ certificatePem: text, caPem: text }), answer, 'renew');
     return { certificatePem, caPem };
   }
 

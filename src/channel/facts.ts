@@ -1,7 +1,15 @@
-/** Checks of everything an agent may report: an agent is trusted with its own host, not with the control plane's memory. */
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+/** Schemas of the facts that an agent reports. */
+import { z } from 'zod';
+import type {
+  DatabaseFacts,
+  HostFacts,
+  MemberFacts,
+  OperationFacts,
+  ProcessFacts,
+  ServiceFacts,
+} from '../mongodb/plan/facts.ts';
 import type { CommandOutcome } from '../mongodb/plan/snapshot.ts';
-import * as is from './shape.ts';
+import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 
 const STATES = [
   'STARTUP',
@@ -16,136 +24,134 @@ const STATES = [
   'REMOVED',
 ] as const;
 
-const process = is.byKind({
-  absent: is.anything,
-  starting: is.object({ pid: is.number, since: is.number }),
-  running: is.object({ pid: is.number, since: is.number, adopted: is.truth }),
-  exited: is.object({
-    since: is.number,
-    exitCode: is.nullable(is.number),
-    signal: is.nullable(is.text),
-    failures: is.number,
-    nextStartAt: is.nullable(is.number),
-    message: is.text,
-    code: is.optional(is.text),
+const process = union<ProcessFacts>('kind', {
+  absent: object({}),
+  starting: object({ pid: number, since: number }),
+  running: object({ pid: number, since: number, adopted: flag }),
+  exited: object({
+    since: number,
+    exitCode: number.nullable(),
+    signal: text.nullable(),
+    failures: number,
+    nextStartAt: number.nullable(),
+    message: text,
+    code: text.exactOptional(),
   }),
 });
 
-const peer = is.object({
-  id: is.number,
-  host: is.text,
-  state: is.oneOf(...STATES),
-  healthy: is.truth,
-  lagMillis: is.nullable(is.number),
-  message: is.nullable(is.text),
+const peer = object({
+  id: number,
+  host: text,
+  state: z.enum(STATES),
+  healthy: flag,
+  lagMillis: number.nullable(),
+  message: text.nullable(),
 });
 
-const config = is.object({
-  _id: is.text,
-  version: is.number,
-  members: is.list(is.object({ _id: is.number, host: is.text, priority: is.number, votes: is.number }), 50),
+const config = object({
+  _id: text,
+  version: number,
+  members: list(object({ _id: number, host: text, priority: number, votes: z.literal([0, 1]) }), 50),
 });
 
-const database = is.byKind({
-  unreachable: is.object({ message: is.text }),
-  reachable: is.object({
-    binaryVersion: is.text,
-    featureCompatibilityVersion: is.nullable(is.text),
-    initiated: is.nullable(is.truth),
-    setName: is.nullable(is.text),
-    replicaSetId: is.nullable(is.text),
-    state: is.nullable(is.oneOf(...STATES)),
-    term: is.nullable(is.number),
-    writablePrimary: is.truth,
-    primary: is.nullable(is.text),
-    peers: is.list(peer, 50),
-    config: is.nullable(config),
-    initialSyncPercent: is.nullable(is.number),
-    authenticated: is.nullable(is.truth),
-    usersExist: is.nullable(is.truth),
+const database = union<DatabaseFacts>('kind', {
+  unreachable: object({ message: text }),
+  reachable: object({
+    binaryVersion: text,
+    featureCompatibilityVersion: text.nullable(),
+    initiated: flag.nullable(),
+    setName: text.nullable(),
+    replicaSetId: text.nullable(),
+    state: z.enum(STATES).nullable(),
+    term: number.nullable(),
+    writablePrimary: flag,
+    primary: text.nullable(),
+    peers: list(peer, 50),
+    config: config.nullable(),
+    initialSyncPercent: number.nullable(),
+    authenticated: flag.nullable(),
+    usersExist: flag.nullable(),
   }),
 });
 
-const member = is.object({
-  serviceId: is.text,
-  configVersion: is.number,
-  configError: is.nullable(is.text),
+const member = object({
+  serviceId: text,
+  configVersion: number,
+  configError: text.nullable(),
   process,
-  database: is.nullable(database),
-  certificate: is.nullable(is.object({ notAfter: is.number, fingerprint: is.text })),
-  volume: is.nullable(
-    is.object({
-      id: is.text,
-      totalBytes: is.number,
-      freeBytes: is.number,
-      usedBytes: is.optional(is.number),
-    }),
-  ),
-  newestRun: is.optional(is.nullable(is.text)),
-  enforced: is.optional(is.object({ authenticationModes: is.truth, resourceLimits: is.truth })),
+  database: database.nullable(),
+  certificate: object({ notAfter: number, fingerprint: text }).nullable(),
+  volume: object({
+    id: text,
+    totalBytes: number,
+    freeBytes: number,
+    usedBytes: number.exactOptional(),
+  }).nullable(),
+  newestRun: text.nullable().exactOptional(),
+  enforced: object({ authenticationModes: flag, resourceLimits: flag }).exactOptional(),
 });
 
-const host = is.object({
-  name: is.text,
-  address: is.text,
-  agentVersion: is.text,
-  os: is.text,
-  cpus: is.number,
-  memoryBytes: is.number,
-  diskTotalBytes: is.number,
-  diskFreeBytes: is.number,
-  fingerprint: is.nullable(is.text),
-  executables: is.record(is.list(is.text)),
-  installable: is.optional(is.nullable(is.list(is.text))),
-  labels: is.record(is.text),
-  identity: is.optional(is.object({ notAfter: is.number, issuer: is.nullable(is.text), trust: is.text })),
+const host = object({
+  name: text,
+  address: text,
+  agentVersion: text,
+  os: text,
+  cpus: number,
+  memoryBytes: number,
+  diskTotalBytes: number,
+  diskFreeBytes: number,
+  fingerprint: text.nullable(),
+  executables: z.record(text, list(text)),
+  installable: list(text).nullable().exactOptional(),
+  labels: z.record(text, text),
+  identity: object({ notAfter: number, issuer: text.nullable(), trust: text }).exactOptional(),
 });
 
-const operation = is.byKind({
-  running: is.object({ detail: is.text }),
-  succeeded: is.object({ result: is.map }),
-  failed: is.object({ code: is.text, message: is.text }),
-  cancelled: is.object({ message: is.text }),
-  unknown: is.anything,
+const operation = union<OperationFacts>('kind', {
+  running: object({ detail: text }),
+  succeeded: object({ result: opaque<Record<string, string | number>>() }),
+  failed: object({ code: text, message: text }),
+  cancelled: object({ message: text }),
+  unknown: object({}),
 });
 
-/** Owner marker as services and volumes carry it. */
-export const ownerShape = is.object({
-  installation: is.text,
-  clusterUid: is.text,
-  member: is.text,
-  hostname: is.text,
-  proof: is.text,
+export const owner = object({
+  installation: text,
+  clusterUid: text,
+  member: text,
+  hostname: text,
+  proof: text,
 });
 
-const service = is.object({
-  id: is.text,
-  hostname: is.text,
-  host: is.nullable(is.text),
-  kind: is.oneOf('runtime', 'volume'),
-  owner: is.nullable(ownerShape),
-  masked: is.truth,
-  deployed: is.truth,
-  port: is.nullable(is.number),
-  dataPath: is.nullable(is.text),
-  sizeBytes: is.nullable(is.number),
+const service = object({
+  id: text,
+  hostname: text,
+  host: text.nullable(),
+  kind: z.enum(['runtime', 'volume']),
+  owner: owner.nullable(),
+  masked: flag,
+  deployed: flag,
+  port: number.nullable(),
+  dataPath: text.nullable(),
+  sizeBytes: number.nullable(),
 });
 
-const outcome = is.byKind({
-  done: is.object({ result: is.map }),
-  refused: is.object({
-    code: is.nullable(is.number),
-    codeName: is.text,
-    message: is.text,
-    class: is.oneOf('transient', 'credentials', 'permanent'),
+const outcome = union<CommandOutcome>('kind', {
+  done: object({ result: opaque() }),
+  refused: object({
+    code: number.nullable(),
+    codeName: text,
+    message: text,
+    class: z.enum(['transient', 'credentials', 'permanent']),
   }),
-  unknown: is.object({ message: is.text }),
+  unknown: object({ message: text }),
 });
 
+/** Returns the value itself: the copy that zod makes has another field order. */
 const reader =
-  <T>(shape: is.Shape, name: string) =>
+  <T>(schema: z.ZodType<T>, name: string) =>
   (value: unknown): T => {
-    shape(value, name);
+    decode(schema, value, name);
     return value as T;
   };
 
@@ -155,13 +161,12 @@ export interface MemberItem {
   readonly facts: MemberFacts;
 }
 
-/** Each gives the value back when it has the right shape, else throws BelayError `ProtocolError`. */
 export const readMemberItem = reader<MemberItem>(
-  is.object({ clusterUid: is.nullable(is.text), facts: member }),
+  object({ clusterUid: text.nullable(), facts: member }),
   'member',
 );
 export const readMemberFacts = reader<MemberFacts>(member, 'member');
 export const readHostFacts = reader<HostFacts>(host, 'host');
 export const readOperationFacts = reader<OperationFacts>(operation, 'operation');
-export const readServices = reader<readonly ServiceFacts[]>(is.list(service), 'services');
+export const readServices = reader<readonly ServiceFacts[]>(list(service), 'services');
 export const readOutcome = reader<CommandOutcome>(outcome, 'outcome');

@@ -10,7 +10,7 @@ import type { AgentIdentity } from './client.ts';
 import { makeSigningRequest } from './csr.ts';
 import { JOIN_TIMEOUT, MAX_JOIN_BODY } from './limits.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
-import * as is from './shape.ts';
+import { decode, list, object, protocolError, text } from './wire.ts';
 
 export interface JoinRequest {
   readonly token: string;
@@ -36,7 +36,7 @@ export interface JoinOptions {
   readonly urls: () => readonly string[];
 }
 
-const joinShape = is.object({ token: is.text, hostName: is.text, csrPem: is.text });
+const joinRequest = object({ token: text, hostName: text, csrPem: text });
 /** Host names are certificate subjects, label values and file names. */
 const HOST_NAME = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
 
@@ -46,8 +46,7 @@ const HOST_NAME = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
  */
 export function createJoinHandler(options: JoinOptions): (body: unknown) => Promise<JoinAnswer> {
   return async (body) => {
-    joinShape(body, 'join');
-    const { token, hostName, csrPem } = body as JoinRequest;
+    const { token, hostName, csrPem } = decode<JoinRequest>(joinRequest, body, 'join');
     if (!HOST_NAME.test(hostName)) {
       throw new BelayError('Invalid', `"${hostName.slice(0, 80)}" is not a host name`, {
         retry: 'never',
@@ -55,7 +54,7 @@ export function createJoinHandler(options: JoinOptions): (body: unknown) => Prom
       });
     }
     if (!csrPem.includes('-----BEGIN CERTIFICATE REQUEST-----'))
-      is.misfit('join.csrPem', 'a certificate request');
+      throw protocolError('join.csrPem is not a certificate request');
     await options.redeem(token, hostName);
     const { certificatePem } = await options.sign(hostName, csrPem);
     return { certificatePem, caPem: options.caPem(), urls: options.urls() };
@@ -81,13 +80,12 @@ export async function joinHost(
   const { keyPem, csrPem } = await makeSigningRequest(options.hostName);
   const body: JoinRequest = { token: options.token.reveal(), hostName: options.hostName, csrPem };
   const answer = await call(new URL('/agent/v1/join', options.url), { body, ...(ca ? { ca } : {}) });
-  joinAnswer(answer, 'answer');
-  const { certificatePem, caPem, urls } = answer as JoinAnswer;
+  const { certificatePem, caPem, urls } = decode<JoinAnswer>(joinAnswer, answer, 'response');
   const identity = { host: options.hostName, keyPem, certificatePem, caPem };
   return { identity, urls: urls.length > 0 ? urls : [options.url] };
 }
 
-const joinAnswer = is.object({ certificatePem: is.text, caPem: is.text, urls: is.list(is.text) });
+const joinAnswer = object({ certificatePem: text, caPem: text, urls: list(text) });
 
 /** The authority over an unverified connection: only a certificate with the pinned fingerprint is believed. */
 async function fetchCa(url: string, fingerprint: string): Promise<string> {

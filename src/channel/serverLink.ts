@@ -10,7 +10,7 @@ import { type AgentMessage, decodeMessage, type Hello, type ServerMessage } from
 import { type AskOptions, Requests } from './requests.ts';
 import type { RenewedIdentity } from './server.ts';
 import { type FullState, type HostEntry, readHello } from './serverState.ts';
-import { misfit } from './shape.ts';
+import { decode, object, protocolError, text } from './wire.ts';
 
 export interface LinkOptions {
   readonly host: string;
@@ -99,7 +99,7 @@ export class AgentLink {
 
   #handle(message: AgentMessage): void {
     if (message.t === 'hello') this.#greet(message);
-    else if (!this.#greeted) misfit('the first message', 'a hello');
+    else if (!this.#greeted) throw protocolError('the first message is not a hello');
     else if (message.t === 'report') this.#options.changed(this.#options.entry()?.change(message) ?? []);
     else if (message.t === 'operation') this.#operation(message);
     else this.#requests.take(message);
@@ -113,8 +113,9 @@ export class AgentLink {
 
   #greet(message: Hello): void {
     const { host, controlPlane, changed, hello, log } = this.#options;
-    if (message.v !== PROTOCOL_VERSION) misfit('the protocol version', `${PROTOCOL_VERSION}`);
-    if (message.host.name !== host) misfit('host.name', 'the name of the certificate');
+    if (message.v !== PROTOCOL_VERSION)
+      throw protocolError(`the protocol version is not ${PROTOCOL_VERSION}`);
+    if (message.host.name !== host) throw protocolError('host.name is not the name of the certificate');
     const state = readHello(message);
     this.#cancelHello();
     this.#greeted = true;
@@ -125,9 +126,8 @@ export class AgentLink {
   }
 
   async #answer(method: string, params: unknown): Promise<unknown> {
-    if (method !== 'renew') return misfit('method', 'one this control plane knows');
-    const csrPem = (params as { csrPem?: unknown } | null)?.csrPem;
-    if (typeof csrPem !== 'string') return misfit('csrPem', 'a text');
+    if (method !== 'renew') throw protocolError('unknown method');
+    const { csrPem } = decode(object({ csrPem: text }), params, 'renew');
     return this.#options.renew(csrPem);
   }
 

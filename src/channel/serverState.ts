@@ -6,7 +6,7 @@ import type { HostFacts } from '../mongodb/plan/facts.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
 import type { AgentLink } from './serverLink.ts';
-import { misfit } from './shape.ts';
+import { protocolError } from './wire.ts';
 
 /** A hello, checked. */
 export interface FullState {
@@ -87,7 +87,8 @@ export class HostEntry {
     const changes: AgentChange[] = [];
     if (message.host) {
       const facts = readHostFacts(message.host);
-      if (facts.name !== this.#report.facts.name) misfit('host.name', 'the name of the certificate');
+      if (facts.name !== this.#report.facts.name)
+        throw protocolError('host.name is not the name of the certificate');
       this.#report.facts = facts;
       changes.push({ kind: 'host', host: facts.name });
     }
