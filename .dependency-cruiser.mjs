@@ -3,15 +3,15 @@ import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 
 const source = stripTypeScriptTypes(readFileSync(new URL('./scripts/layers.ts', import.meta.url), 'utf8'));
-const { ROOMS } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+const { MODULES } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
 
 const tests = '(\\.test\\.ts$|/testing/|/(fixtures|play)\\.ts$|conformance\\.ts$)';
-const forbidden = ROOMS.map((room) => ({
-  name: `room:${room.name}`,
-  comment: `${room.name} may import ${room.imports.join(', ') || 'nothing of ours'}`,
+const forbidden = MODULES.map((module) => ({
+  name: `module:${module.name}`,
+  comment: `${module.name} may import ${module.imports.join(', ') || 'nothing of ours'}`,
   severity: 'error',
-  from: { path: `^src/${room.name}/`, pathNot: tests },
-  to: { path: '^src/', pathNot: [room.name, ...room.imports].map((name) => `^src/${name}/`) },
+  from: { path: `^src/${module.name}/`, pathNot: tests },
+  to: { path: '^src/', pathNot: [module.name, ...module.imports].map((name) => `^src/${name}/`) },
 }));
 forbidden.push({
   name: 'no-circular',
@@ -21,10 +21,10 @@ forbidden.push({
 });
 forbidden.push({
   name: 'pure',
-  comment: 'pure rooms use no Node modules; zod, yaml and croner (given a moment) are pure themselves',
+  comment: 'pure modules use no Node modules; zod, yaml and croner (given a moment) are pure themselves',
   severity: 'error',
   from: {
-    path: `^src/(${ROOMS.filter((r) => r.pure)
+    path: `^src/(${MODULES.filter((r) => r.pure)
       .map((r) => r.name)
       .join('|')})/`,
     pathNot: tests,

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MemberItem, makeSigningRequest } from '../src/channel/index.ts';
-import type { Store, StoredObject } from '../src/engine/ports.ts';
+import type { Store, StoredObject } from '../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../src/model/index.ts';
 import { Credentials } from '../src/mongodb/effects/credentials.ts';
 import { singleCa } from '../src/mongodb/effects/databaseCas.ts';

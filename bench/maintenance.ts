@@ -1,5 +1,5 @@
 import { Desk, Fleet, type FleetSpec, type RequestInput } from '../src/maintenance/availability/index.ts';
-import { Authority } from '../src/maintenance/service/index.ts';
+import { MaintenanceService } from '../src/maintenance/service/index.ts';
 import { AvailabilityMode } from '../src/server/grpc/gen/maintenance_pb.js';
 import { type Caller, serveMaintenance } from '../src/server/grpc/index.ts';
 import { openMemoryStore } from '../src/store/memory.ts';
@@ -110,12 +110,12 @@ async function throughGrpc(): Promise<BenchResult> {
   const clock = new ManualClock(0);
   const store = openMemoryStore({ clock });
   const source = new PlayedFleet({ [TOPOLOGY]: asTopology(cluster()) });
-  const authority = new Authority({ store, clock, log: quiet, source });
-  await authority.open();
+  const maintenance = new MaintenanceService({ store, clock, log: quiet, source });
+  await maintenance.open();
   const authenticate = async (): Promise<Caller> => ({ name: 'bench', role: 'operator' });
   const topologies = (): readonly string[] => [TOPOLOGY];
   const endpoint = await serveMaintenance({
-    authority,
+    maintenance,
     authenticate,
     topologies,
     log: quiet,
@@ -135,7 +135,7 @@ async function throughGrpc(): Promise<BenchResult> {
   }
   client.close();
   await endpoint.close();
-  await authority.close();
+  await maintenance.close();
   // The best of some rounds: a busy machine must not be taken for a slow program.
   return measured('maintenance: the same task through gRPC, best of some', Math.min(...times), 'ms', {
     below: 50,

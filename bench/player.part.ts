@@ -3,6 +3,7 @@
  * always well. It tells its parent of every command that arrives, and reports members anew, unchanged, when asked to.
  */
 import { readFileSync } from 'node:fs';
+import type { Log } from '../src/base/log.ts';
 import {
   type AgentConnection,
   type AgentState,
@@ -10,7 +11,6 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
-import type { Log } from '../src/engine/ports.ts';
 import { systemClock } from '../src/server/clock.ts';
 import { clusterSpec, desiredOf, type FleetFile, hostName, hostOf, itemsOf, recordOf } from './fleet.part.ts';
 

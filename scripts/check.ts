@@ -1,11 +1,11 @@
-/** `npm run check`: types, pure rooms, format and lint, layers, unused code, generated files. All findings, not the first. */
+/** `npm run check`: types, pure modules, format and lint, layers, unused code, generated files. All findings, not the first. */
 import { spawnSync } from 'node:child_process';
 
 const tsc = 'node_modules/typescript7/bin/tsc';
 const node = process.execPath;
 const CHECKS: readonly (readonly [string, readonly string[]])[] = [
   ['types', [node, tsc, '-p', 'tsconfig.json']],
-  ['pure rooms', [node, tsc, '-p', 'tsconfig.pure.json']],
+  ['pure modules', [node, tsc, '-p', 'tsconfig.pure.json']],
   ['format and lint', ['node_modules/.bin/biome', 'ci', '--error-on-warnings', '--colors=off']],
   [
     'layers',

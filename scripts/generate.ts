@@ -1,5 +1,5 @@
 /**
- * Generated files: reference pages, JSON Schemas for editors, the OpenAPI document, and the picture of the rooms in
+ * Generated files: reference pages, JSON Schemas for editors, the OpenAPI document, and the picture of the modules in
  * ARCHITECTURE.md. `--check` changes nothing and fails when a file is not what would be written.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -8,22 +8,22 @@ import { documentJsonSchema, referenceMarkdown } from '../src/model/index.ts';
 import type { ApiDeps } from '../src/server/deps.ts';
 import { apiRoutes } from '../src/server/rest/api.ts';
 import { openApiDocument } from '../src/server/rest/openapi.ts';
-import { ROOMS } from './layers.ts';
+import { MODULES } from './layers.ts';
 
-const BEGIN = '<!-- generated: rooms -->';
+const BEGIN = '<!-- generated: modules -->';
 const END = '<!-- /generated -->';
 
-/** The rooms as a table and a picture; arrows are imports. */
-function roomsMarkdown(): string {
-  const rows = ROOMS.map(
+/** The modules as a table and a picture; arrows are imports. */
+function modulesMarkdown(): string {
+  const rows = MODULES.map(
     (r) => `| \`src/${r.name}/\` | ${r.purpose} | ${r.pure ? 'pure' : ''} | ${r.imports.join(', ') || '–'} |`,
   );
-  const direct = ROOMS.flatMap((room) => {
-    const through = new Set(room.imports.flatMap((i) => ROOMS.find((r) => r.name === i)?.imports ?? []));
-    return room.imports.filter((i) => !through.has(i)).map((i) => `  ${room.name} --> ${i}`);
+  const direct = MODULES.flatMap((module) => {
+    const through = new Set(module.imports.flatMap((i) => MODULES.find((r) => r.name === i)?.imports ?? []));
+    return module.imports.filter((i) => !through.has(i)).map((i) => `  ${module.name} --> ${i}`);
   });
   return [
-    '| room | what for | | may import |',
+    '| module | what for | | may import |',
     '|---|---|---|---|',
     ...rows,
     '',
@@ -38,7 +38,7 @@ function architecture(): string {
   const text = readFileSync('ARCHITECTURE.md', 'utf8');
   const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
   if (begin < 0 || end < begin) throw new Error(`ARCHITECTURE.md has lost its marks ${BEGIN} and ${END}`);
-  return `${text.slice(0, begin + BEGIN.length)}\n${roomsMarkdown()}\n${text.slice(end)}`;
+  return `${text.slice(0, begin + BEGIN.length)}\n${modulesMarkdown()}\n${text.slice(end)}`;
 }
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };

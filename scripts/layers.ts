@@ -1,8 +1,8 @@
 /**
- * The rooms and what each may import: the one table behind the layer check and the picture in ARCHITECTURE.md.
- * Arrows point up only: a room may import the rooms it names, never one that names it.
+ * The modules and what each may import: the one table behind the layer check and the picture in ARCHITECTURE.md.
+ * Arrows point up only: a module may import the modules it names, never one that names it.
  */
-export interface Room {
+export interface Module {
   readonly name: string;
   readonly imports: readonly string[];
   /** No I/O, no clock, no randomness, no Node types. */
@@ -12,7 +12,7 @@ export interface Room {
 
 const PURE = ['base', 'model', 'mongodb/plan', 'maintenance/availability'];
 
-export const ROOMS: readonly Room[] = [
+export const MODULES: readonly Module[] = [
   { name: 'base', imports: [], pure: true, purpose: 'units, results, secrets, errors, seeded randomness' },
   {
     name: 'model',

@@ -1,7 +1,7 @@
-/** Pure rooms ask nobody for the time or for chance: both come in as arguments (house rule behind the deterministic world). */
+/** Pure modules ask nobody for the time or for chance: both come in as arguments (house rule behind the deterministic world). */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { ROOMS } from './layers.ts';
+import { MODULES } from './layers.ts';
 
 const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   [/\bDate\.now\(/, 'Date.now()'],
@@ -31,7 +31,7 @@ function* sources(dir: string): Generator<string> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const dirs = [...ROOMS.filter((r) => r.pure).map((r) => `src/${r.name}`), 'simulator/src/member'];
+  const dirs = [...MODULES.filter((r) => r.pure).map((r) => `src/${r.name}`), 'simulator/src/member'];
   const found = dirs.flatMap((dir) =>
     [...sources(dir)].flatMap((file) => impurities(readFileSync(file, 'utf8')).map((x) => `${file}:${x}`)),
   );

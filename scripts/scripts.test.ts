@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { idsInTitles } from './coverage-spec.ts';
-import { ROOMS } from './layers.ts';
+import { MODULES } from './layers.ts';
 import { impurities } from './purity.ts';
 
 test('ids are found in titles only', () => {
@@ -9,15 +9,15 @@ test('ids are found in titles only', () => {
   expect([...idsInTitles(text)].sort()).toEqual(['A4.1', 'INI-06', 'S6']);
 });
 
-test('a clock or chance in a pure room is found, one given as an argument is not', () => {
+test('a clock or chance in a pure module is found, one given as an argument is not', () => {
   expect(
     impurities('const a = Date.now();\nconst b = new Date(now);\n// Math.random()\nconst c = Math.random();'),
   ).toEqual(['1: Date.now()', '4: Math.random()']);
 });
 
-test('arrows point up only: no room imports one that comes later', () => {
-  const order = ROOMS.map((r) => r.name);
-  for (const room of ROOMS)
-    for (const up of room.imports)
-      expect(order.indexOf(up), `${room.name} → ${up}`).toBeLessThan(order.indexOf(room.name));
+test('arrows point up only: no module imports one that comes later', () => {
+  const order = MODULES.map((r) => r.name);
+  for (const module of MODULES)
+    for (const up of module.imports)
+      expect(order.indexOf(up), `${module.name} → ${up}`).toBeLessThan(order.indexOf(module.name));
 });

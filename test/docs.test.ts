@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOMS } from '../scripts/layers.ts';
+import { MODULES } from '../scripts/layers.ts';
 import { buildProgram } from '../src/cli/program.ts';
 import { parseDocuments, validate } from '../src/model/index.ts';
 import {
@@ -70,7 +70,7 @@ test('links between files of the repository lead somewhere', () => {
 
 test('files that a page names exist', () => {
   const tops = [
-    ...ROOMS.map((room) => room.name),
+    ...MODULES.map((module) => module.name),
     'src',
     'test',
     'scripts',

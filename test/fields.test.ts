@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
-import type { StoredObject } from '../src/engine/ports.ts';
+import type { StoredObject } from '../src/engine/store.ts';
 import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/availability/index.ts';
 import {
   findKind,

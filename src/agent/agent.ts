@@ -1,5 +1,8 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import {
   type AgentConnection,
@@ -8,7 +11,6 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
-import type { Clock, Log } from '../engine/ports.ts';
 import type { HostFacts } from '../mongodb/plan/facts.ts';
 import { systemClock } from './clock.ts';
 import { type Executables, openExecutables } from './executables.ts';

@@ -1,6 +1,7 @@
 /** The agent's own time. Timers never keep the process alive. */
+
+import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import { OBSERVE_TIMEOUT } from './limits.ts';
 
 export const systemClock: Clock = {

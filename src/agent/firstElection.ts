@@ -4,8 +4,9 @@
  * majority vote and catch-up. If it fails, the timeout still applies.
  */
 import type { Db, Document } from 'mongodb';
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Clock, Log } from '../engine/ports.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
 import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { bounded } from './clock.ts';

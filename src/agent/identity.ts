@@ -1,7 +1,9 @@
 /** The host's place in the installation: kept in one private file, made by joining, renewed before it ends. */
 import { X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import {
   type AgentConnection,
@@ -12,7 +14,6 @@ import {
   RENEW_BELOW,
   RENEW_CHECK,
 } from '../channel/index.ts';
-import type { Clock, Log } from '../engine/ports.ts';
 import type { HostIdentity } from '../mongodb/plan/facts.ts';
 import { trustOf } from '../mongodb/plan/tls/caRotation.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from './files.ts';

@@ -2,10 +2,11 @@
 
 import { createHash, X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
-import type { Clock, Log } from '../engine/ports.ts';
 import { seriesOf } from '../model/index.ts';
 import type { MemberFacts, VolumeFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';

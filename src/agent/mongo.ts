@@ -2,9 +2,9 @@
 import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { type Document, MongoClient, type MongoClientOptions, MongoServerError } from 'mongodb';
+import type { Clock } from '../base/clock.ts';
 import { Secret } from '../base/secret.ts';
 import { HOUR, type Millis } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import type { Login, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { type Refusal, refused } from './commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from './limits.ts';

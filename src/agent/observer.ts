@@ -6,8 +6,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
+import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import { seriesOf } from '../model/index.ts';
 import {
   type DatabaseFacts,

@@ -7,7 +7,7 @@ import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
 import { owner, spec } from '../../test/support/agent/service.ts';
 import { manualClock } from '../../test/support/channel/clock.ts';
 import { quiet } from '../../test/support/channel/facts.ts';
-import type { HostOperation } from '../engine/ports.ts';
+import type { HostOperation } from '../channel/agents.ts';
 import type { OperationFacts } from '../mongodb/plan/facts.ts';
 import { openExecutables } from './executables.ts';
 import { PUBLIC, readJson, writeJson } from './files.ts';

@@ -5,9 +5,11 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { formatBytes, type Millis } from '../base/units.ts';
-import type { Clock, HostOperation, Log } from '../engine/ports.ts';
+import type { HostOperation } from '../channel/agents.ts';
 import { majorOf } from '../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../mongodb/plan/facts.ts';
 import type { ServiceSpec } from '../mongodb/plan/snapshot.ts';

@@ -1,7 +1,8 @@
 /** Prepares a change while the member keeps running: installs the target binary and checks the configuration with it. */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import type { OperationFacts } from '../mongodb/plan/facts.ts';
 import { RETRY_CAP, RETRY_FIRST } from '../mongodb/plan/limits.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';

@@ -4,9 +4,10 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { Clock, Log } from '../engine/ports.ts';
 import type { ProcessFacts } from '../mongodb/plan/facts.ts';
 import { EXIT_PORT, type Exit, judgeExit } from './exits.ts';
 import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from './files.ts';

@@ -4,8 +4,8 @@
  * first, while this member still acknowledges writes. `replSetSyncFrom` is temporary and changes no configuration.
  */
 import type { Db } from 'mongodb';
+import type { Clock } from '../base/clock.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import type { DatabaseFacts } from '../mongodb/plan/facts.ts';
 import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import { bounded } from './clock.ts';

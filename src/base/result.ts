@@ -7,3 +7,14 @@ export type Result<T, E> =
 export const ok = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 /** The expected bad outcome. */
 export const err = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
+
+/** How an effect ended. `unknown` means sent but not answered: observe before retrying. */
+export type Outcome<Value> =
+  | { readonly kind: 'done'; readonly result: Value }
+  | {
+      readonly kind: 'failed';
+      readonly code: string;
+      readonly message: string;
+      readonly retry: 'later' | 'never';
+    }
+  | { readonly kind: 'unknown'; readonly message: string };

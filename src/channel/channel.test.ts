@@ -14,8 +14,9 @@ import {
 } from '../../test/support/channel/rig.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
-import type { AgentChange, Fence } from '../engine/ports.ts';
+import type { Fence } from '../engine/store.ts';
 import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { AgentChange } from './agents.ts';
 import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
 
 const FENCE: Fence = { lease: 'p0', epoch: 1 };

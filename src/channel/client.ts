@@ -1,10 +1,13 @@
 /** The agent's end of the channel: one connection to every control plane, kept up for ever. */
+
+import type { Clock } from '../base/clock.ts';
 import type { BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock, HostOperation, Log, Proviso } from '../engine/ports.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { HostOperation, Precondition } from './agents.ts';
 import { ControlPlaneLink } from './clientLink.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
@@ -12,7 +15,7 @@ import type { FenceGate } from './fence.ts';
 /** What the agent does when asked. Failures are BelayErrors and go back with their code. */
 export interface AgentHandlers {
   /** Resolves when the snapshot is safely on disk. */
-  publish(serviceId: string, snapshot: MemberSnapshot, proviso: Proviso): Promise<void>;
+  publish(serviceId: string, snapshot: MemberSnapshot, proviso: Precondition): Promise<void>;
   run(
     serviceId: string,
     command: MemberCommand,

@@ -1,6 +1,6 @@
 /** The agent's side of S9: an effect of an older epoch never lands after one of a newer epoch. */
 import { BelayError } from '../base/error.ts';
-import type { Fence } from '../engine/ports.ts';
+import type { Fence } from '../engine/store.ts';
 
 /** Where the highest epochs are kept; `save` returns when they are safe on disk. */
 export interface FenceMemory {

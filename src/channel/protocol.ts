@@ -8,10 +8,11 @@
 import { z } from 'zod';
 import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { Fence, HostOperation, Proviso } from '../engine/ports.ts';
+import type { Fence } from '../engine/store.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../mongodb/plan/facts.ts';
 import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
 import {
   decode,
@@ -75,7 +76,7 @@ export type AgentAsk =
       readonly serviceId: string;
       readonly snapshot: MemberSnapshot;
       readonly fence: Fence;
-      readonly proviso?: Proviso;
+      readonly proviso?: Precondition;
     }
   | {
       readonly method: 'run';

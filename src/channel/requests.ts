@@ -1,7 +1,8 @@
 /** Requests over one connection, in both directions: ids, time limits, and what becomes of them when it breaks. */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import { MAX_REQUESTS } from './limits.ts';
 import { decodeError, encodeError, type RequestMessage } from './protocol.ts';
 

@@ -5,23 +5,23 @@ import type { Server } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
-import type {
-  AgentChange,
-  Agents,
-  Clock,
-  Fence,
-  HostOperation,
-  HostReport,
-  Log,
-  MemberRef,
-  MemberReport,
-  Proviso,
-} from '../engine/ports.ts';
+import type { Fence } from '../engine/store.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type {
+  AgentChange,
+  Agents,
+  HostOperation,
+  HostReport,
+  MemberRef,
+  MemberReport,
+  Precondition,
+} from './agents.ts';
 import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
   ANSWER_GRACE,
@@ -143,7 +143,7 @@ class ChannelServer implements AgentServer {
     ref: MemberRef,
     snapshot: MemberSnapshot,
     fence: Fence,
-    proviso: Proviso = {},
+    proviso: Precondition = {},
   ): Promise<void> {
     const { host, serviceId } = ref;
     await this.#effect(host, { method: 'publish', serviceId, snapshot, fence, proviso });

@@ -1,9 +1,11 @@
 /** One agent's connection as the control plane holds it: liveness, messages in, requests out. */
 import type { WebSocket } from 'ws';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
-import type { AgentChange, Clock, Log } from '../engine/ports.ts';
+import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
 import { CLOSE, PING_GROUPS, PINGS_MISSED, PROTOCOL_VERSION } from './limits.ts';
 import { type AgentMessage, decodeMessage, type Hello, type ServerMessage } from './protocol.ts';

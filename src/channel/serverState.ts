@@ -1,8 +1,8 @@
 /** What the control plane remembers of one host: plain fields that reports overwrite, so that reading costs nothing. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Millis } from '../base/units.ts';
-import type { AgentChange, HostReport, MemberReport } from '../engine/ports.ts';
 import type { HostFacts } from '../mongodb/plan/facts.ts';
+import type { AgentChange, HostReport, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
 import type { AgentLink } from './serverLink.ts';

@@ -1,12 +1,15 @@
 /** Puts leases, feed of objects, queue and reconcilers together: the thing with a life that a control plane opens. */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { askedForMore, Informer } from './informer.ts';
 import { LeaseKeeper } from './leases.ts';
 import { CLOSE_PATIENCE } from './limits.ts';
 import { type EngineMetrics, newMetrics } from './metrics.ts';
-import type { Clock, Log, Store } from './ports.ts';
 import type { Reconciler } from './provider.ts';
 import { WorkQueue } from './queue.ts';
+import type { Store } from './store.ts';
 
 export interface EngineOptions {
   readonly store: Store;

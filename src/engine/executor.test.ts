@@ -5,7 +5,7 @@ import { type ToyHooks, ToyWorld } from '../../test/support/engine/toy.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
-import type { Store } from './ports.ts';
+import type { Store } from './store.ts';
 
 function scene(hooks?: ToyHooks) {
   const clock = new ManualClock();

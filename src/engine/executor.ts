@@ -9,13 +9,14 @@
  * is not visible yet is not repeated at once), and the rule that an unchanged world is not written down again.
  */
 
+import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
+import type { Outcome } from '../base/result.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
-import type { Grant } from '../maintenance/availability/index.ts';
-import type { StepOutcome } from '../mongodb/plan/decisions.ts';
-import type { Gate, Passed } from './gate.ts';
+import type { Gate, Grant, Passed } from './gate.ts';
 import { Gatekeeper } from './gatekeeper.ts';
 import { heldBefore, heldSince } from './heldBack.ts';
 import { askedForMore, type Informer, keyOf } from './informer.ts';
@@ -36,11 +37,11 @@ import type { Memory, Pass } from './memory.ts';
 import { count, countStep, type EngineMetrics } from './metrics.ts';
 import { PassWriter } from './passWriter.ts';
 import { runPool } from './pool.ts';
-import type { Clock, Fence, JournalOutcome, Log, Store, StoredObject } from './ports.ts';
-import type { AnyPlan, AnyStep, Effect, Provider, Reconciler, Report, Subject } from './provider.ts';
+import type { AnyPlan, AnyStep, Performed, Provider, Reconciler, Report, Subject } from './provider.ts';
+import type { Fence, JournalOutcome, Store, StoredObject } from './store.ts';
 
-export interface ExecutorOptions<Desired, State, Observed, Step extends AnyStep> {
-  readonly provider: Provider<Desired, State, Observed, Step>;
+export interface ExecutorOptions<Desired, State, Observed, Step extends AnyStep, Result> {
+  readonly provider: Provider<Desired, State, Observed, Step, Result>;
   readonly store: Store;
   readonly informer: Informer;
   readonly leases: Pick<LeaseKeeper, 'fence'>;
@@ -56,16 +57,16 @@ const GONE = 'gone';
 type RoundResult = { readonly at: Millis } | typeof AGAIN | typeof GONE;
 
 /** See the head of this file. */
-export class Executor<Desired, State, Observed, Step extends AnyStep> implements Reconciler {
+export class Executor<Desired, State, Observed, Step extends AnyStep, Result> implements Reconciler {
   readonly kind: string;
-  readonly #options: ExecutorOptions<Desired, State, Observed, Step>;
+  readonly #options: ExecutorOptions<Desired, State, Observed, Step, Result>;
   readonly #gatekeeper: Gatekeeper<Desired, State, Observed, Step>;
   readonly #writer: PassWriter<State, Step>;
   readonly #memories = new Map<string, Memory<State, Step>>();
   /** Efforts begun by this process; with the lease's epoch they number the steps. */
   #efforts = 0;
 
-  constructor(options: ExecutorOptions<Desired, State, Observed, Step>) {
+  constructor(options: ExecutorOptions<Desired, State, Observed, Step, Result>) {
     this.#options = options;
     this.#gatekeeper = new Gatekeeper(options);
     this.#writer = new PassWriter(options);
@@ -402,7 +403,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
     subject: Subject<Desired, State>,
     fresh: Observed,
   ): Promise<boolean> {
-    const ended: { readonly item: Identified<Step>; readonly effect: Effect }[] = [];
+    const ended: { readonly item: Identified<Step>; readonly effect: Performed<Result> }[] = [];
     let gone = false;
     let writing: Promise<void> = Promise.resolve();
     const write = async (): Promise<void> => {
@@ -423,7 +424,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
     item: Identified<Step>,
     subject: Subject<Desired, State>,
     observed: Observed,
-  ): Promise<Effect> {
+  ): Promise<Performed<Result>> {
     const { provider, leases, clock, log, metrics } = this.#options;
     const current = leases.fence(pass.uid);
     if (current?.epoch !== pass.fence.epoch) {
@@ -432,7 +433,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
     const startedAt = clock.now();
     const effect = await provider
       .perform(item.step, subject, { stepId: item.id, fence: pass.fence, observed })
-      .catch((failure: unknown): Effect => ({ outcome: outcomeOf(failure) }));
+      .catch((failure: unknown): Performed<Result> => ({ outcome: outcomeOf(failure) }));
     const millis = clock.now() - startedAt;
     metrics.effects[effect.outcome.kind]++;
     countStep(metrics, item.step.kind, millis);
@@ -445,7 +446,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep> implements
 
   async #commitOutcomes(
     pass: Pass<State, Step>,
-    ended: readonly { readonly item: Identified<Step>; readonly effect: Effect }[],
+    ended: readonly { readonly item: Identified<Step>; readonly effect: Performed<Result> }[],
   ): Promise<boolean> {
     const { provider, clock } = this.#options;
     const { memory } = pass;
@@ -498,13 +499,13 @@ const sameParts = (a: readonly unknown[], b: readonly unknown[]): boolean =>
   a.length === b.length && a.every((part, index) => part === b[index]);
 
 /** An unknown outcome is none: the intent stays open until it is known what became of it. */
-function journalOutcome(id: string, at: Millis, outcome: StepOutcome): JournalOutcome | null {
+function journalOutcome(id: string, at: Millis, outcome: Outcome<unknown>): JournalOutcome | null {
   if (outcome.kind === 'unknown') return null;
   return { id, at, kind: outcome.kind, message: outcome.kind === 'failed' ? outcome.message : '' };
 }
 
 /** A thrown failure as an outcome. What no adapter has classified may have happened. */
-function outcomeOf(failure: unknown): StepOutcome {
+function outcomeOf(failure: unknown): Outcome<never> {
   const error = asBelayError(failure);
   if (error.code === 'InvariantBroken') throw error; // a bug: nothing may be concluded from it
   if (!(failure instanceof BelayError) || error.retry === 'unknown-outcome') {

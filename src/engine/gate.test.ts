@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import type { LockRequest } from '../base/lock.ts';
 import {
   type Admission,
   admitMember,
   Desk,
   Fleet,
-  type MemberAsk,
   releaseMember,
 } from '../maintenance/availability/index.ts';
 import { passGate } from './gate.ts';
@@ -32,7 +32,7 @@ function desk(): Desk {
   return new Desk(new Fleet({ nodes, replicaSets: [set] }));
 }
 
-const ask = (member: string): MemberAsk => ({
+const ask = (member: string): LockRequest => ({
   id: `uid/${member}`,
   node: `default/${member}`,
   holder: 'MongoDB default/orders',
@@ -43,17 +43,17 @@ const ask = (member: string): MemberAsk => ({
 });
 
 const gateOf = (at: Desk) => ({
-  acquire: async (asked: MemberAsk): Promise<Admission> => admitMember(at, asked, 1_000),
-  mayTake: async (asked: MemberAsk): Promise<Admission> => admitMember(at, asked, 1_000, { dry: true }),
+  acquire: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000),
+  mayTake: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000, { dry: true }),
   release: async (id: string) => releaseMember(at, id),
   holds: () => [],
   onChange: () => () => {},
 });
 
 const step = (member: string) => ({ kind: 'reload', member });
-const asks = ({ member }: { readonly member: string }): readonly MemberAsk[] => [ask(member)];
+const asks = ({ member }: { readonly member: string }): readonly LockRequest[] => [ask(member)];
 
-test('C3.2 S2 S13 a second member waits at the gate with the words of the authority; asking again for the first is asking once', async () => {
+test('C3.2 S2 S13 a second member waits at the gate with the words of the maintenance service; asking again for the first is asking once', async () => {
   const gate = gateOf(desk());
   const first = await passGate(gate, [step('orders-0')], asks, 5_000, 1_000);
   expect([first.steps.length, first.waits]).toEqual([1, []]);
@@ -95,13 +95,13 @@ test('S2 S13 a step that takes two members down passes with both grants or not a
 
 test('S13 A14.2 of several that are needed nothing is locked in vain, each is asked for once, and the refused one is named', async () => {
   const at = desk();
-  const force = (member: string): MemberAsk => ({ ...ask(member), mode: 'force' });
+  const force = (member: string): LockRequest => ({ ...ask(member), mode: 'force' });
   admitMember(at, { ...ask('orders-2'), id: 'someone' }, 1_000);
   const asked: string[] = [];
   const gate = gateOf(at);
   const counting = {
     ...gate,
-    acquire: (one: MemberAsk) => {
+    acquire: (one: LockRequest) => {
       asked.push(one.id);
       return gate.acquire(one);
     },

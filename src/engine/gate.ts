@@ -1,32 +1,30 @@
 /**
- * The gate in front of everything that takes something down (C3.2, S2, S13): the maintenance authority grants it, or the
- * step waits with the authority's own words. What the engine holds is given back as soon as nothing is under way any more.
+ * The gate in front of everything that takes something down (C3.2, S2, S13): the maintenance service grants it, or the
+ * step waits with the maintenance service's own words. What the engine holds is given back as soon as nothing is under way any more.
  */
+
+import type { LockRequest } from '../base/lock.ts';
 import type { Millis } from '../base/units.ts';
-import type { Admission, Grant, HandOver, MemberAsk } from '../maintenance/availability/index.ts';
 import type { AnyPlan, AnyStep } from './provider.ts';
 
-/** A person's task that holds something. `until` null: until it is dropped. */
-export interface Holder {
-  readonly task: string;
-  readonly owner: string;
-  readonly until: Millis | null;
+/** A lock granted by the maintenance service. */
+export interface Grant {
+  readonly node: string;
+  holdsAt(now: Millis): boolean;
 }
 
-/** The maintenance authority as the engine sees it. */
+type Admission =
+  | { readonly kind: 'granted'; readonly grant: Grant }
+  | { readonly kind: 'refused'; readonly refusal: { readonly message: string }; readonly retryAt: Millis };
+
+/** The maintenance service as the engine sees it. */
 export interface Gate {
-  acquire(ask: MemberAsk): Promise<Admission>;
+  acquire(ask: LockRequest): Promise<Admission>;
   /** Only asks: nothing is locked, and nothing remembered. */
-  mayTake(ask: MemberAsk): Promise<Admission>;
+  mayTake(ask: LockRequest): Promise<Admission>;
   release(id: string): Promise<void>;
   /** Ids of what is held or asked for, of those that begin so. From memory. */
   holds(prefix: string): readonly string[];
-  /** Members that a person's task waits for to hand over. From memory. */
-  handOvers(): readonly HandOver[];
-  /** Which person's task holds a node; null: none. From memory. */
-  holderOf(node: string): Holder | null;
-  /** Which person's task holds a host as a whole; null: none. From memory. */
-  hostHolderOf(host: string): Holder | null;
   /** Something was granted, given back or asked for: who waits asks again. Gives a stopper. */
   onChange(listener: () => void): () => void;
 }
@@ -46,7 +44,7 @@ export const WAIT_FOR_GRANT = 'MaintenanceGrant';
 export async function passGate<Step extends AnyStep>(
   gate: Pick<Gate, 'acquire' | 'mayTake'>,
   steps: readonly Step[],
-  asksOf: (step: Step) => readonly MemberAsk[],
+  asksOf: (step: Step) => readonly LockRequest[],
   patience: Millis,
   now: Millis,
 ): Promise<Passed<Step>> {
@@ -55,7 +53,7 @@ export async function passGate<Step extends AnyStep>(
   const grants = new Map<string, readonly Grant[]>();
   // Steps that need each other's grants ask for each once.
   const known = new Map<string, Admission>();
-  const acquire = async (ask: MemberAsk): Promise<Admission> => {
+  const acquire = async (ask: LockRequest): Promise<Admission> => {
     const admission = known.get(ask.id) ?? (await gate.acquire(ask));
     if (!known.has(ask.id) && admission.kind === 'refused')
       waits.push(waitFor(ask, admission, patience, now));
@@ -80,17 +78,17 @@ export async function passGate<Step extends AnyStep>(
 
 async function hardestFirst(
   gate: Pick<Gate, 'mayTake'>,
-  asks: readonly MemberAsk[],
-): Promise<readonly MemberAsk[]> {
+  asks: readonly LockRequest[],
+): Promise<readonly LockRequest[]> {
   if (asks.length < 2) return asks;
-  const refused = new Set<MemberAsk>();
+  const refused = new Set<LockRequest>();
   for (const ask of asks) if ((await gate.mayTake(ask)).kind === 'refused') refused.add(ask);
   return [...refused, ...asks.filter((ask) => !refused.has(ask))];
 }
 
 /** An event announces that a lock is gone; the time is only how long that is relied on. */
 const waitFor = (
-  ask: MemberAsk,
+  ask: LockRequest,
   refused: Extract<Admission, { readonly kind: 'refused' }>,
   patience: Millis,
   now: Millis,

@@ -3,14 +3,9 @@ import { expect, test } from 'vitest';
 import { createToy, silentLog } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
+import type { LockRequest } from '../base/lock.ts';
 import { SECOND } from '../base/units.ts';
-import {
-  admitMember,
-  Desk,
-  Fleet,
-  type MemberAsk,
-  releaseMember,
-} from '../maintenance/availability/index.ts';
+import { admitMember, Desk, Fleet, releaseMember } from '../maintenance/availability/index.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
@@ -58,12 +53,9 @@ async function scene(
       released.push(id);
     },
     holds: (prefix) => [...held].filter((id) => id.startsWith(prefix)),
-    handOvers: () => [],
-    holderOf: () => null,
-    hostHolderOf: () => null,
     onChange: () => () => {},
   };
-  const ask = (box: string): MemberAsk => ({
+  const ask = (box: string): LockRequest => ({
     id: `uid-1/${box}`,
     node: `default/${box}`,
     holder: 'Toy default/a',

@@ -1,12 +1,12 @@
-import type { Grant } from '../maintenance/availability/index.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Grant } from './gate.ts';
 import { type Gate, type Passed, passGate } from './gate.ts';
 import { REQUEUE_PENDING } from './limits.ts';
 import type { Memory } from './memory.ts';
-import type { Clock } from './ports.ts';
 import type { AnyStep, Provider, Subject } from './provider.ts';
 
 export interface GatekeeperOptions<Desired, State, Observed, Step extends AnyStep> {
-  readonly provider: Pick<Provider<Desired, State, Observed, Step>, 'disruptions' | 'underWay'>;
+  readonly provider: Pick<Provider<Desired, State, Observed, Step, unknown>, 'disruptions' | 'underWay'>;
   readonly clock: Clock;
   /** Absent only where nothing is taken down. */
   readonly gate?: Gate;

@@ -5,7 +5,7 @@ import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { askedForMore, Informer, type ObjectChanged } from './informer.ts';
-import type { Store } from './ports.ts';
+import type { Store } from './store.ts';
 
 async function scene(over: (store: Store) => Store = (store) => store) {
   const clock = new ManualClock();

@@ -2,9 +2,12 @@
  * The objects of a few kinds, kept in memory and kept current by the store's feed: reading one costs nothing. It may be
  * behind by moments, so whoever acts reads the one object again from the store first.
  */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { WATCH_RETRY } from './limits.ts';
-import type { Clock, Log, ObjectEvent, ObjectKey, Store, StoredObject } from './ports.ts';
+import type { ObjectEvent, ObjectKey, Store, StoredObject } from './store.ts';
 
 export interface ObjectChanged {
   readonly before: StoredObject | null;

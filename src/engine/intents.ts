@@ -8,8 +8,8 @@
 
 import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
-import type { JournalEntry, JournalOutcome } from './ports.ts';
 import type { AnyStep, KindsOfEffort } from './provider.ts';
+import type { JournalEntry, JournalOutcome } from './store.ts';
 
 /** After an unknown outcome the same step waits this long, doubling, before it is sent again; the reading comes first. */
 const RESEND_FIRST: Millis = 1_000;

@@ -5,7 +5,7 @@ import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { LeaseKeeper } from './leases.ts';
-import type { Store } from './ports.ts';
+import type { Store } from './store.ts';
 
 function scene() {
   const clock = new ManualClock();

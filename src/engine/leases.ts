@@ -6,11 +6,14 @@
  *   3. a lease gained announces its partition, so that all its clusters are looked at (hand-over); so does one that had
  *      lapsed for a moment, since what came meanwhile was turned away.
  */
+
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
 import { LEASE_MARGIN, LEASE_PARTITIONS, LEASE_RENEW, LEASE_TTL } from './limits.ts';
-import type { Clock, Fence, Lease, Log, Store } from './ports.ts';
+import type { Fence, Lease, Store } from './store.ts';
 
 export interface LeaseOptions {
   readonly store: Pick<Store, 'acquireLeases' | 'releaseLeases'>;

@@ -1,7 +1,7 @@
 import type { Millis } from '../base/units.ts';
 import type { OpenIntents } from './intents.ts';
-import type { Fence, JournalOutcome, StoredObject } from './ports.ts';
 import type { AnyStep } from './provider.ts';
+import type { Fence, JournalOutcome, StoredObject } from './store.ts';
 
 /** What is remembered of an object between passes, while its lease is held: nobody else writes it meanwhile. */
 export interface Memory<State, Step extends AnyStep> {

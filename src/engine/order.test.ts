@@ -8,7 +8,7 @@ import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 import { LeaseKeeper } from './leases.ts';
 import { LEASE_MARGIN, LEASE_TTL } from './limits.ts';
-import type { Batch, Store } from './ports.ts';
+import type { Batch, Store } from './store.ts';
 
 const same = (state: ToyState): ToyState => state;
 

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import { createToy, silentLog, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { HOUR, SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
-import type { Clock } from './ports.ts';
 
 type Toy = ReturnType<typeof toyProvider>;
 const lost = new BelayError('NoAnswer', 'no answer', { retry: 'unknown-outcome' });

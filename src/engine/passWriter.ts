@@ -1,10 +1,11 @@
+import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import { type Informer, keyOf } from './informer.ts';
 import type { Pass } from './memory.ts';
 import type { EngineMetrics } from './metrics.ts';
-import type { Batch, Clock, Store } from './ports.ts';
 import type { AnyStep, Report } from './provider.ts';
 import { withTransitionTimes } from './status.ts';
+import type { Batch, Store } from './store.ts';
 
 export interface PassWriterOptions {
   readonly store: Store;

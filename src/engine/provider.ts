@@ -2,10 +2,11 @@
  * What the engine needs to know of a technology. It hands out readings, decisions and effects; the engine decides when,
  * under which right, with which record, and never looks inside. Everything but `observe` and `perform` is pure.
  */
+
+import type { LockRequest } from '../base/lock.ts';
+import type { Outcome } from '../base/result.ts';
 import type { Millis } from '../base/units.ts';
-import type { MemberAsk } from '../maintenance/availability/index.ts';
-import type { StepOutcome } from '../mongodb/plan/decisions.ts';
-import type { Batch, Fence, NewEvent, ObjectKey, StoredObject } from './ports.ts';
+import type { Batch, Fence, NewEvent, ObjectKey, StoredObject } from './store.ts';
 
 /** A decided effect, as plain data: it is kept in the journal and recognised after a crash by being equal. */
 export interface AnyStep {
@@ -42,8 +43,8 @@ export interface AlsoWrite extends Pick<Batch, 'releases' | 'secretPrefixesToDel
   readonly forgetState?: true;
 }
 
-export interface Effect {
-  readonly outcome: StepOutcome;
+export interface Performed<Result> {
+  readonly outcome: Outcome<Result>;
   readonly also?: AlsoWrite;
 }
 
@@ -58,7 +59,7 @@ export interface Report {
   readonly secretPrefixesToDelete: readonly string[];
 }
 
-export interface Provider<Desired, State, Observed, Step extends AnyStep> {
+export interface Provider<Desired, State, Observed, Step extends AnyStep, Result> {
   /** Kind of the objects it reconciles. */
   readonly kind: string;
   /** Held on every object from before the first effect until nothing is left of it. */
@@ -98,8 +99,8 @@ export interface Provider<Desired, State, Observed, Step extends AnyStep> {
     stepId: string,
     now: Millis,
   ): { readonly reason: string; readonly detail: string } | null;
-  /** What the maintenance authority is asked before this step; empty: it takes nothing down (C3.2). */
-  disruptions?(step: Step, observed: Observed, subject: Subject<Desired, State>): readonly MemberAsk[];
+  /** What the maintenance service is asked before this step; empty: it takes nothing down (C3.2). */
+  disruptions?(step: Step, observed: Observed, subject: Subject<Desired, State>): readonly LockRequest[];
   /** Ids of such questions whose work is not over: their grants are kept. */
   underWay?(subject: Subject<Desired, State>): readonly string[];
   /** The effect: idempotent, or carrying the step id. A failure may be thrown as BelayError. */
@@ -107,8 +108,8 @@ export interface Provider<Desired, State, Observed, Step extends AnyStep> {
     step: Step,
     subject: Subject<Desired, State>,
     context: { readonly stepId: string; readonly fence: Fence; readonly observed: Observed },
-  ): Promise<Effect>;
-  applyOutcome(state: State, step: Step, stepId: string, outcome: StepOutcome, now: Millis): State;
+  ): Promise<Performed<Result>>;
+  applyOutcome(state: State, step: Step, stepId: string, outcome: Outcome<Result>, now: Millis): State;
   /** Status and events of this moment: the one place where they are computed. */
   report(
     subject: Subject<Desired, State>,

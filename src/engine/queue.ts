@@ -5,6 +5,8 @@
  *   2. a pass longer than SLOW_AFTER gives its slot back and its key queues with the slow ones from then on;
  *   3. one timer for all keys that wait for a time, so ten thousand idle clusters cost one timer.
  */
+
+import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
 import {
   PASS_PARALLELISM,
@@ -13,7 +15,6 @@ import {
   SLOW_AFTER,
   SLOW_PARALLELISM,
 } from './limits.ts';
-import type { Clock } from './ports.ts';
 import { Schedule } from './schedule.ts';
 
 export interface QueueOptions {

@@ -1,7 +1,8 @@
 /** Wake-up times of many keys on one timer: a heap, with stale rows skipped when they surface. */
+
+import type { Clock } from '../base/clock.ts';
 import { Heap } from '../base/heap.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock } from './ports.ts';
 
 interface Row {
   readonly key: string;

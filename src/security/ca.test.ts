@@ -11,11 +11,11 @@ import { ManualClock } from '../../test/support/store/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { DAY, HOUR } from '../base/units.ts';
 import { makeSigningRequest } from '../channel/csr.ts';
-import type { CertificateAuthority, Secrets } from '../engine/ports.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { inspectCertificate, openCertificateAuthority, splitCombined } from './ca.ts';
 import { masterKeyFrom } from './seal.ts';
 import { openSecrets } from './secrets.ts';
+import type { CertificateAuthority, Secrets } from './types.ts';
 
 const noOpenssl =
   spawnSync('openssl', ['version']).status === 0 ? '' : ' (skipped: openssl is not installed)';

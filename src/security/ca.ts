@@ -3,18 +3,13 @@ import 'reflect-metadata';
 import { createHash, randomBytes, webcrypto, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
-import type {
-  CertificateAuthority,
-  CertificateRequest,
-  Clock,
-  IssuedCertificate,
-  Secrets,
-} from '../engine/ports.ts';
 import { type AuthorityPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
 import type { Authority } from '../mongodb/plan/types.ts';
+import type { CertificateAuthority, CertificateRequest, IssuedCertificate, Secrets } from './types.ts';
 
 type Key = webcrypto.CryptoKey;
 type KeyPair = webcrypto.CryptoKeyPair;

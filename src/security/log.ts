@@ -1,7 +1,7 @@
 import { type DestinationStream, destination as fileDestination, pino } from 'pino';
 import { BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { Secret } from '../base/secret.ts';
-import type { Log } from '../engine/ports.ts';
 
 export interface LogOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';

@@ -1,7 +1,8 @@
 import { BelayError } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
-import type { SealedRow, Secrets, Store } from '../engine/ports.ts';
+import type { SealedRow, Store } from '../engine/store.ts';
 import { keyId, type MasterKey, seal, unseal, wrongKey } from './seal.ts';
+import type { Secrets } from './types.ts';
 
 /** The part of the store that this room needs. */
 export type SealedRows = Pick<

@@ -15,7 +15,7 @@ import { ManualClock } from '../../test/support/store/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
-import type { Store } from '../engine/ports.ts';
+import type { Store } from '../engine/store.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { atomicWriteFile } from './files.ts';
 import { makeLog } from './log.ts';

@@ -1,8 +1,9 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock, Store, TokenRow } from '../engine/ports.ts';
+import type { Store, TokenRow } from '../engine/store.ts';
 
 /** What a bearer of an API token may do; each role includes those after it. */
 export type Role = 'admin' | 'operator' | 'viewer';

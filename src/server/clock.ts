@@ -1,5 +1,5 @@
+import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 
 /** Longest wait a timer takes; a later time is waited for in pieces. */
 const LONGEST: Millis = 2 ** 31 - 1;

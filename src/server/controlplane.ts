@@ -4,17 +4,20 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
 import { type AgentServer, createAgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
-import type { Clock, Log, Secrets, Store } from '../engine/ports.ts';
-import { Authority, FLEET_KINDS, InformerFleet } from '../maintenance/service/index.ts';
+import type { Store } from '../engine/store.ts';
+import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../maintenance/service/index.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openTokens, type Tokens } from '../security/tokens.ts';
+import type { Secrets } from '../security/types.ts';
 import { openStore } from '../store/open.ts';
 import { resolveStoredVersions } from './admission/versions.ts';
 import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
@@ -46,8 +49,8 @@ export interface ControlPlane {
   readonly ca: ReplaceableAuthority;
   readonly databaseCas: StoredDatabaseCas;
   readonly caRotation: AuthorityRotation;
-  /** The one authority that says what may go down now (C1). */
-  readonly maintenance: Authority;
+  /** Grants maintenance locks. */
+  readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
   readonly agents: AgentServer;
   readonly engine: Engine;
@@ -116,7 +119,7 @@ async function compose(
   const platform = new HostsPlatform(agents);
   const common = { engine, store, secrets, ca, databaseCas, agents, platform, clock, log, installation };
   const fleet = new InformerFleet(engine.informer, agents);
-  const maintenance = new Authority({ store, clock, log, source: fleet });
+  const maintenance = new MaintenanceService({ store, clock, log, source: fleet });
   undo.push(() => fleet.close());
   const provider = addProvider({
     ...common,
@@ -194,7 +197,7 @@ async function closeAll(parts: {
   readonly store: Store;
   readonly folder: ClaimedFolder;
   readonly caRotation: AuthorityRotation;
-  readonly maintenance: Authority;
+  readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
   readonly stopResolving: () => void;
 }): Promise<void> {

@@ -1,7 +1,11 @@
-import type { Agents, Clock, Log, Secrets, Store } from '../engine/ports.ts';
-import type { Authority } from '../maintenance/service/index.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log.ts';
+import type { Agents } from '../channel/agents.ts';
+import type { Store } from '../engine/store.ts';
+import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
 import type { Tokens } from '../security/tokens.ts';
+import type { Secrets } from '../security/types.ts';
 import type { AuthorityRotation } from './auth/authorityRotation.ts';
 
 /** Who is asking: the token's name and what its role permits. */
@@ -23,8 +27,8 @@ export interface ApiDeps {
   /** A one-time token for a host to join with (its name, or `*`), and what an agent is started with. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
-  /** The one authority that says what may go down now (C1). */
-  readonly maintenance: Authority;
+  /** Grants maintenance locks. */
+  readonly maintenance: MaintenanceService;
   /** The PEM bundle that clients of a database must trust. */
   readonly databaseCaPem: (uid: string) => Promise<string>;
   /** The control plane's host names if its CA signs this database's certificates, otherwise none. */

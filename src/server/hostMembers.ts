@@ -3,7 +3,7 @@
  * also one that leads none of these databases; a suspended one's volumes are still on its hosts, so they count.
  */
 import type { Informer } from '../engine/informer.ts';
-import type { StoredObject } from '../engine/ports.ts';
+import type { StoredObject } from '../engine/store.ts';
 import type { MongoDBStatus } from '../model/index.ts';
 
 export class HostMembers {

@@ -6,7 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { BelayError } from '../base/error.ts';
-import type { Log, Store } from '../engine/ports.ts';
+import type { Log } from '../base/log.ts';
+import type { Store } from '../engine/store.ts';
 import { atomicWriteFile } from '../security/files.ts';
 
 interface Instance {

@@ -1,8 +1,9 @@
 /** Prometheus metrics: what the engine counts, what agents report, and the process itself. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { Agents } from '../channel/agents.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { EngineMetrics } from '../engine/metrics.ts';
-import type { Agents, Store } from '../engine/ports.ts';
+import type { Store } from '../engine/store.ts';
 import { PHASES } from '../model/index.ts';
 import { openStreams } from './rest/stream.ts';
 

@@ -3,7 +3,7 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import type { Log } from '../engine/ports.ts';
+import type { Log } from '../base/log.ts';
 import { masterKeyFile, rotateMasterKeyOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
 import { isLoopback, parseAddress, type RunningServer, type ServerOptions, startServer } from './start.ts';

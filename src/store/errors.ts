@@ -1,5 +1,5 @@
 import { BelayError } from '../base/error.ts';
-import type { ObjectKey } from '../engine/ports.ts';
+import type { ObjectKey } from '../engine/store.ts';
 
 /** `MongoDB prod/orders`, for messages. */
 export const describeKey = (key: ObjectKey): string => `${key.kind} ${key.namespace}/${key.name}`;

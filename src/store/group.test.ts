@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ManualClock } from '../../test/support/store/clock.ts';
-import type { NewObject, Store } from '../engine/ports.ts';
+import type { NewObject, Store } from '../engine/store.ts';
 import type { Dialect, Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
 import { SqlStore } from './sql-store.ts';

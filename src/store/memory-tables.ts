@@ -6,7 +6,7 @@ import type {
   StoredEvent,
   StoredObject,
   TokenRow,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 
 /**
  * The data of memory stores. It outlives the stores opened on it, as a disk outlives processes: a world that plays

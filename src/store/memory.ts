@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
+import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import type {
   Batch,
-  Clock,
   Fence,
   JournalEntry,
   JournalIntent,
@@ -20,7 +20,7 @@ import type {
   StoredEvent,
   StoredObject,
   TokenRow,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 import * as errors from './errors.ts';
 import { Feed } from './feed.ts';
 import { encodeJson, plainJson } from './json.ts';

@@ -1,4 +1,5 @@
-import type { Clock, Store } from '../engine/ports.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Store } from '../engine/store.ts';
 import { invalidStoreUrl } from './errors.ts';
 import { STORE_LIMITS, type StoreLimits } from './limits.ts';
 

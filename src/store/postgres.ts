@@ -1,8 +1,8 @@
 import { CompiledQuery, type DatabaseConnection, Kysely, PostgresDialect, PostgresDriver, sql } from 'kysely';
 import pg from 'pg';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import type { Dialect } from './dialect.ts';
 import { invalidStoreUrl, storeFull, storeLocked } from './errors.ts';
 import type { Tables } from './schema.ts';

@@ -9,7 +9,7 @@ import type {
   ObjectChange,
   ObjectMetadata,
   StoredObject,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 import { beingDeleted, describeKey } from './errors.ts';
 import { plainJson } from './json.ts';
 

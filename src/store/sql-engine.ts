@@ -11,7 +11,7 @@ import type {
   ObjectKey,
   StoredEvent,
   StoredObject,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, leaseLost, notFound, stateConflict } from './errors.ts';
 import { encodeJson } from './json.ts';

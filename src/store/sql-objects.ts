@@ -8,7 +8,7 @@ import type {
   ObjectKey,
   ObjectList,
   StoredObject,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
 import { encodeJson } from './json.ts';

@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { sql } from 'kysely';
-import type { SealedRow, TokenRow } from '../engine/ports.ts';
+import type { SealedRow, TokenRow } from '../engine/store.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict } from './errors.ts';
 import { afterPrefix, NONCE, sealedMark } from './rules.ts';

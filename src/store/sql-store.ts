@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import type { Clock } from '../base/clock.ts';
 import type {
   Batch,
-  Clock,
   JournalEntry,
   Lease,
   ListQuery,
@@ -16,7 +16,7 @@ import type {
   StoredEvent,
   StoredObject,
   TokenRow,
-} from '../engine/ports.ts';
+} from '../engine/store.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
 import { storeClosed } from './errors.ts';
 import { Feed } from './feed.ts';

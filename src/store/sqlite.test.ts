@@ -10,7 +10,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ManualClock } from '../../test/support/store/clock.ts';
 import { describeStore } from '../../test/support/store/conformance.ts';
 import { makeRng } from '../base/rng.ts';
-import type { Store } from '../engine/ports.ts';
+import type { Store } from '../engine/store.ts';
 import type { Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
 import { MIGRATIONS, migrate } from './migrations.ts';

@@ -13,9 +13,9 @@ import {
   SqliteQueryCompiler,
   sql,
 } from 'kysely';
+import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Clock } from '../engine/ports.ts';
 import type { Dialect } from './dialect.ts';
 import { storeDamaged, storeFull, storeLocked } from './errors.ts';
 import type { Tables } from './schema.ts';

@@ -1,5 +1,5 @@
 import { BelayError } from '../base/error.ts';
-import type { ObjectEvent } from '../engine/ports.ts';
+import type { ObjectEvent } from '../engine/store.ts';
 import { fromTheFuture, gone } from './errors.ts';
 import type { Feed } from './feed.ts';
 

@@ -3,7 +3,8 @@ import { LAG_CONFIRM } from '../../src/agent/lag.ts';
 import { equalValues } from '../../src/base/equal.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
-import type { Fence, HostOperation, Proviso } from '../../src/engine/ports.ts';
+import type { HostOperation, Precondition } from '../../src/channel/agents.ts';
+import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
 import type {
   CommandOutcome,
@@ -381,7 +382,7 @@ export class Agent {
     return epoch < (disk.epochs.get(lease) ?? 0) && !bugs.ignoreEpochs;
   }
 
-  publish(serviceId: string, snapshot: MemberSnapshot, fence: Fence, { unlessPrimary }: Proviso): void {
+  publish(serviceId: string, snapshot: MemberSnapshot, fence: Fence, { unlessPrimary }: Precondition): void {
     const { disk } = this.#machine;
     const member = this.#member(serviceId);
     const owner = disk.services.get(serviceId)?.owner ?? null;

@@ -20,7 +20,7 @@ const planted = (name: string): Mutation => {
   return mutant.make();
 };
 
-/** Neither guard nor maintenance authority stand in its way. */
+/** Neither guard nor maintenance service stand in its way. */
 const undefended = (bug: Mutation): Mutation =>
   brain((provider) => {
     bug.provider?.(provider);

@@ -4,15 +4,15 @@
  */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import type { Clock } from '../../src/base/clock.ts';
 import { secret } from '../../src/base/secret.ts';
 import { DAY, type Millis } from '../../src/base/units.ts';
+import { CERTIFICATE_RENEWAL } from '../../src/mongodb/plan/index.ts';
 import type {
   CertificateAuthority,
   CertificateRequest,
-  Clock,
   IssuedCertificate,
-} from '../../src/engine/ports.ts';
-import { CERTIFICATE_RENEWAL } from '../../src/mongodb/plan/index.ts';
+} from '../../src/security/types.ts';
 import { CANARY } from './secrets.ts';
 
 const LIFE: Millis = 365 * DAY;

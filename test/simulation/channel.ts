@@ -2,20 +2,21 @@
  * One control plane's end of the channels to all agents: the engine's port `Agents` over a network that loses, doubles and
  * delays. What is lost is not lost quietly: it ends as an unknown outcome, as on a real connection.
  */
+
+import type { Clock } from '../../src/base/clock.ts';
 import { asBelayError, BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type {
   AgentChange,
   Agents,
-  Clock,
-  Fence,
   HostOperation,
   HostReport,
   MemberRef,
   MemberReport,
-  Proviso,
-} from '../../src/engine/ports.ts';
+  Precondition,
+} from '../../src/channel/agents.ts';
+import type { Fence } from '../../src/engine/store.ts';
 import type {
   CommandOutcome,
   HostFacts,
@@ -310,7 +311,7 @@ export class Channel implements Agents {
     { host, serviceId }: MemberRef,
     snapshot: MemberSnapshot,
     fence: Fence,
-    proviso: Proviso = {},
+    proviso: Precondition = {},
   ): Promise<void> {
     if (this.#options.hangs({ serviceId })) return this.#effect(host, 'publish', () => {});
     return this.#effect(host, 'publish', (agent, answer) =>

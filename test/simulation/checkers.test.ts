@@ -4,7 +4,8 @@
  */
 import { expect, test } from 'vitest';
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
-import type { HostOperation, StoredObject } from '../../src/engine/ports.ts';
+import type { HostOperation } from '../../src/channel/agents.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import { memoryDisk } from '../../src/store/memory-tables.ts';
 import type { Deed } from './agent.ts';
 import { CHECKERS } from './checkers/index.ts';
@@ -366,7 +367,7 @@ test('A13.1 S7 a raise of the compatibility version that is called done is notic
 
 // ── maintenance ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** What is granted to people in the authority's own row. */
+/** What is granted to people in the maintenance service's own row. */
 const granted = (id: string, mode: string, member: string): Loose => ({
   id,
   uid: `task-${id}`,

@@ -3,7 +3,7 @@
 import { reached } from '../../simulator/src/member/optime.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import { chunkOf, routeOf } from './chunks.ts';
 import type { DataFolder } from './data.ts';
 import type { Answer } from './mongod.ts';

@@ -1,10 +1,12 @@
 /** A control plane process without its faces: the production engine, provider and platform over this world. */
 
+import type { Clock } from '../../src/base/clock.ts';
+import type { Log } from '../../src/base/log.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
 import { Engine } from '../../src/engine/engine.ts';
-import type { Batch, Clock, Log } from '../../src/engine/ports.ts';
-import { Authority, FLEET_KINDS, InformerFleet } from '../../src/maintenance/service/index.ts';
+import type { Batch } from '../../src/engine/store.ts';
+import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../src/maintenance/service/index.ts';
 import { singleCa } from '../../src/mongodb/effects/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
@@ -55,7 +57,7 @@ export class ControlPlane {
   skew: Millis = 0;
   channel: Channel | null = null;
   provider: RunningProvider | null = null;
-  gate: Authority | null = null;
+  gate: MaintenanceService | null = null;
   lives = 0;
   readonly #options: ControlPlaneOptions;
   readonly #feeds = new Set<() => void>();
@@ -113,8 +115,8 @@ export class ControlPlane {
     const engine = new Engine({ store, clock, log, holder, kinds });
     const source = new InformerFleet(engine.informer, agents);
     const made = { store, clock, log, source };
-    const authority = new Authority(mutation.authority?.(made) ?? made);
-    const gate = mutation.gate?.(authority) ?? authority;
+    const maintenance = new MaintenanceService(mutation.maintenance?.(made) ?? made);
+    const gate = mutation.gate?.(maintenance) ?? maintenance;
     this.gate = gate;
     const provider = addProvider({
       engine,

@@ -1,5 +1,5 @@
 /** When a block is the truth: each reason with what must really be the case for it. */
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
 import type { Stage } from './stage.ts';
 import { membersWantedIn, partsOf, routersOf, specOf } from './truth.ts';

@@ -1,7 +1,7 @@
 /** One host: what lies on its disk, what runs on it, and the agent that looks after both. */
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB, type Millis } from '../../src/base/units.ts';
-import type { HostOperation } from '../../src/engine/ports.ts';
+import type { HostOperation } from '../../src/channel/agents.ts';
 import type {
   HostFacts,
   MemberFacts,

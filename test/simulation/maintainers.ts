@@ -1,12 +1,12 @@
 /**
- * Those who work on machines (C1): they ask the authority, take down what they are granted and nothing else, bring it back,
+ * Those who work on machines (C1): they ask the maintenance service, take down what they are granted and nothing else, bring it back,
  * and give it back, or let it expire. Like everybody who asks over a network they ask again when no answer comes.
  */
 
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type { Action, ActionView, TaskReply, TaskSpec } from '../../src/maintenance/availability/index.ts';
-import type { Authority } from '../../src/maintenance/service/index.ts';
+import type { MaintenanceService } from '../../src/maintenance/service/index.ts';
 import type { Machine } from './machine.ts';
 import type { TaskPlan } from './tasks.ts';
 import { objectsOf } from './truth.ts';
@@ -146,7 +146,11 @@ export class Maintainers {
   }
 
   /** Asks one of the control planes; `again` when it fails or does not answer in time. */
-  #ask<T>(what: (gate: Authority) => Promise<T>, then: (answer: T) => void, again: () => void): void {
+  #ask<T>(
+    what: (gate: MaintenanceService) => Promise<T>,
+    then: (answer: T) => void,
+    again: () => void,
+  ): void {
     const { timeline, planes } = this.#world;
     const alive = planes.filter(({ alive: lives, gate }) => lives && gate !== null);
     const gate = alive[this.#rng.below(Math.max(1, alive.length))]?.gate ?? null;

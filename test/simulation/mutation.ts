@@ -1,7 +1,8 @@
 /** A bug planted from outside the product's code: every part of it may be wrapped. Without any the world is the product's. */
 
-import type { Agents, Store } from '../../src/engine/ports.ts';
-import type { Authority, AuthorityOptions } from '../../src/maintenance/service/index.ts';
+import type { Agents } from '../../src/channel/agents.ts';
+import type { Store } from '../../src/engine/store.ts';
+import type { MaintenanceService, MaintenanceServiceOptions } from '../../src/maintenance/service/index.ts';
 import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
 
 export interface Mutation {
@@ -10,10 +11,10 @@ export interface Mutation {
   /** The store as the engine sees it. */
   readonly afterDoor?: (store: Store) => Store;
   readonly agents?: (agents: Agents) => Agents;
-  /** What the maintenance authority is made of. */
-  readonly authority?: (options: AuthorityOptions) => AuthorityOptions;
-  /** The authority as the engine and people see it. */
-  readonly gate?: (authority: Authority) => Authority;
+  /** What the maintenance service is made of. */
+  readonly maintenance?: (options: MaintenanceServiceOptions) => MaintenanceServiceOptions;
+  /** The maintenance service as the engine and people see it. */
+  readonly gate?: (maintenance: MaintenanceService) => MaintenanceService;
   /** Changes the provider in place. */
   readonly provider?: (
     provider: { -readonly [K in keyof RunningProvider['provider']]: RunningProvider['provider'][K] },

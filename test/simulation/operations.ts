@@ -1,7 +1,7 @@
 /** Infrastructure on a host: import, deploy and the two deletions, by the rules of the agent's own operations. */
 import { asBelayError, BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
-import type { HostOperation } from '../../src/engine/ports.ts';
+import type { HostOperation } from '../../src/channel/agents.ts';
 import type { OperationFacts, OwnerMarker, ServiceSpec } from '../../src/mongodb/plan/index.ts';
 import { DataFolder } from './data.ts';
 import type { Machine, OperationEntry, Volume } from './machine.ts';

@@ -1,7 +1,7 @@
 /** Those who declare: they write documents as the API would store them, and sometimes put their hands into a database. */
 import { BelayError } from '../../src/base/error.ts';
 import { secret } from '../../src/base/secret.ts';
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../../src/model/index.ts';
 import { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER } from '../../src/mongodb/effects/index.ts';
 import {

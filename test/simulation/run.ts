@@ -4,7 +4,7 @@
  * with a bounded number of effects (L2); after that nothing may happen any more.
  */
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import type { Operation } from '../../src/model/index.ts';
 import { hasEnded } from '../../src/mongodb/effects/operationObjects.ts';
 import { Balancer } from './balancer.ts';

@@ -6,7 +6,8 @@ import { Buffer } from 'node:buffer';
 import { BelayError } from '../../src/base/error.ts';
 import { hash } from '../../src/base/rng.ts';
 import { type Secret, secret } from '../../src/base/secret.ts';
-import type { Secrets, Store } from '../../src/engine/ports.ts';
+import type { Store } from '../../src/engine/store.ts';
+import type { Secrets } from '../../src/security/types.ts';
 
 /** Part of every secret value. */
 export const CANARY = 'CaNaRy';

@@ -1,6 +1,6 @@
 /** Misfortunes of sharded clusters: parts cut off, routers that stand still, chunks on their way, hands at the balancer. */
 import type { Millis } from '../../src/base/units.ts';
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import type { ShardedFault } from './faults.ts';
 import { clusterNamed, membersOf, primaryOf, routersOf, setsOf, userSetOf } from './truth.ts';
 import type { World } from './world.ts';

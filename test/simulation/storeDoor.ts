@@ -1,7 +1,7 @@
 /** The store as one life of a control plane sees it: slow at times, failing at times, and the place where lives end. */
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
-import type { Batch, Store } from '../../src/engine/ports.ts';
+import type { Batch, Store } from '../../src/engine/store.ts';
 import type { Timeline } from './timeline.ts';
 
 /** What becomes of one call: the world's say. */

@@ -1,7 +1,8 @@
 /** The weather of a scenario: its faults when they are due, its small misfortunes while they last; then calm. */
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import type { Batch, HostOperation, JournalIntent } from '../../src/engine/ports.ts';
+import type { HostOperation } from '../../src/channel/agents.ts';
+import type { Batch, JournalIntent } from '../../src/engine/store.ts';
 import type { ReplSetConfig } from '../../src/mongodb/plan/index.ts';
 import type { Fate as RequestFate } from './channel.ts';
 import type { ControlPlane } from './controlPlane.ts';

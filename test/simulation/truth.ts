@@ -2,7 +2,7 @@
 
 import { compareConfigs, type ReplicaSetConfig, voters } from '../../simulator/src/member/config.ts';
 import { compareOpTimes } from '../../simulator/src/member/optime.ts';
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../src/model/index.ts';
 import type { OwnerMarker } from '../../src/mongodb/plan/index.ts';
 import type { Machine, Run, ServiceRecord } from './machine.ts';

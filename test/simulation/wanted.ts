@@ -1,5 +1,5 @@
 /** Whether the true world is what a document asks for: what "converged" means, seen from outside (L1, S15). */
-import type { StoredObject } from '../../src/engine/ports.ts';
+import type { StoredObject } from '../../src/engine/store.ts';
 import type { MongoDBUser } from '../../src/model/index.ts';
 import type { Stage } from './stage.ts';
 import {

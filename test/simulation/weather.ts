@@ -1,5 +1,6 @@
 import type { Millis } from '../../src/base/units.ts';
-import type { Batch, HostOperation } from '../../src/engine/ports.ts';
+import type { HostOperation } from '../../src/channel/agents.ts';
+import type { Batch } from '../../src/engine/store.ts';
 import type { Fate as RequestFate } from './channel.ts';
 import type { ControlPlane } from './controlPlane.ts';
 import type { Machine } from './machine.ts';

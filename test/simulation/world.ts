@@ -3,7 +3,7 @@
 import type { Output } from '../../simulator/src/member/index.ts';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
-import type { Batch, Store } from '../../src/engine/ports.ts';
+import type { Batch, Store } from '../../src/engine/store.ts';
 import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { openMemoryStore } from '../../src/store/memory.ts';
 import { memoryDisk } from '../../src/store/memory-tables.ts';

@@ -1,7 +1,7 @@
 /** Runs one command within its time limit. */
 
+import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Clock } from '../../engine/ports.ts';
 import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { rotateCertificates } from './certificates.ts';

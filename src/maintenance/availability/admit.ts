@@ -2,32 +2,16 @@
  * The gate for the control plane's own work (C3.2): a restart, reload, hand-over, upgrade, replacement or removal of one
  * member asks here first, like a person who wants to work on a host, and waits with the same reasons.
  */
+
+import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { Answer } from './answers.ts';
 import type { Desk } from './desk.ts';
 import { resolve } from './resolve.ts';
 import { refuse } from './rules/look.ts';
-import type { Entry, Mode, Permission, Refusal } from './types.ts';
+import type { Entry, Permission, Refusal } from './types.ts';
 
-/** "May this member be taken down now, by this holder, with this priority?" */
-export interface MemberAsk {
-  /** Identity of the wish, the same at every repetition: `<cluster uid>/<member>` for example. Asking twice is asking once. */
-  readonly id: string;
-  /** The member as the fleet knows it: `namespace/member`, `default/orders-0` (`memberKey`). */
-  readonly node: string;
-  /** For people, in refusals of others: `MongoDB default/orders`. */
-  readonly holder: string;
-  /** For people: `restart with the new configuration`. */
-  readonly why: string;
-  /** A smaller number is more urgent. */
-  readonly priority: number;
-  /** `strong` unless the caller knows better; never taken to be `force` by itself. */
-  readonly mode: Mode;
-  /** After this the grant counts as given back, whatever became of the work. */
-  readonly duration: Millis;
-}
-
-const MAKER = Symbol('maintenance authority');
+const MAKER = Symbol('maintenance service');
 
 /** Proof that a component may be taken down. Only this room makes one. */
 export class Grant {
@@ -36,7 +20,7 @@ export class Grant {
   readonly deadline: Millis;
 
   constructor(maker: symbol, permission: Permission, node: string) {
-    if (maker !== MAKER) throw new TypeError('only the maintenance authority grants');
+    if (maker !== MAKER) throw new TypeError('only the maintenance service grants');
     this.id = permission.id;
     this.node = node;
     this.deadline = permission.deadline ?? Number.POSITIVE_INFINITY;
@@ -71,7 +55,7 @@ export const isHold = (entry: Entry): boolean => entry.uid?.startsWith(HOLD) ===
  */
 export function admitMember(
   desk: Desk,
-  ask: MemberAsk,
+  ask: LockRequest,
   now: Millis,
   options: { readonly dry?: boolean } = {},
 ): Admission {
@@ -99,12 +83,12 @@ export function holdOf(entry: Entry): { readonly holder: string; readonly why: s
 }
 
 /** Whether a wish that is known already is this one, in all that decides on it. */
-export const sameAsk = (entry: Entry, ask: MemberAsk): boolean =>
+export const sameAsk = (entry: Entry, ask: LockRequest): boolean =>
   entry.priority === ask.priority &&
   entry.mode === ask.mode &&
   entry.pending.every(({ action }) => action.scope.kind === 'node' && action.scope.node === ask.node);
 
-const requestOf = (ask: MemberAsk, uid: string, dry: boolean): Parameters<Desk['request']>[0] => ({
+const requestOf = (ask: LockRequest, uid: string, dry: boolean): Parameters<Desk['request']>[0] => ({
   uid,
   owner: ENGINE_OWNER,
   description: `${ask.holder}: ${ask.why}`,
@@ -118,14 +102,14 @@ const requestOf = (ask: MemberAsk, uid: string, dry: boolean): Parameters<Desk['
   dry,
 });
 
-function admissionOf(desk: Desk, ask: MemberAsk, answer: Answer, now: Millis): Admission {
+function admissionOf(desk: Desk, ask: LockRequest, answer: Answer, now: Millis): Admission {
   const [granted] = answer.granted;
   if (granted !== undefined) return { kind: 'granted', grant: new Grant(MAKER, granted, ask.node) };
   const refusal = answer.refusal ?? unknownMember(desk, ask);
   return { kind: 'refused', refusal, retryAt: answer.retryAt ?? now };
 }
 
-function unknownMember(desk: Desk, ask: MemberAsk): Refusal {
+function unknownMember(desk: Desk, ask: LockRequest): Refusal {
   const target = resolve(desk.fleet, {
     type: 'lock',
     scope: { kind: 'node', node: ask.node },

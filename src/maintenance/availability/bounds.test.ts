@@ -1,7 +1,8 @@
 /** The edges of what a task may be, of a grant, and of what a host still carries. */
 import { expect, test } from 'vitest';
 import { taskOf } from '../../../test/support/maintenance/tasks.ts';
-import { admitMember, Grant, type MemberAsk } from './admit.ts';
+import type { LockRequest } from '../../base/lock.ts';
+import { admitMember, Grant } from './admit.ts';
 import { Desk } from './desk.ts';
 import { Evictions } from './evictions.ts';
 import { Fleet } from './fleet.ts';
@@ -70,7 +71,7 @@ test('C1.5 S13 nobody names a task as the control plane names its own holds, or 
 
 test('S2 S13 a grant holds until its deadline and not at it, without one for ever; nobody else makes one', () => {
   const spec: FleetSpec = { nodes: [node(0)] };
-  const ask: MemberAsk = {
+  const ask: LockRequest = {
     id: 'c/0',
     node: '0',
     holder: 'c',
@@ -87,7 +88,7 @@ test('S2 S13 a grant holds until its deadline and not at it, without one for eve
   expect(grant.node).toBe('0');
   const again = admitMember(desk, ask, 6);
   expect(again.kind === 'granted' && again.grant.id).toBe(grant.id);
-  expect(() => new Grant(Symbol('maintenance authority'), {} as Permission, '0')).toThrow(
+  expect(() => new Grant(Symbol('maintenance service'), {} as Permission, '0')).toThrow(
     'only the maintenance',
   );
   expect(admitMember(desk, { ...ask, id: 'c/9', node: '9' }, 6).kind).toBe('refused');

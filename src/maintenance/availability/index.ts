@@ -1,5 +1,5 @@
 /**
- * The one maintenance authority, pure part: who may take what out of service now.
+ * The one maintenance service, pure part: who may take what out of service now.
  *
  * `new Fleet(spec)` is the topology with its health, `new Desk(fleet, book)` decides over it. `createTask`, `refreshTask`,
  * `completeActions` and `dropTask` are what people and `ydbops` do. For the engine's own steps the question is
@@ -7,8 +7,8 @@
  *     admitMember(desk, { id, node: memberKey('default', 'orders-0'), holder, why, priority, mode: 'strong', duration }, now)
  *
  * which gives a `Grant` or a refusal that says who or what stands in the way and when to ask again; `releaseMember(desk, id)`
- * gives it back. Durable, shared by several control planes and asynchronous, the same is `Authority.acquire` and
- * `Authority.release` in the room `authority`.
+ * gives it back. Durable, shared by several control planes and asynchronous, the same is `MaintenanceService.acquire` and
+ * `MaintenanceService.release` in maintenance/service.
  */
 export {
   type Admission,
@@ -17,7 +17,6 @@ export {
   Grant,
   holdOf,
   isHold,
-  type MemberAsk,
   memberKey,
   releaseMember,
   sameAsk,

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { memberNode } from '../../../test/support/maintenance/members.ts';
 import { taskOf } from '../../../test/support/maintenance/tasks.ts';
-import { admitMember, type MemberAsk } from './admit.ts';
+import type { LockRequest } from '../../base/lock.ts';
+import { admitMember } from './admit.ts';
 import { BETTER, ORIGINAL } from './compat.ts';
 import { Desk } from './desk.ts';
 import { entryOf, specDocument, statusDocument } from './documents.ts';
@@ -34,7 +35,7 @@ const task = (uid: string, hosts: readonly string[], more: Partial<TaskSpec> = {
 
 /** Whether the control plane's own, less urgent work on the last member would be let through. */
 const routine = (desk: Desk, now: number): string => {
-  const ask: MemberAsk = {
+  const ask: LockRequest = {
     id: 'a/2',
     node: 'default/a-2',
     holder: 'MongoDB default/a',

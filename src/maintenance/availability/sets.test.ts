@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { admitMember, type MemberAsk, releaseMember } from './admit.ts';
+import type { LockRequest } from '../../base/lock.ts';
+import { admitMember, releaseMember } from './admit.ts';
 import { Desk } from './desk.ts';
 import { Fleet } from './fleet.ts';
 import type { FleetSpec, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
@@ -246,7 +247,7 @@ test('C1.2 MNT-05 a refusal names lock, holder, task, deadline and the members i
   expect(again.retryAt).toBe(10 * MINUTE);
 });
 
-const member = (id: string, node: string, priority = 0): MemberAsk => ({
+const member = (id: string, node: string, priority = 0): LockRequest => ({
   id,
   node,
   holder: 'MongoDB default/a',

@@ -5,7 +5,7 @@ import type { FreshHealth } from '../../mongodb/plan/index.ts';
 import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { LiveFleet } from './fleet.ts';
 import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS } from './limits.ts';
-import { Authority } from './service.ts';
+import { MaintenanceService } from './service.ts';
 
 const HEALTHY: FreshHealth = { healthy: true, primary: false };
 
@@ -25,45 +25,45 @@ class ObservedFleet extends PlayedFleet {
 async function open() {
   const { store, clock } = stage();
   const source = new ObservedFleet({ 'mongodb/default/a': playedSet('a', HOSTS) });
-  const authority = new Authority({ store, clock, log: quiet, source });
-  await authority.open();
-  onTestFinished(() => authority.close());
-  return { authority, source, clock };
+  const maintenance = new MaintenanceService({ store, clock, log: quiet, source });
+  await maintenance.open();
+  onTestFinished(() => maintenance.close());
+  return { maintenance, source, clock };
 }
 
 test('S13 no request is granted while a fresh observation misses another voter', async () => {
-  const { authority, source } = await open();
+  const { maintenance, source } = await open();
   source.health.delete('a-2');
-  expect(states(await authority.create(task('dry', ['h1'], { dryRun: true }), undefined))).toEqual([
+  expect(states(await maintenance.create(task('dry', ['h1'], { dryRun: true }), undefined))).toEqual([
     'h1 PENDING',
   ]);
-  expect((await authority.acquire(member('a-1'))).kind).toBe('refused');
-  await authority.release(member('a-1').id);
-  expect(states(await authority.create(task('t', ['h1']), undefined))).toEqual(['h1 PENDING']);
+  expect((await maintenance.acquire(member('a-1'))).kind).toBe('refused');
+  await maintenance.release(member('a-1').id);
+  expect(states(await maintenance.create(task('t', ['h1']), undefined))).toEqual(['h1 PENDING']);
   source.health.set('a-2', { healthy: false, primary: false });
-  expect(states(await authority.refresh('t'))).toEqual(['h1 PENDING']);
+  expect(states(await maintenance.refresh('t'))).toEqual(['h1 PENDING']);
   source.health.set('a-2', HEALTHY);
-  expect(states(await authority.refresh('t'))).toEqual(['h1 PERFORMED']);
+  expect(states(await maintenance.refresh('t'))).toEqual(['h1 PERFORMED']);
 });
 
 test('S3 a member that has just been elected steps down first', async () => {
-  const { authority, source } = await open();
+  const { maintenance, source } = await open();
   source.health.set('a-1', { healthy: true, primary: true });
-  const reply = await authority.create(task('t', ['h1'], { stepDown: true }), undefined);
+  const reply = await maintenance.create(task('t', ['h1'], { stepDown: true }), undefined);
   expect(reply.groups.flat()[0]?.refusal?.reason).toBe('PrimaryStepsDown');
 });
 
 test('a slow observation delays no other request, and a lock granted meanwhile counts', async () => {
-  const { authority, source } = await open();
+  const { maintenance, source } = await open();
   const { promise, resolve } = Promise.withResolvers<void>();
   source.answered = promise;
-  const slow = authority.create(task('slow', ['h1']), undefined);
-  expect(states(await authority.create(task('forced', ['h0'], { mode: 'force' }), undefined))).toEqual([
+  const slow = maintenance.create(task('slow', ['h1']), undefined);
+  expect(states(await maintenance.create(task('forced', ['h0'], { mode: 'force' }), undefined))).toEqual([
     'h0 PERFORMED',
   ]);
   resolve();
   expect(states(await slow)).toEqual(['h1 PENDING']);
-  await authority.refresh('slow');
+  await maintenance.refresh('slow');
   expect(source.observations).toBe(1);
 });
 

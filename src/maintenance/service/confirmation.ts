@@ -3,8 +3,9 @@
  * heartbeats time out. So a decision that would grant is abandoned, the affected databases are observed, and the decision
  * is made again with the result. Observing happens between decisions, so a silent host delays no other request.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Clock } from '../../engine/ports.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
 import { type Action, type Fleet, type NodeSpec, resolve } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';

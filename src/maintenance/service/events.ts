@@ -1,6 +1,6 @@
 /** What happened to a task, as events of its object: who, what, and with which mode. */
 import type { Millis } from '../../base/units.ts';
-import type { NewEvent } from '../../engine/ports.ts';
+import type { NewEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import type { Action, Entry, Permission } from '../availability/index.ts';
 import { TASK_KIND, type TaskPlace } from './ledger.ts';

@@ -2,7 +2,9 @@
  * Follows the feed of task documents: such that come by another way than `create` are decided on, once each, such that go take
  * their locks with them, and what other control planes decide is heard of. Who decides is told; here is only when.
  */
-import type { Clock, Log, Store, StoredObject } from '../../engine/ports.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
 import { TASK_KIND } from './ledger.ts';
 import { ADOPT_DELAY, SWEEP_RETRY } from './limits.ts';
 

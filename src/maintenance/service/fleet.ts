@@ -1,4 +1,4 @@
-/** Keeps the authority's fleet up to its source: counters move where health changed, everything is laid out anew elsewhere. */
+/** Keeps the maintenance service's fleet up to its source: counters move where health changed, everything is laid out anew elsewhere. */
 import type { Millis } from '../../base/units.ts';
 import { Fleet, type FleetSpec, joinFleets, type NodeSpec } from '../availability/index.ts';
 import { SMALL_PART } from './limits.ts';

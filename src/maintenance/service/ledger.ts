@@ -1,11 +1,11 @@
 /**
- * What the authority keeps in the store. Tasks are MaintenanceTask objects; everything else, and a counter that every
+ * What the maintenance service keeps in the store. Tasks are MaintenanceTask objects; everything else, and a counter that every
  * decision moves, is one state row. A decision is written only if the counter still is what it was when the decision was
- * made: of two authorities on one store one gets through, the other looks again (C1.6, S13).
+ * made: of two maintenance services on one store one gets through, the other looks again (C1.6, S13).
  */
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Batch, NewEvent, ObjectKey, Store, StoredObject } from '../../engine/ports.ts';
+import type { Batch, NewEvent, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type MaintenanceTask } from '../../model/index.ts';
 import {
   type Announcement,

@@ -1,9 +1,9 @@
 import type { Millis } from '../../base/units.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
-import type { FleetSpec } from '../availability/index.ts';
+import type { FleetSpec, HandOver } from '../availability/index.ts';
 
 /**
- * Where the authority's picture of the fleet comes from: one part per topology or database. A part that has not changed is
+ * Where the maintenance service's picture of the fleet comes from: one part per topology or database. A part that has not changed is
  * the same object as before, so that looking costs nothing when nothing happened.
  */
 export interface FleetSource {
@@ -15,4 +15,19 @@ export interface FleetSource {
   observe?(database: string): Promise<ReadonlyMap<string, FreshHealth>>;
   /** Something changed; the parts are asked for when they are needed. */
   onChange(listener: () => void): () => void;
+}
+
+/** A maintenance task that holds a lock. A null `until` means until the task is deleted. */
+export interface Holder {
+  readonly task: string;
+  readonly owner: string;
+  readonly until: Millis | null;
+}
+
+/** The cached view of users' maintenance tasks that planners need. */
+export interface TaskView {
+  /** Primaries that must step down before a task is granted. */
+  handOvers(): readonly HandOver[];
+  holderOf(node: string): Holder | null;
+  hostHolderOf(host: string): Holder | null;
 }

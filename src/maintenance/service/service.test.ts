@@ -12,9 +12,9 @@ import {
 import { makeRng } from '../../base/rng.ts';
 import { MINUTE } from '../../base/units.ts';
 import type { TaskReply } from '../availability/index.ts';
-import { Authority } from './service.ts';
+import { MaintenanceService } from './service.ts';
 
-test('C1.6 tasks, locks and their order survive a restart of the authority', async () => {
+test('C1.6 tasks, locks and their order survive a restart of the maintenance service', async () => {
   const { another, store } = stage();
   const first = await another();
   await first.create(task('t', ['h0', 'h1']), undefined);
@@ -31,7 +31,7 @@ test('C1.6 tasks, locks and their order survive a restart of the authority', asy
   ]);
 });
 
-test('C1.6 S13 two authorities on one store never both grant', async () => {
+test('C1.6 S13 two maintenance services on one store never both grant', async () => {
   const { another, clock } = stage();
   const [one, two] = [await another(), await another()];
   const replies = await Promise.all([
@@ -56,7 +56,7 @@ test('C1.6 S13 two authorities on one store never both grant', async () => {
   expect(again.filter((w) => w.kind === 'granted')).toHaveLength(1);
 });
 
-test('C1.6 the same identity given to two authorities at once makes one task', async () => {
+test('C1.6 the same identity given to two maintenance services at once makes one task', async () => {
   const { another } = stage();
   const [one, two] = [await another(), await another()];
   const replies = await Promise.all([
@@ -69,48 +69,48 @@ test('C1.6 the same identity given to two authorities at once makes one task', a
 
 test('C1.5 a task that is refused for good leaves nothing behind, and its identity is free', async () => {
   const { another, store } = stage();
-  const authority = await another();
-  const bad = await authority.create(task('t', ['nowhere']), undefined);
+  const maintenance = await another();
+  const bad = await maintenance.create(task('t', ['nowhere']), undefined);
   expect([bad.status, bad.issues]).toEqual(['BAD_REQUEST', ['there is no host nowhere']]);
   expect((await store.list({ kind: 'MaintenanceTask' })).items).toEqual([]);
-  expect((await authority.create(task('t', ['h0']), undefined)).status).toBe('SUCCESS');
+  expect((await maintenance.create(task('t', ['h0']), undefined)).status).toBe('SUCCESS');
 });
 
 test('C1.3 a deadline that passes frees its host by itself, and the pending rest stays', async () => {
   const { another, clock } = stage();
-  const authority = await another();
-  await authority.create(task('t', ['h0', 'h1']), undefined);
+  const maintenance = await another();
+  await maintenance.create(task('t', ['h0', 'h1']), undefined);
   await clock.advance(11 * MINUTE);
-  expect(states(await authority.get('t'))).toEqual(['h1 PENDING']);
-  expect(states(await authority.refresh('t'))).toEqual(['h1 PERFORMED']);
-  await authority.complete((await authority.get('t')).groups.flat().map((a) => a.id ?? ''));
-  expect(await authority.list('')).toEqual([]);
+  expect(states(await maintenance.get('t'))).toEqual(['h1 PENDING']);
+  expect(states(await maintenance.refresh('t'))).toEqual(['h1 PERFORMED']);
+  await maintenance.complete((await maintenance.get('t')).groups.flat().map((a) => a.id ?? ''));
+  expect(await maintenance.list('')).toEqual([]);
 });
 
 test('C5.3 what the fleet reports counts at once, up and down', async () => {
   const { another, source } = stage();
-  const authority = await another();
+  const maintenance = await another();
   source.setNode('a', 'default/a-2', 'down');
-  expect(states(await authority.create(task('t', ['h0']), undefined))).toEqual(['h0 PENDING']);
+  expect(states(await maintenance.create(task('t', ['h0']), undefined))).toEqual(['h0 PENDING']);
   source.setNode('a', 'default/a-2', 'up');
-  expect(states(await authority.refresh('t'))).toEqual(['h0 PERFORMED']);
+  expect(states(await maintenance.refresh('t'))).toEqual(['h0 PERFORMED']);
 });
 
 test('MNT-28 a database that comes and goes takes its members along; locks of others stay', async () => {
   const { another, source } = stage();
-  const authority = await another();
-  await authority.create(task('t', ['h0']), undefined);
+  const maintenance = await another();
+  await maintenance.create(task('t', ['h0']), undefined);
   source.set('c', playedSet('c', HOSTS));
-  expect(states(await authority.create(task('u', ['h1']), undefined))).toEqual(['h1 PENDING']);
+  expect(states(await maintenance.create(task('u', ['h1']), undefined))).toEqual(['h1 PENDING']);
   source.set('a', { nodes: [] });
   source.set('b', { nodes: [] });
   source.set('c', { nodes: [], hosts: HOSTS });
-  expect(states(await authority.refresh('u'))).toEqual(['h1 PERFORMED']);
+  expect(states(await maintenance.refresh('u'))).toEqual(['h1 PERFORMED']);
 });
 
 test('C1 a document that was applied is decided on; deleting it gives everything back', async () => {
   const { another, store, clock } = stage();
-  const authority = await another();
+  const maintenance = await another();
   const spec = {
     mode: 'strong',
     priority: 0,
@@ -122,11 +122,11 @@ test('C1 a document that was applied is decided on; deleting it gives everything
   const key = { kind: 'MaintenanceTask', namespace: 'default', name: 'by-hand' };
   await store.create({ ...key, spec });
   await clock.advance(1);
-  expect(states(await authority.get('by-hand'))).toEqual(['h0 PERFORMED']);
-  expect(states(await authority.create(task('u', ['h1']), undefined))).toEqual(['h1 PENDING']);
+  expect(states(await maintenance.get('by-hand'))).toEqual(['h0 PERFORMED']);
+  expect(states(await maintenance.create(task('u', ['h1']), undefined))).toEqual(['h1 PENDING']);
   await store.update(key, { delete: true });
   await clock.advance(1);
-  expect(states(await authority.refresh('u'))).toEqual(['h1 PERFORMED']);
+  expect(states(await maintenance.refresh('u'))).toEqual(['h1 PERFORMED']);
   await store.create({
     ...key,
     name: 'hopeless',
@@ -141,20 +141,20 @@ test('C1 a document that was applied is decided on; deleting it gives everything
 
 test('C1.5 S10 a task whose maker got no answer is refreshed, or dropped, before anybody has decided on it', async () => {
   const { another, store } = stage();
-  const authority = await another();
+  const maintenance = await another();
   const document = async (name: string): Promise<void> => {
     const groups = [{ actions: [{ type: 'lock', scope: { host: 'h0' }, duration: '5m' }] }];
     const spec = { mode: 'strong', priority: 0, owner: 'eve', reason: '', maxInFlight: 0, groups };
     await store.create({ kind: 'MaintenanceTask', namespace: 'default', name, spec });
   };
   await document('lost');
-  expect((await authority.create(task('lost', ['h1']), undefined)).issues[0]).toContain('already exists');
-  expect((await authority.create(task('lost', ['h9']), undefined)).issues[0]).toContain('already exists');
-  expect(states(await authority.refresh('lost'))).toEqual(['h0 PERFORMED']);
+  expect((await maintenance.create(task('lost', ['h1']), undefined)).issues[0]).toContain('already exists');
+  expect((await maintenance.create(task('lost', ['h9']), undefined)).issues[0]).toContain('already exists');
+  expect(states(await maintenance.refresh('lost'))).toEqual(['h0 PERFORMED']);
   await document('unwanted');
-  expect((await authority.drop('unwanted')).status).toBe('SUCCESS');
+  expect((await maintenance.drop('unwanted')).status).toBe('SUCCESS');
   expect(await store.get({ kind: 'MaintenanceTask', namespace: 'default', name: 'unwanted' })).toBeNull();
-  expect((await authority.drop('unwanted')).status).toBe('BAD_REQUEST');
+  expect((await maintenance.drop('unwanted')).status).toBe('BAD_REQUEST');
 });
 
 test('C1.3 S14 the object of a task that has ended goes, also when its removal failed, and its identity is free', async () => {
@@ -167,27 +167,27 @@ test('C1.3 S14 the object of a task that has ended goes, also when its removal f
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
-  const authority = await another(torn);
-  await authority.create(task('t', ['h0']), undefined);
-  expect((await authority.complete(['eve-p-1'])).status).toBe('SUCCESS');
+  const maintenance = await another(torn);
+  await maintenance.create(task('t', ['h0']), undefined);
+  expect((await maintenance.complete(['eve-p-1'])).status).toBe('SUCCESS');
   const key = { kind: 'MaintenanceTask', namespace: 'default', name: 't' };
   expect((await store.get(key))?.status).toMatchObject({ actions: [] });
   failing = false;
   await clock.advance(10_000);
   expect(await store.get(key)).toBeNull();
   // One that another control plane left behind is found at the next start.
-  await authority.create(task('u', ['h1']), undefined);
+  await maintenance.create(task('u', ['h1']), undefined);
   failing = true;
-  await authority.drop('u');
-  await authority.close();
+  await maintenance.drop('u');
+  await maintenance.close();
   await another();
   await expect.poll(() => store.get({ ...key, name: 'u' })).toBeNull();
 });
 
 test('MNT-01 S16 force is recorded with who and why', async () => {
   const { another, store } = stage();
-  const authority = await another();
-  await authority.create(
+  const maintenance = await another();
+  await maintenance.create(
     task('t', ['h0', 'h1'], { mode: 'force', description: 'fire in the rack' }),
     undefined,
   );
@@ -201,22 +201,22 @@ test('S10 S13 a store that fails in the middle of a decision leaves the truth of
   const { another, store } = stage();
   const disk = fullDisk(store);
   disk.full = true;
-  const authority = await another(disk.store);
-  await expect(authority.create(task('t', ['h0']), undefined)).rejects.toThrow('disk full');
+  const maintenance = await another(disk.store);
+  await expect(maintenance.create(task('t', ['h0']), undefined)).rejects.toThrow('disk full');
   disk.full = false;
-  expect(states(await authority.create(task('u', ['h1']), undefined))).not.toEqual([]);
-  const granted = (await authority.hosts()).flatMap((h) => h.holders.map((x) => `${h.host} ${x.task}`));
+  expect(states(await maintenance.create(task('u', ['h1']), undefined))).not.toEqual([]);
+  const granted = (await maintenance.hosts()).flatMap((h) => h.holders.map((x) => `${h.host} ${x.task}`));
   expect(new Set(granted.map((g) => g.split(' ')[1])).size).toBe(1);
 });
 
 test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful about', async () => {
   const { another, source, clock } = stage();
   source.set('c', playedSet('c', ['h1', 'h1', 'h2']));
-  const authority = await another();
-  await authority.create(task('t', ['h0']), undefined);
-  await authority.create(task('u', ['h0'], { owner: 'bob', priority: 3 }), undefined);
+  const maintenance = await another();
+  await maintenance.create(task('t', ['h0']), undefined);
+  await maintenance.create(task('u', ['h0'], { owner: 'bob', priority: 3 }), undefined);
   source.setNode('a', 'default/a-0', 'down');
-  const [h0, h1] = await authority.hosts();
+  const [h0, h1] = await maintenance.hosts();
   expect(h0).toMatchObject({
     host: 'h0',
     state: 'Maintenance',
@@ -230,18 +230,18 @@ test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful
   ]);
   expect(h1?.warnings).toEqual(['c-0 and c-1 of default/c are on one host and go down together']);
   const holder = { task: 't', owner: 'eve', until: 10 * MINUTE };
-  expect(authority.holderOf('default/a-0')).toEqual(holder);
-  expect(['h0', 'h1'].map((name) => authority.hostHolderOf(name))).toEqual([holder, null]);
-  await authority.setDisabled(true);
+  expect(maintenance.holderOf('default/a-0')).toEqual(holder);
+  expect(['h0', 'h1'].map((name) => maintenance.hostHolderOf(name))).toEqual([holder, null]);
+  await maintenance.setDisabled(true);
   await clock.advance(25 * 60 * MINUTE);
-  const [later] = await authority.hosts();
+  const [later] = await maintenance.hosts();
   expect(later?.warnings).toEqual([
     'task u of bob waits and was last asked for 1 d ago: it holds nobody back until it is refreshed',
   ]);
   expect(later?.waiting).toMatchObject([{ task: 'u', stale: true }]);
 });
 
-test('C3.1 C3.2 C6.4 a task whose owner has died lets the control plane go on by itself, for all authorities, and is told', async () => {
+test('C3.1 C3.2 C6.4 a task whose owner has died lets the control plane go on by itself, for all maintenance services, and is told', async () => {
   const { another, clock, store } = stage();
   const [one, two] = [await another(), await another()];
   await one.create(task('other', ['h0'], { owner: 'bob' }), undefined);
@@ -266,7 +266,7 @@ test('C3.1 C3.2 C6.4 a task whose owner has died lets the control plane go on by
   expect(states(await one.refresh('dead'))).toEqual(['h1 PERFORMED']);
 });
 
-test('C1.5 new work can be switched off for all authorities; completing and dropping still work', async () => {
+test('C1.5 new work can be switched off for all maintenance services; completing and dropping still work', async () => {
   const { another } = stage();
   const [one, two] = [await another(), await another()];
   await one.create(task('t', ['h0']), undefined);
@@ -284,8 +284,8 @@ test('C1.5 new work can be switched off for all authorities; completing and drop
 
 test('C1.5 S10 a document that was deleted and made anew meanwhile is not decided on by what the old one said', async () => {
   const { another, store } = stage();
-  const authority = await another();
-  await authority.setDisabled(true);
+  const maintenance = await another();
+  await maintenance.setDisabled(true);
   const key = { kind: 'MaintenanceTask', namespace: 'default', name: 'doc' };
   const of = (host: string) => {
     const groups = [{ actions: [{ type: 'lock', scope: { host }, duration: '5m' }] }];
@@ -294,36 +294,36 @@ test('C1.5 S10 a document that was deleted and made anew meanwhile is not decide
   const old = await store.create({ ...key, spec: of('h0') });
   await store.update(key, { delete: true });
   await store.create({ ...key, spec: of('h1') });
-  await authority.setDisabled(false);
-  expect(await authority.adopt(old)).toBeNull();
-  expect(states(await authority.get('doc'))).toEqual(['h1 PERFORMED']);
+  await maintenance.setDisabled(false);
+  expect(await maintenance.adopt(old)).toBeNull();
+  expect(states(await maintenance.get('doc'))).toEqual(['h1 PERFORMED']);
 });
 
 test('C1.6 a switch of grants that could not be written is off for nobody, and can be tried again', async () => {
   const { another, store } = stage();
   const disk = fullDisk(store);
-  const authority = await another(disk.store);
+  const maintenance = await another(disk.store);
   disk.full = true;
-  await expect(authority.setDisabled(true)).rejects.toThrow('disk full');
+  await expect(maintenance.setDisabled(true)).rejects.toThrow('disk full');
   disk.full = false;
-  expect(await authority.switchState()).toEqual({ disabled: false, switched: undefined });
-  expect(states(await authority.create(task('t', ['h0']), undefined))).toEqual(['h0 PERFORMED']);
-  await authority.setDisabled(true, 'eve');
+  expect(await maintenance.switchState()).toEqual({ disabled: false, switched: undefined });
+  expect(states(await maintenance.create(task('t', ['h0']), undefined))).toEqual(['h0 PERFORMED']);
+  await maintenance.setDisabled(true, 'eve');
   expect((await (await another()).switchState()).disabled).toBe(true);
 });
 
 test('C1.3 S13 what is past its deadline is held by nobody, also while that cannot be written', async () => {
   const { another, store, clock } = stage();
   const disk = fullDisk(store);
-  const authority = await another(disk.store);
-  await authority.create(task('t', ['h0']), undefined);
+  const maintenance = await another(disk.store);
+  await maintenance.create(task('t', ['h0']), undefined);
   const holders = () =>
-    [authority.holderOf('default/a-0'), authority.hostHolderOf('h0')].map((h) => h?.task ?? null);
+    [maintenance.holderOf('default/a-0'), maintenance.hostHolderOf('h0')].map((h) => h?.task ?? null);
   disk.full = true;
   await clock.advance(10 * MINUTE - 1);
-  expect([holders(), authority.heldHosts().size]).toEqual([['t', 't'], 1]);
+  expect([holders(), maintenance.heldHosts().size]).toEqual([['t', 't'], 1]);
   await clock.advance(1);
-  expect([holders(), authority.heldHosts().size]).toEqual([[null, null], 0]);
+  expect([holders(), maintenance.heldHosts().size]).toEqual([[null, null], 0]);
 });
 
 test('C1.5 a document that comes while grants are switched off is not refused for good: it is decided on when they are on again', async () => {
@@ -342,12 +342,12 @@ test('C1.5 a document that comes while grants are switched off is not refused fo
   expect((await store.get(key))?.status).toMatchObject({ phase: 'Ready' });
 });
 
-test('C1.6 S13 three authorities on one store, asked at random at the same time, never exceed the mode together', async () => {
+test('C1.6 S13 three maintenance services on one store, asked at random at the same time, never exceed the mode together', async () => {
   const { another, store, clock } = stage();
-  const authorities = [await another(), await another(), await another()];
+  const services = [await another(), await another(), await another()];
   const rng = makeRng(7);
   const held = async (): Promise<ReadonlyMap<string, readonly string[]>> => {
-    const fresh = new Authority({
+    const fresh = new MaintenanceService({
       store,
       clock,
       log: quiet,
@@ -364,21 +364,21 @@ test('C1.6 S13 three authorities on one store, asked at random at the same time,
   for (let round = 0; round < 40; round++) {
     const told = await Promise.all(
       Array.from({ length: 5 }, async (_, i): Promise<readonly string[]> => {
-        const authority = rng.pick(authorities);
+        const maintenance = rng.pick(services);
         const what = rng.below(6);
         if (what < 2)
           return performed(
-            await authority.create(task(`t${round}-${i}`, [rng.pick(HOSTS), rng.pick(HOSTS)]), undefined),
+            await maintenance.create(task(`t${round}-${i}`, [rng.pick(HOSTS), rng.pick(HOSTS)]), undefined),
           );
         if (what === 2)
-          return asked(await authority.acquire(member(`${rng.pick(['a', 'b'])}-${rng.below(3)}`)));
-        const uids = await authority.list('');
+          return asked(await maintenance.acquire(member(`${rng.pick(['a', 'b'])}-${rng.below(3)}`)));
+        const uids = await maintenance.list('');
         if (uids.length === 0) return [];
         const uid = rng.pick(uids);
-        if (what === 3) return performed(await authority.refresh(uid));
+        if (what === 3) return performed(await maintenance.refresh(uid));
         await (what === 4
-          ? authority.drop(uid)
-          : authority.release(`cluster/${rng.pick(['a', 'b'])}-${rng.below(3)}`));
+          ? maintenance.drop(uid)
+          : maintenance.release(`cluster/${rng.pick(['a', 'b'])}-${rng.below(3)}`));
         return [];
       }),
     );
@@ -398,25 +398,28 @@ const asked = (admission: { readonly kind: string }): readonly string[] =>
 
 test('C1.5 S10 a task without an identity is given one, a dry run leaves nothing, and a second of that identity says so', async () => {
   const { another, store } = stage();
-  const authority = await another();
-  const dry = await authority.create(task('t', ['h0'], { dryRun: true }), undefined);
+  const maintenance = await another();
+  const dry = await maintenance.create(task('t', ['h0'], { dryRun: true }), undefined);
   expect([dry.status, states(dry)]).toEqual(['SUCCESS', ['h0 PERFORMED']]);
-  expect([await authority.list(''), (await store.list({ kind: 'MaintenanceTask' })).items]).toEqual([[], []]);
-  await authority.create(task('', ['h0']), undefined);
-  const [uid = ''] = await authority.list('');
+  expect([await maintenance.list(''), (await store.list({ kind: 'MaintenanceTask' })).items]).toEqual([
+    [],
+    [],
+  ]);
+  await maintenance.create(task('', ['h0']), undefined);
+  const [uid = ''] = await maintenance.list('');
   expect(uid).toMatch(/^m-[0-9a-f]{8}$/);
-  expect(states(await authority.get(uid))).toEqual(['h0 PERFORMED']);
-  expect(await authority.create(task(uid, ['h1']), undefined)).toMatchObject({
+  expect(states(await maintenance.get(uid))).toEqual(['h0 PERFORMED']);
+  expect(await maintenance.create(task(uid, ['h1']), undefined)).toMatchObject({
     status: 'BAD_REQUEST',
     issues: [`Maintenance task already exists: ${uid}`],
     groups: [],
     entry: null,
   });
   // What is no name of an object gets one, and is found by its own words.
-  await authority.create(task('Fix the Rack!', ['h1']), undefined);
+  await maintenance.create(task('Fix the Rack!', ['h1']), undefined);
   const names = (await store.list({ kind: 'MaintenanceTask' })).items.map((o) => o.metadata.name);
   expect(names.filter((name) => name !== uid)).toEqual([expect.stringMatching(/^task-[0-9a-f-]{36}$/)]);
-  expect(states(await authority.get('Fix the Rack!'))).toEqual(['h1 PENDING']);
+  expect(states(await maintenance.get('Fix the Rack!'))).toEqual(['h1 PENDING']);
 });
 
 test('C1.6 the order in which tasks were made survives, whatever they are called and however the store pages them', async () => {
@@ -446,14 +449,14 @@ test('C1.6 the order in which tasks were made survives, whatever they are called
 
 test('C1.5 S10 a document nobody has decided on is found by the identity it names, and one that was refused says why for this generation', async () => {
   const { another, store, clock } = stage();
-  const authority = await another();
+  const maintenance = await another();
   const groups = (host: string) => [{ actions: [{ type: 'lock', scope: { host }, duration: '5m' }] }];
   const spec = { mode: 'strong', priority: 0, owner: 'eve', reason: '', maxInFlight: 0 };
   const key = { kind: 'MaintenanceTask', namespace: 'default' };
   await store.create({ ...key, name: 'other', spec: { ...spec, uid: 'not this', groups: groups('h1') } });
   await store.create({ ...key, name: 'doc', spec: { ...spec, uid: 'mine', groups: groups('h0') } });
-  expect(states(await authority.refresh('mine'))).toEqual([expect.stringMatching(/^h0 /)]);
-  expect((await authority.get('doc')).status).toBe('BAD_REQUEST');
+  expect(states(await maintenance.refresh('mine'))).toEqual([expect.stringMatching(/^h0 /)]);
+  expect((await maintenance.get('doc')).status).toBe('BAD_REQUEST');
   await store.create({ ...key, name: 'hopeless', spec: { ...spec, groups: groups('x') } });
   await clock.advance(1);
   expect((await store.get({ ...key, name: 'hopeless' }))?.status).toEqual({
@@ -465,7 +468,7 @@ test('C1.5 S10 a document nobody has decided on is found by the identity it name
     actions: [],
   });
   // It stays, and says so after a restart too.
-  await authority.close();
+  await maintenance.close();
   await another();
   await clock.advance(MINUTE);
   expect((await store.get({ ...key, name: 'hopeless' }))?.status).toMatchObject({ phase: 'Failed' });

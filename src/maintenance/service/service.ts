@@ -1,13 +1,15 @@
 /**
- * The one maintenance authority at run time: durable, shared by all control planes on a store, and the only place that
+ * The one maintenance service at run time: durable, shared by all control planes on a store, and the only place that
  * grants (C1.6, C3.2, S13). Decisions are made by the pure desk one at a time; each is written under a counter that two
  * control planes cannot both move, and made anew by the one that comes second.
  */
 
+import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
+import type { LockRequest } from '../../base/lock.ts';
+import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Holder } from '../../engine/gate.ts';
-import type { Clock, Log, NewEvent, Store, StoredObject } from '../../engine/ports.ts';
+import type { NewEvent, Store, StoredObject } from '../../engine/store.ts';
 import { isDnsName } from '../../model/index.ts';
 import {
   type ActionRef,
@@ -29,7 +31,6 @@ import {
   type HandOver,
   isHold,
   listTasks,
-  type MemberAsk,
   ORIGINAL,
   refreshTask,
   releaseMember,
@@ -57,7 +58,7 @@ import {
   taskKey,
 } from './ledger.ts';
 import { ATTEMPTS, SWEEP_RETRY, WISH_PATIENCE, WISH_REFRESH } from './limits.ts';
-import type { FleetSource } from './ports.ts';
+import type { FleetSource, Holder } from './ports.ts';
 import { hostHolders, nodeHolder } from './taskHolders.ts';
 import {
   type HostView,
@@ -68,7 +69,7 @@ import {
   topologyHolders,
 } from './views.ts';
 
-export interface AuthorityOptions {
+export interface MaintenanceServiceOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -78,8 +79,8 @@ export interface AuthorityOptions {
 
 type Work<T> = (desk: Desk, now: Millis) => T | Promise<T>;
 
-export class Authority {
-  readonly #options: AuthorityOptions;
+export class MaintenanceService {
+  readonly #options: MaintenanceServiceOptions;
   readonly #ledger: Ledger;
   readonly #live: LiveFleet;
   readonly #feed: TaskFeed;
@@ -98,7 +99,7 @@ export class Authority {
   /** A look at hand-overs, or at what others decided, is to come. */
   #looking = false;
 
-  constructor(options: AuthorityOptions) {
+  constructor(options: MaintenanceServiceOptions) {
     this.#options = options;
     this.#ledger = new Ledger(options.store);
     this.#live = new LiveFleet(options.source);
@@ -315,7 +316,7 @@ export class Authority {
    * May this member be taken down now? Granted: until it is released or its deadline has passed. Refused: the wish is
    * remembered and goes before less urgent ones, as long as it is repeated within two minutes.
    */
-  async acquire(ask: MemberAsk): Promise<Admission> {
+  async acquire(ask: LockRequest): Promise<Admission> {
     return this.#transact((desk, now) => {
       const known = desk.task(`hold:${ask.id}`);
       const fresh = known !== undefined && sameAsk(known, ask) && known.refreshedAt + WISH_REFRESH > now;
@@ -328,7 +329,7 @@ export class Authority {
   }
 
   /** Only asks; nothing is locked and nothing remembered. */
-  mayTake(ask: MemberAsk): Promise<Admission> {
+  mayTake(ask: LockRequest): Promise<Admission> {
     return this.#transact((desk, now) => admitMember(desk, ask, now, { dry: true }), { readOnly: true });
   }
 

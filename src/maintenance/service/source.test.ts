@@ -1,7 +1,8 @@
 /** The fleet as it follows documents, hosts and the age of pushed health. */
 import { expect, test } from 'vitest';
+import type { AgentChange } from '../../channel/agents.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
-import type { AgentChange, StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { InformerFleet } from './source.ts';
 
 const object = (

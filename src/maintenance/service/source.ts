@@ -1,8 +1,9 @@
 /** The fleet out of the store's feed: topologies with pushed health, managed databases with their statuses, and hosts. */
 
 import type { Millis } from '../../base/units.ts';
+import type { Agents } from '../../channel/agents.ts';
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
-import type { Agents, StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus, Topology } from '../../model/index.ts';
 import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../availability/index.ts';

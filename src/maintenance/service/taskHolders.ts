@@ -1,7 +1,7 @@
 /** Which people's tasks hold nodes and hosts, as a desk knows it: whoever reads it from memory reads what was last known. */
 import type { Millis } from '../../base/units.ts';
-import type { Holder } from '../../engine/gate.ts';
 import { type Desk, ENGINE_OWNER, entryName, isHold } from '../availability/index.ts';
+import type { Holder } from './ports.ts';
 
 /** Which person's task holds a node, by key; null: none. */
 export function nodeHolder(desk: Desk, key: string, now: Millis): Holder | null {

@@ -7,8 +7,8 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import { remembered } from '../../base/memo.ts';
 import type { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
-import type { CertificateAuthority, Secrets } from '../../engine/ports.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
+import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import {
   type Authority,
   CERTIFICATE_RENEWAL,

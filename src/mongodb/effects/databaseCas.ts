@@ -1,5 +1,5 @@
 /** The provider's view of the CAs that sign member certificates. */
-import type { CertificateAuthority } from '../../engine/ports.ts';
+import type { CertificateAuthority } from '../../security/types.ts';
 
 export interface DatabaseCas {
   /** Gives a new database its CA. Call it before creating the keyfile; it does nothing afterwards. */

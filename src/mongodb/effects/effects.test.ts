@@ -4,7 +4,9 @@ import { admitted, clusterKey, create, replicaSet } from '../../../test/support/
 import { placed, refused, scene } from '../../../test/support/effects/steps.ts';
 import { seen } from '../../../test/support/plan/fixtures.ts';
 import { BelayError } from '../../base/error.ts';
-import type { ObjectKey, Platform, Proviso, StoredObject } from '../../engine/ports.ts';
+import type { Precondition } from '../../channel/agents.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import type { Platform } from '../../platforms/platform.ts';
 import type { Step } from '../plan/index.ts';
 
 describe('what is asked of a database', () => {
@@ -15,7 +17,7 @@ describe('what is asked of a database', () => {
   });
 
   test('S3 who was not seen to lead is restarted, or given another binary, only unless it leads by now', async () => {
-    const deployed: (Proviso | undefined)[] = [];
+    const deployed: (Precondition | undefined)[] = [];
     const s = await scene(undefined, {
       deploy: async (...[, , , , proviso]) => {
         deployed.push(proviso);

@@ -3,9 +3,10 @@
  * decides whether it may be done (that is the guard's).
  */
 import { BelayError, unreachable } from '../../base/error.ts';
-import type { Fence } from '../../engine/ports.ts';
-import type { Effect, Subject } from '../../engine/provider.ts';
+import type { Subject } from '../../engine/provider.ts';
+import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
+import type { Effect } from './effect.ts';
 import { clusterSecrets } from './names.ts';
 import type { Reading } from './observe.ts';
 import { addShard, reconfig, setBalancer, setFcv, stepDown } from './steps/cluster.ts';

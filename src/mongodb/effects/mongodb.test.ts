@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { admitted, replicaSet } from '../../../test/support/effects/rig.ts';
 import { placed } from '../../../test/support/effects/steps.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { desiredFrom, initialState, type State, type Step, startStep } from '../plan/index.ts';
 import { type MongoDBDeps, mongodbProvider, urgency } from './mongodb.ts';

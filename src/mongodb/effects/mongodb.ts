@@ -1,9 +1,11 @@
 /** The provider of kind MongoDB: joins the pure brain with readings and effects. */
+
+import type { LockRequest } from '../../base/lock.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
-import type { NewEvent, StoredObject } from '../../engine/ports.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
-import { type MemberAsk, memberKey } from '../../maintenance/availability/index.ts';
+import type { NewEvent, StoredObject } from '../../engine/store.ts';
+import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import {
   advance,
@@ -26,6 +28,7 @@ import {
   recordOf,
   type State,
   type Step,
+  type StepResult,
   startStep,
   status,
   targetOf,
@@ -39,11 +42,11 @@ import type { EffectDeps } from './steps/work.ts';
 import type { UserObject } from './userObjects.ts';
 import { userStatus, userWarnings } from './userStatus.ts';
 
-export interface MongoDBProvider extends Provider<Desired, State, Reading, Step> {
+export interface MongoDBProvider extends Provider<Desired, State, Reading, Step, StepResult> {
   /** A reading for plans and admission: hosts that carry nothing yet are part of it. */
   readonly look: (cluster: Cluster) => Promise<Reading>;
-  /** The question to the maintenance authority before a member of this object is taken down. */
-  readonly askOf: (metadata: StoredObject['metadata'], disruption: Disruption) => MemberAsk;
+  /** The question to the maintenance service before a member of this object is taken down. */
+  readonly askOf: (metadata: StoredObject['metadata'], disruption: Disruption) => LockRequest;
 }
 /** How urgent our own work is unless the installation says otherwise: people's tasks, usually 0, come first (C3.2). */
 const ENGINE_PRIORITY = 100;

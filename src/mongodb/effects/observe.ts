@@ -2,12 +2,16 @@
  * One reading of the world around a cluster. Members come from memory; operations, services and users each from their
  * own source, side by side and bounded (A7.1): a source that does not answer spoils nothing of the others.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { DAY, type Millis } from '../../base/units.ts';
-import type { Gate } from '../../engine/gate.ts';
+import type { Agents, HostReport } from '../../channel/agents.ts';
 import type { Informer } from '../../engine/informer.ts';
-import type { Agents, Clock, Fence, HostReport, Platform, StoredObject } from '../../engine/ports.ts';
 import type { Subject } from '../../engine/provider.ts';
+import type { Fence, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
+import type { TaskView } from '../../maintenance/service/ports.ts';
+import type { Platform } from '../../platforms/platform.ts';
 import {
   activeOverride,
   CERTIFICATE_RENEWAL,
@@ -62,7 +66,7 @@ export interface ObserveDeps {
   /** The right to act on an object now; null: another holds it. */
   readonly fenceOf: (uid: string) => Fence | null;
   /** Whom people's maintenance tasks wait for. */
-  readonly gate?: Pick<Gate, 'handOvers' | 'holderOf' | 'hostHolderOf'>;
+  readonly gate?: TaskView;
   /** Ports on a host that members of other clusters come back to, though they may be suspended now. */
   readonly portsKept: (
     host: string,

@@ -4,7 +4,7 @@ import { create, replicaSet } from '../../../test/support/effects/rig.ts';
 import { silentLog } from '../../../test/support/engine/bench.ts';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { Informer } from '../../engine/informer.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { OperationIndex, requestOf } from './operationObjects.ts';
 

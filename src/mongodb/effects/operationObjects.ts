@@ -1,7 +1,7 @@
 /** Operation documents: which of them are about a cluster and have not ended. */
 
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
-import type { ObjectKey, StoredObject } from '../../engine/ports.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isOperationOver, type Operation } from '../../model/index.ts';
 import type { OperationRequest } from '../plan/index.ts';
 import { CANCEL_ANNOTATION, REQUESTED_BY_ANNOTATION } from './names.ts';

@@ -3,13 +3,14 @@
  * cluster exists is part of that cluster's pass; here the cluster is only woken.
  */
 
+import type { Clock } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { EngineParts } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
-import type { Clock, Store } from '../../engine/ports.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import { withTransitionTimes } from '../../engine/status.ts';
+import type { Store } from '../../engine/store.ts';
 import { USER_FINALIZER } from './names.ts';
 import { clusterKeyOf, type UserSecrets } from './userObjects.ts';
 import { orphanStatus } from './userStatus.ts';

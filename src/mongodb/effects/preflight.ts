@@ -1,6 +1,7 @@
 /** Asks agents whether they are ready for a pending change of version or configuration. */
 
-import type { Agents, Clock } from '../../engine/ports.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Agents } from '../../channel/agents.ts';
 import type { Desired, Observed, OperationFacts, State } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';

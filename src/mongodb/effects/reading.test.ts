@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { clusterKey, create, makeRig, replicaSet } from '../../../test/support/effects/rig.ts';
 import { BelayError } from '../../base/error.ts';
 import { SECOND } from '../../base/units.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { State } from '../plan/index.ts';
 
 /** A running set, and how the provider reads the world around it. */

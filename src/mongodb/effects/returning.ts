@@ -2,8 +2,9 @@
  * Agents that come back after this control plane started. They try every five seconds; of two thousand, the last are
  * served a while after the first. As long as they keep coming, one that is still missing is on its way and not away.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { Clock } from '../../engine/ports.ts';
 
 /** An agent that can reach us has tried in this time. */
 const FIRST: Millis = 10 * SECOND;

@@ -11,7 +11,7 @@ import {
 } from '../../../test/support/effects/rig.ts';
 import { agentPasswords } from '../../../test/support/engine/fleet.ts';
 import { DAY, SECOND } from '../../base/units.ts';
-import type { Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 
 async function ready(rig: Rig): Promise<void> {
   await create(rig.store, 'MongoDB', 'orders', replicaSet());

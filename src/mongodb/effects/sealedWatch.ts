@@ -2,9 +2,12 @@
  * Notices named secrets that another control plane on the same store wrote: one look at the marks of all rows now and
  * then. Without it every pass of every cluster would read its users' passwords again.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { Clock, Log, Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 import { NAMED_SECRETS } from './names.ts';
 
 /** A password written elsewhere is noticed this late at the latest. */

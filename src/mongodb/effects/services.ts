@@ -2,9 +2,12 @@
  * Runtimes and volumes of hosts, asked once and then remembered until something happens on the host. Listing a host is a
  * question to its agent; a fleet must not be asked anew for every new cluster.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { Clock, Log, Platform } from '../../engine/ports.ts';
+import type { Platform } from '../../platforms/platform.ts';
 import type { ServiceFacts } from '../plan/index.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 

@@ -1,12 +1,18 @@
 /** Adds the provider to an engine and leads events to the clusters they are about. */
 
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { AgentChange, Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { Executor } from '../../engine/executor.ts';
 import type { Gate } from '../../engine/gate.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
 import { askedForMore } from '../../engine/informer.ts';
-import type { AgentChange, Agents, Clock, Log, Platform, Secrets, Store } from '../../engine/ports.ts';
 import type { Subject } from '../../engine/provider.ts';
+import type { Store } from '../../engine/store.ts';
+import type { TaskView } from '../../maintenance/service/ports.ts';
+import type { Platform } from '../../platforms/platform.ts';
+import type { Secrets } from '../../security/types.ts';
 import { type Desired, everyMember, type State } from '../plan/index.ts';
 import { Credentials } from './credentials.ts';
 import type { DatabaseCas } from './databaseCas.ts';
@@ -30,7 +36,7 @@ export interface ProviderOptions {
   readonly installation: string;
   readonly agentVersion: string;
   /** Who grants what takes a member down (C3.2). */
-  readonly gate?: Gate;
+  readonly gate?: Gate & TaskView;
   /** How urgent our own work is beside people's tasks; a smaller number is more urgent. */
   readonly maintenancePriority?: number;
 }

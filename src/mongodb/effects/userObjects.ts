@@ -5,8 +5,9 @@
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../base/secret.ts';
 import { type Informer, keyOf, type ObjectChanged } from '../../engine/informer.ts';
-import type { ObjectKey, Secrets, StoredObject } from '../../engine/ports.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../model/index.ts';
+import type { Secrets } from '../../security/types.ts';
 import type { Desired, DesiredUser, State } from '../plan/index.ts';
 import { userConnectionString } from './connection.ts';
 import { newPassword } from './credentials.ts';

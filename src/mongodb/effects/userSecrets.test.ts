@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { appUser, create } from '../../../test/support/effects/rig.ts';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { secret } from '../../base/secret.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';

@@ -1,6 +1,6 @@
 /** How a MongoDBUser stands, from the cluster's pass it is part of (USR-11: always a reason, never a final-looking wait). */
 
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { EXTERNAL_DB } from '../../model/index.ts';
 import {
   type AppliedUser,

@@ -11,7 +11,7 @@ import {
 } from '../../../test/support/effects/rig.ts';
 import { secret } from '../../base/secret.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 
 interface UserStatus {
   readonly phase: string;

@@ -11,7 +11,7 @@ import {
   statusOf,
 } from '../../../test/support/effects/rig.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 import type { MemberState, State } from '../plan/index.ts';
 
 let rig: Rig;

@@ -1,6 +1,6 @@
+import type { Clock } from '../../base/clock.ts';
 import { BelayError, type RetryClass } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Clock } from '../../engine/ports.ts';
 
 /** A7.1: one observation takes at most this long … */
 export const OBSERVATION_LIMIT: Millis = 4_000;

@@ -1,4 +1,4 @@
-/** Which steps take something down, and what: the question to the maintenance authority (C3.2, S2, S13). */
+/** Which steps take something down, and what: the question to the maintenance service (C3.2, S2, S13). */
 
 import type { Step } from './decisions.ts';
 import { configOf, hasEnded, views } from './interpret.ts';

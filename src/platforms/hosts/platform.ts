@@ -5,8 +5,10 @@
  */
 import { BelayError } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
-import type { Agents, Fence, HostOperation, Platform, Proviso } from '../../engine/ports.ts';
+import type { Agents, HostOperation, Precondition } from '../../channel/agents.ts';
+import type { Fence } from '../../engine/store.ts';
 import type { Capabilities, OperationFacts, ServiceFacts, ServiceSpec } from '../../mongodb/plan/index.ts';
+import type { Platform } from '../platform.ts';
 
 /** What machines offer: limits for processes, nothing that needs a router or a disk service in front (A4.9). */
 const CAPABILITIES: Capabilities = {
@@ -42,7 +44,13 @@ export class HostsPlatform implements Platform {
     return this.#start(hostOf(spec), { kind: 'import', id: stepId, spec }, fence);
   }
 
-  deploy(serviceId: string, spec: ServiceSpec, stepId: string, fence: Fence, proviso: Proviso = {}): Started {
+  deploy(
+    serviceId: string,
+    spec: ServiceSpec,
+    stepId: string,
+    fence: Fence,
+    proviso: Precondition = {},
+  ): Started {
     return this.#start(hostOf(spec), { kind: 'deploy', id: stepId, serviceId, spec, ...proviso }, fence);
   }
 

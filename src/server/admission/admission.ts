@@ -5,7 +5,7 @@
 
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
-import type { ObjectKey, StoredObject } from '../../engine/ports.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import {
   type BelayObject,
   findKind,

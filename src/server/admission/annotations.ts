@@ -3,7 +3,7 @@
  * wipes them. All others are as the document has them.
  */
 
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import {
   type BelayObject,
   KEPT_FIELDS_ANNOTATION,

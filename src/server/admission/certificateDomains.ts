@@ -1,6 +1,6 @@
 /** Keeps the control plane's names out of member certificates that the control-plane CA signs. */
 import type { Problem } from '../../base/error.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { listAt, mapAt } from '../../model/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 

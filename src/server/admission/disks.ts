@@ -1,6 +1,7 @@
 /** What hosts report of their disks, held against the sizes that a document asks for. */
 import { formatBytes } from '../../base/units.ts';
-import type { Agents, StoredObject } from '../../engine/ports.ts';
+import type { Agents } from '../../channel/agents.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
 

@@ -1,8 +1,8 @@
 /** What keeps an object from being deleted: whoever still relies on it would be let down without a word. */
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment } from '../../base/units.ts';
-import type { Holder } from '../../engine/gate.ts';
-import type { ObjectKey } from '../../engine/ports.ts';
+import type { ObjectKey } from '../../engine/store.ts';
+import type { Holder } from '../../maintenance/service/ports.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'membersOn' | 'maintenance'>;

@@ -3,21 +3,21 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { BETTER, ORIGINAL, type TaskSpec, taskSpecOf } from '../../maintenance/availability/index.ts';
-import type { Authority, NodeView } from '../../maintenance/service/index.ts';
+import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
 import { inFlightProblem, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import type { Identity } from '../deps.ts';
 import type { TaskRequest } from '../rest/maintenanceWords.ts';
 
 /** Throws `Invalid` with all problems. */
 export async function refuseUnfit(
-  authority: Authority,
+  maintenance: MaintenanceService,
   request: TaskRequest,
   spec: TaskSpec,
   by: Identity | null,
 ): Promise<void> {
   const { topology } = request;
   const places = placesOf(request, spec);
-  const nodes = await authority.nodes();
+  const nodes = await maintenance.nodes();
   const problems = [
     ...ownerProblems(spec.owner, by, 'owner'),
     ...(topology === undefined ? [] : topologyProblems(topology, places, nodes)),
@@ -101,13 +101,13 @@ export function ownerProblems(owner: string, by: Identity | null, path: string):
 
 /** A document that could not be granted as things are is stored, and fails a moment later when nobody looks: said at once. */
 export async function hopelessWarnings(
-  authority: Authority,
+  maintenance: MaintenanceService,
   name: string,
   spec: MaintenanceTask['spec'],
 ): Promise<readonly Warning[]> {
   const task = taskSpecOf(name, spec, 'whoever applies it', true);
   const compat = spec.compat === true ? ORIGINAL : BETTER;
-  const { status, issues } = await authority.create(task, spec.topology, { compat });
+  const { status, issues } = await maintenance.create(task, spec.topology, { compat });
   if (status === 'SUCCESS' || status === 'UNAVAILABLE') return [];
   return [{ path: 'spec.groups', message: `can never be granted as things are: ${issues.join('; ')}` }];
 }

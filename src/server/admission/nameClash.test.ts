@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { validate } from '../../model/index.ts';
 import type { Loose } from '../../model/paths.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';

@@ -1,6 +1,6 @@
 /** What is stored under names that a cluster's groups would get, or the other way round (`clusters/nameClash.ts`). */
 import type { Problem } from '../../base/error.ts';
-import type { Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 import { MAX_SHARDS, type MongoDBSpec } from '../../model/index.ts';
 import type { Loose } from '../../model/paths.ts';
 import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/index.ts';

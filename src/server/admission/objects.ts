@@ -1,7 +1,7 @@
 /** Create, apply, patch and delete as the API does them: admission, then one write. */
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError, type Problem } from '../../base/error.ts';
-import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/ports.ts';
+import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import {
   DEFAULT_NAMESPACE,
   findKind,

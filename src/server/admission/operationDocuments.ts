@@ -1,7 +1,7 @@
 /** Operations as documents (A13.1): how one is named, admitted, forgotten; what of it the reconciler does not decide. */
 import { randomInt } from 'node:crypto';
 import { BelayError, type Problem } from '../../base/error.ts';
-import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/ports.ts';
+import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isDnsName, type MongoDBSpec, type Operation, validate } from '../../model/index.ts';
 import { OPERATION_TARGET_LABEL } from '../../mongodb/effects/names.ts';
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/operationObjects.ts';

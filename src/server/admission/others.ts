@@ -1,5 +1,5 @@
 /** What there is, for somebody who named what is not. */
-import type { ObjectKey } from '../../engine/ports.ts';
+import type { ObjectKey } from '../../engine/store.ts';
 import { findKind } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 

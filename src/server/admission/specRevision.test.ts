@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GIB } from '../../base/units.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
 import type { Loose } from '../../model/paths.ts';

@@ -1,6 +1,6 @@
 /** Decides at admission whether a MongoDB moves to the current spec revision (see model/specRevision.ts). */
 import { equalValues } from '../../base/equal.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, memberSettings, parseBytes, type Warning } from '../../model/index.ts';
 import { mongodbSpecSchema } from '../../model/kinds/mongodb.ts';
 import {

@@ -2,10 +2,14 @@
  * Turns the version that a document asks for into an exact build, and records it in the stored `spec.version`. This happens at
  * admission, or, for a database that was applied before any host offered a build, as soon as one does.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import type { Agents } from '../../channel/agents.ts';
 import { type Informer, keyOf } from '../../engine/informer.ts';
-import type { Agents, Clock, Log, Store, StoredObject } from '../../engine/ports.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
 import {
   type BuildChoice,
   type BuildRequest,

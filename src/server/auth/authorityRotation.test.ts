@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
 import { DAY } from '../../base/units.ts';
-import type { HostReport } from '../../engine/ports.ts';
+import type { HostReport } from '../../channel/agents.ts';
 import { keyFileSecret } from '../../mongodb/effects/names.ts';
 import type { HostFacts, HostIdentity } from '../../mongodb/plan/facts.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';

@@ -3,10 +3,13 @@
  * Members follow through their planner and agents through the channel. The phase is stored with the CA, so any control
  * plane can continue a rotation.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
-import type { Clock, Log, ObjectMetadata, Store, StoredObject } from '../../engine/ports.ts';
+import type { ObjectMetadata, Store, StoredObject } from '../../engine/store.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/names.ts';
 import { watchSealed } from '../../mongodb/effects/sealedWatch.ts';
 import {

@@ -2,11 +2,13 @@
  * Stores and caches one CA per database. A database with a keyfile but no CA was created by Belay 0.1.0 and shares the
  * control-plane CA until its first rotation.
  */
+
+import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
-import type { Clock, Secrets } from '../../engine/ports.ts';
 import type { DatabaseCas } from '../../mongodb/effects/databaseCas.ts';
 import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/names.ts';
 import { type CaOptions, openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
+import type { Secrets } from '../../security/types.ts';
 
 /** Marks a database as having its own CA, so that a lost CA is reported and not replaced by the shared one. */
 const ownCaMarker = (uid: string): string => `${clusterSecrets(uid)}own-ca`;

@@ -3,10 +3,11 @@ import { beforeEach, expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
 import { DAY, HOUR, SECOND } from '../../base/units.ts';
 import { makeSigningRequest } from '../../channel/index.ts';
-import type { CertificateAuthority, Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
+import type { CertificateAuthority } from '../../security/types.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { authenticateHost, enrollHost, renewHost } from './hostKeys.ts';
 

@@ -5,8 +5,9 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
-import type { CertificateAuthority, ObjectKey, Store, StoredObject } from '../../engine/ports.ts';
+import type { ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { BACKDATE } from '../../security/ca.ts';
+import type { CertificateAuthority } from '../../security/types.ts';
 
 /** Agents renew their certificate in the last third of this time. */
 const CERTIFICATE_LIFE: Millis = 90 * DAY;

@@ -1,7 +1,8 @@
 /** Rotation of the master key from outside a running control plane. */
 import { existsSync, renameSync } from 'node:fs';
 import path from 'node:path';
-import type { Clock, Log } from '../../engine/ports.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
 import { createKeyFile, readKeyFile } from '../../security/master-key.ts';
 import { rotateMasterKey } from '../../security/secrets.ts';
 import { openStore } from '../../store/open.ts';

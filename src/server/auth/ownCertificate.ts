@@ -1,8 +1,9 @@
 /** The certificate a listener of this process shows: issued by the installation's CA, renewed while the process runs. */
 import type { Server } from 'node:https';
 import { hostname } from 'node:os';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
 import { DAY, type Millis } from '../../base/units.ts';
-import type { Clock, Log } from '../../engine/ports.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 
 /** Made anew at every start. */

@@ -1,4 +1,4 @@
-/** The gRPC port of the maintenance authority, beside the API: plain on this machine, with the API's kind of certificate elsewhere. */
+/** The gRPC port of the maintenance service, beside the API: plain on this machine, with the API's kind of certificate elsewhere. */
 import { Secret } from '../../base/secret.ts';
 import { BETTER, ORIGINAL } from '../../maintenance/availability/index.ts';
 import type { Host } from '../../model/index.ts';
@@ -26,7 +26,7 @@ export async function openMaintenanceEndpoint(
   controlPlane: ControlPlane,
   options: MaintenanceEndpointOptions,
 ): Promise<Endpoint> {
-  const { maintenance: authority, tokens, engine, log } = controlPlane;
+  const { maintenance, tokens, engine, log } = controlPlane;
   const { host, port, topology, scopes = [], stepDown = false, tenants = false } = options;
   const own = options.tls
     ? await ownCertificate(controlPlane, {
@@ -38,7 +38,7 @@ export async function openMaintenanceEndpoint(
   const endpoint = await serveMaintenance({
     host,
     port,
-    authority,
+    maintenance,
     log,
     authenticate: (token) => tokens.verifyApiToken(token),
     topologies: () =>

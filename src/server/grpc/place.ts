@@ -2,13 +2,13 @@
 import type { Message } from '@bufbuild/protobuf';
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { Action } from '../../maintenance/availability/index.ts';
-import type { Authority, NodeView } from '../../maintenance/service/index.ts';
+import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
 import { BadAction, isNodeOf, managedNumbers, type Numbers, topologyNumbers } from './words.ts';
 
 const DATABASE = 'x-ydb-database';
 
 export interface PlaceDeps {
-  readonly authority: Authority;
+  readonly maintenance: MaintenanceService;
   /** Names of all topologies, in order. */
   readonly topologies: () => readonly string[];
   /** Topology this endpoint speaks of, when a call names none; by default the only one, else the managed databases. */
@@ -52,14 +52,14 @@ export async function placeOf(
   return {
     numbers: topologyNumbers(topology),
     name: `topology ${topology}`,
-    views: () => deps.authority.nodes(topology),
+    views: () => deps.maintenance.nodes(topology),
     foreign: foreignTo(deps, (key) => isNodeOf(key, topology)),
   };
 }
 
 /** Members keep their numbers whichever database a call names, of which it sees the members only. */
 async function managedPlace(deps: PlaceDeps, database: string | null): Promise<Place> {
-  const all = (await deps.authority.nodes()).filter(({ node }) => node.id === undefined);
+  const all = (await deps.maintenance.nodes()).filter(({ node }) => node.id === undefined);
   const views = all.filter(({ node }) => database === null || node.cluster === database);
   if (database !== null && views.length === 0)
     throw new BadAction(`database ${database} does not exist or has no members; check --maintenance-scope`);
@@ -87,7 +87,7 @@ async function namedBy(deps: PlaceDeps, database: string): Promise<Named> {
   if (path === '') return { topology: usual ?? which('', names) };
   const named = names.find((name) => path === name || path.split('/')[0] === name);
   if (named !== undefined) return { topology: named };
-  const nodes = (await deps.authority.nodes()).map(({ node }) => node);
+  const nodes = (await deps.maintenance.nodes()).map(({ node }) => node);
   const have = new Set(
     nodes.filter(({ tenant }) => tenant?.replace(/^\/+/, '') === path).map((node) => node.cluster),
   );
@@ -115,11 +115,11 @@ function which(why: string, names: readonly string[]): never {
 
 /** A host belongs to every place that has something on it, and one with nothing on it to all. */
 function foreignTo(
-  { authority }: PlaceDeps,
+  { maintenance }: PlaceDeps,
   isOurs: (key: string) => boolean,
 ): (actions: readonly Action[]) => Promise<string | null> {
   return async (actions) => {
-    const views = actions.some(({ scope }) => hostsOf(scope).length > 0) ? await authority.nodes() : [];
+    const views = actions.some(({ scope }) => hostsOf(scope).length > 0) ? await maintenance.nodes() : [];
     const ours = new Set(views.filter(({ node }) => isOurs(node.key)).map(({ node }) => node.host));
     const others = new Set(views.map(({ node }) => node.host).filter((host) => !ours.has(host)));
     for (const { scope } of actions) {

@@ -184,7 +184,7 @@ test('C6.2 tasks about another topology or a managed set are neither listed nor 
   await here.create(request('mine', 1));
   await there.create(request('theirs', 3));
   const scope = { kind: 'node', node: 'default/orders-1' } as const;
-  await stage.authority.create(taskOf('members', [[{ type: 'lock', scope, duration: 60_000 }]]), undefined);
+  await stage.maintenance.create(taskOf('members', [[{ type: 'lock', scope, duration: 60_000 }]]), undefined);
   expect((await here.list('eve')).result.tasksUids).toEqual(['mine']);
   expect((await there.list('')).result.tasksUids).toEqual(['theirs']);
   for (const uid of ['theirs', 'members']) {
@@ -210,7 +210,7 @@ test('C6.2 tasks about another topology or a managed set are neither listed nor 
     'BAD_REQUEST',
     ['there is no host c1 in topology played'],
   ]);
-  expect(await stage.authority.list('')).toEqual(['mine', 'theirs', 'members']);
+  expect(await stage.maintenance.list('')).toEqual(['mine', 'theirs', 'members']);
 });
 
 test('C6.2 S13 C5.5 an action is completed only under the task it is of; compat: by its own identity', async () => {
@@ -221,7 +221,7 @@ test('C6.2 S13 C5.5 an action is completed only under the task it is of; compat:
     const uid = { taskUid: 'zzz', actionId: 'eve-p-1' };
     const { status, issues, result } = await client.complete([uid]);
     if (compat === ORIGINAL) {
-      expect([status, await stage.authority.list('')]).toEqual(['SUCCESS', []]);
+      expect([status, await stage.maintenance.list('')]).toEqual(['SUCCESS', []]);
       continue;
     }
     expect([status, issues]).toEqual(['BAD_REQUEST', ['Unknown permission: eve-p-1 of task zzz']]);
@@ -376,7 +376,7 @@ test('C6.2 C6.3 a call that names a managed database is about its members, and t
   expect((await client.listDatabases()).result.paths).toEqual(['/default/orders', '/default/audit']);
 
   const scope = { kind: 'node', node: 'default/orders-1' } as const;
-  await stage.authority.create(taskOf('members', [[{ type: 'lock', scope, duration: 60_000 }]]), undefined);
+  await stage.maintenance.create(taskOf('members', [[{ type: 'lock', scope, duration: 60_000 }]]), undefined);
   const listed = async (database: string) => {
     client.database = database;
     return (await client.list('')).result.tasksUids;

@@ -3,7 +3,7 @@ import { create, type DescMessage, type Message, type MessageInitShape } from '@
 import { type Any, anyPack, timestampFromMs } from '@bufbuild/protobuf/wkt';
 import type { ServerUnaryCall, sendUnaryData, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import type { Log } from '../../engine/ports.ts';
+import type { Log } from '../../base/log.ts';
 import {
   type Action,
   BETTER,
@@ -116,7 +116,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
     uid: string,
   ): Promise<Place> => {
     const place = await placeOf(deps, call, caller);
-    const entry = await deps.authority.find(uid);
+    const entry = await deps.maintenance.find(uid);
     const foreign = entry === null ? null : await place.foreign(actionsOf(entry));
     if (foreign === null) return place;
     throw new Refused('BAD_REQUEST', `Task not found: ${uid} is about ${foreign}, not about ${place.name}`);
@@ -152,7 +152,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
             : asked;
         const other = await foreign(task.groups.flat());
         if (other !== null) throw new Refused('BAD_REQUEST', `there is no ${other} in ${name}`);
-        return answer(await deps.authority.create(task, numbers.topology, options()), numbers);
+        return answer(await deps.maintenance.create(task, numbers.topology, options()), numbers);
       },
     ),
     refreshMaintenanceTask: handler<RefreshMaintenanceTaskRequest>(
@@ -161,7 +161,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       ({ taskUid }) => empty(taskUid),
       async (call, caller) => {
         const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
-        return answer(await deps.authority.refresh(call.request.taskUid), numbers);
+        return answer(await deps.maintenance.refresh(call.request.taskUid), numbers);
       },
     ),
     getMaintenanceTask: handler<GetMaintenanceTaskRequest>(
@@ -170,7 +170,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       ({ taskUid }) => packed(GetMaintenanceTaskResultSchema, { taskOptions: { taskUid } }),
       async (call, caller) => {
         const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
-        const reply = await deps.authority.get(call.request.taskUid);
+        const reply = await deps.maintenance.get(call.request.taskUid);
         const result = packed(GetMaintenanceTaskResultSchema, {
           taskOptions: optionsOf(reply, compat.getForgetsOptions),
           actionGroupStates: groupsOf(reply, numbers),
@@ -186,8 +186,8 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       async (call, caller) => {
         const { foreign } = await placeOf(deps, call, caller);
         const tasksUids: string[] = [];
-        for (const uid of await deps.authority.list(call.request.user ?? '')) {
-          const entry = await deps.authority.find(uid);
+        for (const uid of await deps.maintenance.list(call.request.user ?? '')) {
+          const entry = await deps.maintenance.find(uid);
           if (entry !== null && (await foreign(actionsOf(entry))) === null) tasksUids.push(uid);
         }
         return outcome('SUCCESS', [], packed(ListMaintenanceTasksResultSchema, { tasksUids }));
@@ -199,7 +199,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       () => null,
       async (call, caller) => {
         await placeOfTask(call, caller, call.request.taskUid);
-        const reply = await deps.authority.drop(call.request.taskUid, options(), caller.name);
+        const reply = await deps.maintenance.drop(call.request.taskUid, options(), caller.name);
         return outcome(reply.status, reply.issues, null);
       },
     ),
@@ -218,7 +218,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
         const refs = actionUids.map(({ actionId: id, taskUid: task }) =>
           task === '' || compat.completeIgnoresTask ? { id } : { id, task, mayHaveEnded: true },
         );
-        const reply = await deps.authority.complete(refs, caller.name);
+        const reply = await deps.maintenance.complete(refs, caller.name);
         const actionStatuses = reply.actions.map(({ id, task, status }) => ({
           actionUid: { taskUid: task, actionId: id },
           status: STATUS[status],
@@ -281,7 +281,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
       const present = presenter(deps);
       const names =
         numbers.topology === undefined && databaseOf(call) !== ''
-          ? (await deps.authority.nodes()).flatMap(({ node }) =>
+          ? (await deps.maintenance.nodes()).flatMap(({ node }) =>
               node.id === undefined ? [`/${node.cluster}`] : [],
             )
           : (await views()).flatMap(({ node }) => present(node).tenant ?? []);

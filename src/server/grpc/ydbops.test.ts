@@ -130,7 +130,7 @@ test.each(['nodeId', 'host'] as const)('secondaries are granted before the prima
 test('with step-down, the lock on a primary waits for it to step down', async () => {
   const stage = await open({ stepDown: true });
   expect(targets(await lock(stage.client('orders'), ['db1']))).toEqual([]);
-  expect(stage.authority.handOvers()).toMatchObject([{ node: 'default/orders-0' }]);
+  expect(stage.maintenance.handOvers()).toMatchObject([{ node: 'default/orders-0' }]);
 });
 
 test('a member has the address and location of its host', async () => {
@@ -145,7 +145,7 @@ test.each(['db2', 'db2.example.com'])('a host locked as %s is reported under tha
   const stage = await open();
   await lock(stage.client('orders'), [name]);
   await stage.restart();
-  expect([...stage.authority.heldHosts().keys()]).toEqual(['db2']);
+  expect([...stage.maintenance.heldHosts().keys()]).toEqual(['db2']);
   expect(targets(await stage.client('orders').get('roll'))).toEqual([name]);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GIB, MIB } from '../../base/units.ts';
-import type { JournalEntry } from '../../engine/ports.ts';
+import type { JournalEntry } from '../../engine/store.ts';
 import { durationsOf, expectationsOf, kindOf, withExpected } from './durations.ts';
 
 const entry = (step: string, at: number, reason: string, took = 5, detail: unknown = {}): JournalEntry => ({

@@ -1,6 +1,6 @@
 /** How long steps took before, from the journal: what `belay plan` expects of the next ones. */
 import { type Bytes, DAY, HOUR, type Millis } from '../../base/units.ts';
-import type { JournalEntry } from '../../engine/ports.ts';
+import type { JournalEntry } from '../../engine/store.ts';
 
 /** By earlier steps of the same kind of this cluster: their median, for a first copy by what they copied in a second. */
 export interface Expected {

@@ -1,6 +1,6 @@
 /** What of a plan would have to wait for people's maintenance tasks (C3.2, C6.4): the plan says so, and is no less a plan. */
 
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { ENGINE_OWNER, memberKey, type Refusal } from '../../maintenance/availability/index.ts';
 import type { HostView } from '../../maintenance/service/index.ts';
 import {
@@ -20,7 +20,7 @@ interface Held {
 }
 
 /**
- * One wait for each task that holds up a step, with the first such step, and one where nothing is granted to anybody. The authority
+ * One wait for each task that holds up a step, with the first such step, and one where nothing is granted to anybody. The maintenance service
  * decides, as it will before the step.
  */
 export async function waitsForLocks(
@@ -44,7 +44,7 @@ export async function waitsForLocks(
     asked.add(question);
     const answer = await deps.maintenance.mayTake(ask);
     if (answer.kind === 'granted') continue;
-    // What waits has nothing yet: only what the authority says tells whether it is in the way.
+    // What waits has nothing yet: only what the maintenance service says tells whether it is in the way.
     const held = holder ?? wanted.find(({ task }) => isFor(answer.refusal, task));
     if (held === undefined || told.has(held.task)) continue;
     told.add(held.task);

@@ -1,6 +1,6 @@
 /** `?dryRun=plan`: the production planner over a reading of now, nothing written. */
 
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { type Foreseen, foresee, operationWait, type State } from '../../mongodb/plan/index.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';

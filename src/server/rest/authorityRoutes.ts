@@ -1,6 +1,6 @@
 /** Routes about the certificate authority: the bundle to trust, and its replacement. */
 import { z } from 'zod';
-import type { ObjectMetadata } from '../../engine/ports.ts';
+import type { ObjectMetadata } from '../../engine/store.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Call, Json, Route } from './routes.ts';

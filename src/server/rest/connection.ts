@@ -1,7 +1,7 @@
 /** Connection strings. The one place where the API answers with a password, and only when it is asked for by name. */
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
 import { userConnectionString } from '../../mongodb/effects/connection.ts';
 import { systemPasswordSecret } from '../../mongodb/effects/names.ts';

@@ -1,6 +1,6 @@
 /** A maintenance task that is gone leaves its events: whoever asks for it by its name is told how and when it ended. */
 import { BelayError } from '../../base/error.ts';
-import type { Store, StoredEvent } from '../../engine/ports.ts';
+import type { Store, StoredEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Route } from './routes.ts';

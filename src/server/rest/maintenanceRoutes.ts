@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { memberIds, ORIGINAL, type TaskReply } from '../../maintenance/availability/index.ts';
-import type { Authority, HostView } from '../../maintenance/service/index.ts';
+import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
 import { parseDuration, type TopologyHealth, topologyHealthSchema } from '../../model/index.ts';
 import { refuseUnfit } from '../admission/maintenanceRequest.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -55,7 +55,7 @@ export const maintenanceRoutes = (deps: ApiDeps): readonly Route[] => [
 const nameOf = (call: Call): string => call.identity?.name ?? '';
 
 /** Whether new grants are switched off, and who switched last. */
-async function switchJson(maintenance: Authority) {
+async function switchJson(maintenance: MaintenanceService) {
   const { disabled, switched } = await maintenance.switchState();
   const since = switched === undefined ? null : new Date(switched.at).toISOString();
   return { disabled, since, by: switched?.by ?? null };
@@ -222,7 +222,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
   ];
 }
 
-async function complete(maintenance: Authority, call: Call): Promise<Json> {
+async function complete(maintenance: MaintenanceService, call: Call): Promise<Json> {
   const uid = call.param('name');
   const reply = await maintenance.get(uid);
   throwUnlessDone(reply.status, reply.issues);
@@ -277,7 +277,7 @@ function refuseOthers({ identity }: Call, { uid, entry }: TaskReply): void {
   );
 }
 
-async function extend(maintenance: Authority, call: Call): Promise<Json> {
+async function extend(maintenance: MaintenanceService, call: Call): Promise<Json> {
   const uid = call.param('name');
   const asked = call.body as z.infer<typeof EXTEND>;
   const parsed = parseDuration(asked.duration);
@@ -366,14 +366,14 @@ function healthRoute(deps: ApiDeps): Route {
 
 // ── answers ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-async function answer(maintenance: Authority, reply: TaskReply): Promise<Json> {
+async function answer(maintenance: MaintenanceService, reply: TaskReply): Promise<Json> {
   throwUnlessDone(reply.status, reply.issues);
   return told(maintenance, reply);
 }
 
 /** A task with what is on its hosts. */
 async function told(
-  maintenance: Authority,
+  maintenance: MaintenanceService,
   reply: TaskReply,
   topology?: string,
   hosts: () => Promise<readonly HostView[]> = () => maintenance.hosts(),

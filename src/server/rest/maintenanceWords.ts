@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Holder as Held } from '../../engine/gate.ts';
 import {
   type ActionView,
   actionDocument,
@@ -16,6 +15,7 @@ import {
   taskSpecOf,
 } from '../../maintenance/availability/index.ts';
 import type { HostView, NodeView } from '../../maintenance/service/index.ts';
+import type { Holder as Held } from '../../maintenance/service/ports.ts';
 import {
   AVAILABILITY_MODES,
   isDnsName,
@@ -75,7 +75,7 @@ export const PROGRESS = z.strictObject({
 });
 export const SWITCH = z.strictObject({ disabled: z.boolean().describe('Whether new grants are off.') });
 
-/** A request as the authority takes it. `Invalid` with the fields that are wrong. */
+/** A request as the maintenance service takes it. `Invalid` with the fields that are wrong. */
 export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean): TaskSpec {
   const { hosts = [], nodes = [], duration, together } = request;
   const actions = [

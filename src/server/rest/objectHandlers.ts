@@ -1,6 +1,6 @@
 /** What the routes of objects do. Thin: admission and the store decide, this file speaks HTTP. */
 import { BelayError } from '../../base/error.ts';
-import type { ObjectKey, StoredObject } from '../../engine/ports.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../model/index.ts';
 import { keyOf, withNamespace } from '../admission/admission.ts';
 import {

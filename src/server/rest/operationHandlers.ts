@@ -1,6 +1,6 @@
 /** What the routes of operations do: ask for one, cancel one. */
 import { BelayError } from '../../base/error.ts';
-import type { StoredObject } from '../../engine/ports.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type Operation } from '../../model/index.ts';
 import {
   CANCEL_ANNOTATION,

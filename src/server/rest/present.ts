@@ -1,9 +1,10 @@
 /** Objects on the wire: Kubernetes' shape, with nothing in it that is null. */
 
 import type { Millis } from '../../base/units.ts';
-import type { Holder } from '../../engine/gate.ts';
-import type { HostReport, StoredEvent, StoredObject } from '../../engine/ports.ts';
+import type { HostReport } from '../../channel/agents.ts';
+import type { StoredEvent, StoredObject } from '../../engine/store.ts';
 import { topologyStatus } from '../../maintenance/availability/index.ts';
+import type { Holder } from '../../maintenance/service/ports.ts';
 import { API_VERSION, type Topology } from '../../model/index.ts';
 import { agentKeysOf } from '../auth/hostKeys.ts';
 

@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { asBelayError, BelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { MIB } from '../../base/units.ts';
-import type { Log } from '../../engine/ports.ts';
 
 /** HTTP status of each code; codes not named here are 503 when they may pass and 400 when not. */
 const STATUS: Readonly<Record<string, number>> = {

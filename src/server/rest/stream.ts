@@ -7,7 +7,7 @@ import { setTimeout as after } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { ObjectEvent, StoredEvent, StoredObject } from '../../engine/ports.ts';
+import type { ObjectEvent, StoredEvent, StoredObject } from '../../engine/store.ts';
 import { parseSelector } from '../../store/selector.ts';
 import type { ApiDeps } from '../deps.ts';
 import { presentEvent } from './present.ts';

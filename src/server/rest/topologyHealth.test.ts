@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
-import type { Store } from '../../engine/ports.ts';
+import type { Store } from '../../engine/store.ts';
 import { topologyFleet } from '../../maintenance/availability/index.ts';
 import type { Topology, TopologyHealth } from '../../model/index.ts';
 import { openMemoryStore } from '../../store/memory.ts';

@@ -115,7 +115,7 @@ export class World {
     return this.#shape.storage_groups === undefined ? `host-${n}` : `ydb-${n + 1}.ydb.tech`;
   }
 
-  /** What the authority knows of the cluster now. */
+  /** What the maintenance service knows of the cluster now. */
   spec(): FleetSpec {
     const nodes = this.#nodes();
     const piles = this.#piles(nodes);

@@ -9,7 +9,7 @@
  * switched it on when a stop without an answer stopped it.
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Operation } from '../../../src/model/index.ts';
 import type { State } from '../../../src/mongodb/plan/index.ts';
 import type { Mongod } from '../mongod.ts';

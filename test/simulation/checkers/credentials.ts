@@ -6,7 +6,7 @@
  * a member: all that belong to it by now.
  */
 
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import { type Mongod, speaks } from '../mongod.ts';
 import type { Router } from '../router.ts';
 import type { Checker } from '../stage.ts';

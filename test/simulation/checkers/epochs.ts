@@ -4,7 +4,7 @@
  * On one machine strictly. Between machines a command under way may be overtaken by the new holder's first one elsewhere;
  * what is written to the store is judged without exception.
  */
-import type { Fence } from '../../../src/engine/ports.ts';
+import type { Fence } from '../../../src/engine/store.ts';
 import type { Machine } from '../machine.ts';
 import type { Checker } from '../stage.ts';
 

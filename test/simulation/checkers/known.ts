@@ -1,6 +1,6 @@
 /** What could be known at a moment, as far as the true world and the statuses in the store tell: nobody is blamed for the rest. */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Stage } from '../stage.ts';
 import { type Part, primaryOf, quorumOf, statusOf } from '../truth.ts';
 import type { World } from '../world.ts';

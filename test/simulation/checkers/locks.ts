@@ -6,7 +6,7 @@
  * What went down a moment ago by itself could not be known yet: such a member counts as it was.
  */
 
-import type { Batch } from '../../../src/engine/ports.ts';
+import type { Batch } from '../../../src/engine/store.ts';
 import type { Entry } from '../../../src/maintenance/availability/index.ts';
 import { entryOf, isHold } from '../../../src/maintenance/availability/index.ts';
 import type { MaintenanceTask } from '../../../src/model/index.ts';
@@ -185,7 +185,7 @@ function forced(stage: Stage, { entry, services }: Lock): void {
 
 // ── the store ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** All grants that are in the store now: people's from their tasks, the engine's from the authority's own row. */
+/** All grants that are in the store now: people's from their tasks, the engine's from the maintenance service's own row. */
 function locksNow(world: World): readonly Lock[] {
   const tasks = objectsOf(world, 'MaintenanceTask').flatMap(({ metadata, spec, status }) => {
     const document = spec as MaintenanceTask['spec'];

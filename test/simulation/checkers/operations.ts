@@ -2,7 +2,7 @@
  * A13: what an operation says of itself is true. Once ended it stays as it ended; one that succeeded did in the true world
  * what it was asked for; one that was cancelled or failed before it began says so.
  */
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import { type Operation, seriesOf } from '../../../src/model/index.ts';
 import type { Mongod } from '../mongod.ts';
 import type { Checker } from '../stage.ts';

@@ -5,7 +5,7 @@
  * A shard that is not registered yet, or config servers that are no set yet, are in nobody's order.
  */
 
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { ServiceSpec } from '../../../src/mongodb/plan/index.ts';
 import type { Checker } from '../stage.ts';
 import {

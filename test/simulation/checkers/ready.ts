@@ -5,7 +5,7 @@
  * machine is given the time after which its silence is noticed.
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Checker } from '../stage.ts';
 import {
   healthyIn,

@@ -4,7 +4,7 @@
  * And A6.5: removing shards and changing topology type are refused, unless nothing of the shards runs yet.
  */
 import { MINUTE, type Millis } from '../../../src/base/units.ts';
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Checker } from '../stage.ts';
 import { clusterByUid, membersOf, objectsOf, primaryOf, specOf, userSetOf } from '../truth.ts';
 

@@ -5,7 +5,7 @@
  * for itself.
  */
 
-import type { StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import { majorOf } from '../../../src/model/index.ts';
 import type { DataFolder } from '../data.ts';
 import type { Mongod } from '../mongod.ts';

@@ -33,8 +33,8 @@ function withImmediateGrants(mutant: Mutant): Mutant {
     const mutation = mutant.make();
     return {
       ...mutation,
-      authority: (options) => ({
-        ...(mutation.authority?.(options) ?? options),
+      maintenance: (options) => ({
+        ...(mutation.maintenance?.(options) ?? options),
         source: {
           parts: (now) => options.source.parts(now),
           onChange: (listener) => options.source.onChange(listener),

@@ -1,9 +1,12 @@
-/** Bugs of the maintenance authority and of who asks it: locks, modes, deadlines, groups. */
+/** Bugs of the maintenance service and of who asks it: locks, modes, deadlines, groups. */
 
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { Batch, Store } from '../../../src/engine/ports.ts';
+import type { Batch, Store } from '../../../src/engine/store.ts';
 import type { FleetSpec, NodeSpec } from '../../../src/maintenance/availability/index.ts';
-import type { Authority, AuthorityOptions } from '../../../src/maintenance/service/index.ts';
+import type {
+  MaintenanceService,
+  MaintenanceServiceOptions,
+} from '../../../src/maintenance/service/index.ts';
 import type { Mutation } from '../mutation.ts';
 import type { Scenario } from '../scenario.ts';
 import { brain } from './brain.ts';
@@ -27,7 +30,7 @@ const seenAs = (change: (node: NodeSpec) => NodeSpec): Mutation => {
     return known;
   };
   return {
-    authority: (options) => ({
+    maintenance: (options) => ({
       ...options,
       source: {
         onChange: (listener) => options.source.onChange(listener),
@@ -38,21 +41,21 @@ const seenAs = (change: (node: NodeSpec) => NodeSpec): Mutation => {
 };
 
 const withStore = (change: (store: Store) => Partial<Store>): Mutation => ({
-  authority: (options: AuthorityOptions) => ({
+  maintenance: (options: MaintenanceServiceOptions) => ({
     ...options,
     store: over(options.store, change(options.store)),
   }),
 });
 
-/** People and engine get another answer than the authority gives. */
-const asking = (change: (authority: Authority) => Partial<Authority>): Mutation => ({
-  gate: (authority) => over(authority, change(authority)),
+/** People and engine get another answer than the maintenance service gives. */
+const asking = (change: (maintenance: MaintenanceService) => Partial<MaintenanceService>): Mutation => ({
+  gate: (maintenance) => over(maintenance, change(maintenance)),
 });
 
 export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'upgrades-unasked',
-    bug: 'the authority is asked before every disruption but an upgrade',
+    bug: 'the maintenance service is asked before every disruption but an upgrade',
     kind: 'maintained',
     caughtBy: ['S13'],
     budget: 20,
@@ -72,11 +75,12 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     caughtBy: ['S13', 'S1'],
     budget: 20,
     from: 25,
-    make: () => asking((authority) => ({ acquire: (ask) => authority.acquire({ ...ask, mode: 'force' }) })),
+    make: () =>
+      asking((maintenance) => ({ acquire: (ask) => maintenance.acquire({ ...ask, mode: 'force' }) })),
   },
   {
     name: 'locks-forgotten',
-    bug: 'what was granted to people is forgotten when the authority reads its tasks again',
+    bug: 'what was granted to people is forgotten when the maintenance service reads its tasks again',
     kind: 'maintained',
     caughtBy: ['S13', 'S1', 'S2'],
     budget: 10,
@@ -110,7 +114,7 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     from: 1,
     suits: tasked(({ end }) => end === 'expire'),
     make: () => ({
-      authority: (options) => {
+      maintenance: (options) => {
         const { clock } = options;
         const begun = clock.now();
         // Timers ring all the same, or the world would stand still at the first deadline.
@@ -121,7 +125,7 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'all-are-well',
-    bug: 'the authority takes every member for healthy',
+    bug: 'the maintenance service takes every member for healthy',
     kind: 'maintained',
     caughtBy: ['S13'],
     budget: 20,
@@ -163,9 +167,9 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     from: 1,
     suits: tasked(({ together, names }) => together && names.length > 1),
     make: () =>
-      asking((authority) => ({
+      asking((maintenance) => ({
         create: (spec, ...rest) =>
-          authority.create({ ...spec, groups: spec.groups.flat().map((action) => [action]) }, ...rest),
+          maintenance.create({ ...spec, groups: spec.groups.flat().map((action) => [action]) }, ...rest),
       })),
   },
   {
@@ -177,8 +181,8 @@ export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
     from: 1,
     suits: tasked(({ dry }) => dry),
     make: () =>
-      asking((authority) => ({
-        create: (spec, ...rest) => authority.create({ ...spec, dryRun: false }, ...rest),
+      asking((maintenance) => ({
+        create: (spec, ...rest) => maintenance.create({ ...spec, dryRun: false }, ...rest),
       })),
   },
   {

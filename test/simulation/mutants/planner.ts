@@ -28,7 +28,7 @@ export const PLANNER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'asks-nobody',
-    bug: 'the maintenance authority is not asked before a member is taken down',
+    bug: 'the maintenance service is not asked before a member is taken down',
     caughtBy: ['S13'],
     budget: 60,
     from: 10,

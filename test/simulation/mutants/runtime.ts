@@ -1,5 +1,6 @@
 /** Bugs of engine, store and agents: rights, records, secrets. */
-import type { Agents, Batch } from '../../../src/engine/ports.ts';
+import type { Agents } from '../../../src/channel/agents.ts';
+import type { Batch } from '../../../src/engine/store.ts';
 import type { Mutation } from '../mutation.ts';
 import type { Mutant } from './index.ts';
 import { over } from './over.ts';

@@ -8,14 +8,15 @@ import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
 import { findByConfig } from '../../../src/agent/procfs.ts';
 import { asBelayError } from '../../../src/base/error.ts';
+import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
+import type { HostOperation, Precondition } from '../../../src/channel/agents.ts';
 import {
   type AgentServer,
   caFingerprint,
   createAgentServer,
   createJoinHandler,
 } from '../../../src/channel/index.ts';
-import type { HostOperation, Log, Proviso } from '../../../src/engine/ports.ts';
 import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/mongodb/plan/facts.ts';
 import type {
   CommandOutcome,
@@ -159,7 +160,7 @@ export interface TestMember {
   readonly port: number;
   readonly snapshot: MemberSnapshot;
   facts(): MemberFacts | null;
-  publish(change: Partial<MemberSnapshot>, proviso?: Proviso): Promise<void>;
+  publish(change: Partial<MemberSnapshot>, proviso?: Precondition): Promise<void>;
   run(command: MemberCommand): Promise<CommandOutcome>;
 }
 

@@ -1,6 +1,7 @@
 /** A clock for tests: real time, or time that only moves when told. */
+
+import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
-import type { Clock } from '../../../src/engine/ports.ts';
 
 export const realClock: Clock = {
   now: () => Date.now(),

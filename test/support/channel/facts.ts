@@ -1,6 +1,7 @@
 /** Small valid facts for tests. */
+
+import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
-import type { Log } from '../../../src/engine/ports.ts';
 import type { HostFacts, MemberFacts } from '../../../src/mongodb/plan/facts.ts';
 import type { MemberSnapshot } from '../../../src/mongodb/plan/snapshot.ts';
 

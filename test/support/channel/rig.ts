@@ -1,6 +1,7 @@
 /** A control plane's end and agents on real sockets, for tests. */
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import type { Clock } from '../../../src/base/clock.ts';
 import {
   type AgentConnection,
   type AgentHandlers,
@@ -10,7 +11,6 @@ import {
 import type { MemberItem } from '../../../src/channel/facts.ts';
 import { FenceGate } from '../../../src/channel/fence.ts';
 import { type AgentServer, type AgentServerOptions, createAgentServer } from '../../../src/channel/server.ts';
-import type { Clock } from '../../../src/engine/ports.ts';
 import type { OperationFacts } from '../../../src/mongodb/plan/facts.ts';
 import { realClock } from './clock.ts';
 import { hostFacts, quiet } from './facts.ts';

@@ -1,24 +1,23 @@
 /** A whole control plane without faces: real engine, planner, provider, secrets and CA over a store in memory and a fleet of pretended hosts. */
 import { randomBytes } from 'node:crypto';
+import type { Log } from '../../../src/base/log.ts';
 import { DAY } from '../../../src/base/units.ts';
 import { Engine } from '../../../src/engine/engine.ts';
-import type {
-  CertificateAuthority,
-  CertificateRequest,
-  IssuedCertificate,
-  Log,
-  Platform,
-  Secrets,
-  Store,
-  StoredObject,
-} from '../../../src/engine/ports.ts';
+import type { Store, StoredObject } from '../../../src/engine/store.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../../src/platforms/hosts/platform.ts';
+import type { Platform } from '../../../src/platforms/platform.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openSecrets } from '../../../src/security/secrets.ts';
+import type {
+  CertificateAuthority,
+  CertificateRequest,
+  IssuedCertificate,
+  Secrets,
+} from '../../../src/security/types.ts';
 import { openMemoryStore } from '../../../src/store/memory.ts';
 import { silentLog } from '../engine/bench.ts';
 import { ManualClock } from '../engine/clock.ts';

@@ -1,7 +1,8 @@
 /** Single steps of the provider: agents and platform that answer as told, and all that was said to them. */
 import { randomBytes } from 'node:crypto';
+import type { Precondition } from '../../../src/channel/agents.ts';
 import { Informer } from '../../../src/engine/informer.ts';
-import type { Platform, Proviso, StoredObject } from '../../../src/engine/ports.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import type { MongoDBSpec } from '../../../src/model/index.ts';
 import { Credentials } from '../../../src/mongodb/effects/credentials.ts';
 import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
@@ -19,6 +20,7 @@ import {
   type State,
   type Step,
 } from '../../../src/mongodb/plan/index.ts';
+import type { Platform } from '../../../src/platforms/platform.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openSecrets } from '../../../src/security/secrets.ts';
@@ -52,7 +54,7 @@ export async function scene(
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const said: MemberCommand[] = [];
   const given: MemberSnapshot[] = [];
-  const provisos: Proviso[] = [];
+  const provisos: Precondition[] = [];
   /** In the order in which they came. */
   const order: string[] = [];
   const hooks = { publish: (): void => {} };
@@ -62,7 +64,7 @@ export async function scene(
       order.push(command.kind);
       return answer(command);
     },
-    publish: async (_: unknown, snapshot: MemberSnapshot, __: unknown, proviso: Proviso) => {
+    publish: async (_: unknown, snapshot: MemberSnapshot, __: unknown, proviso: Precondition) => {
       hooks.publish();
       provisos.push(proviso);
       given.push(snapshot);

@@ -1,7 +1,9 @@
 /** An engine over the toy technology, a store in memory and a manual clock, with a switch for sudden death. */
+
+import type { Log } from '../../../src/base/log.ts';
 import { Engine } from '../../../src/engine/engine.ts';
 import { Executor } from '../../../src/engine/executor.ts';
-import type { Log, Store, StoredObject } from '../../../src/engine/ports.ts';
+import type { Store, StoredObject } from '../../../src/engine/store.ts';
 import { type ManualClock, settle } from './clock.ts';
 import { type ToyHooks, type ToyWorld, toyProvider } from './toy.ts';
 

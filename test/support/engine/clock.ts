@@ -1,6 +1,7 @@
 /** A clock that moves when told: for tests and the deterministic world. */
+
+import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
-import type { Clock } from '../../../src/engine/ports.ts';
 
 interface Timer {
   readonly at: Millis;

@@ -3,19 +3,20 @@
  * id, snapshots, replica sets that are initiated, elect and know users, volumes that outlive runtimes, and refusal of
  * older epochs. Real time does not pass here: everything is immediate unless told otherwise.
  */
+
+import type { Clock } from '../../../src/base/clock.ts';
 import { BelayError } from '../../../src/base/error.ts';
 import { hash } from '../../../src/base/rng.ts';
 import { GIB } from '../../../src/base/units.ts';
 import type {
   AgentChange,
   Agents,
-  Clock,
-  Fence,
   HostOperation,
   HostReport,
   MemberRef,
   MemberReport,
-} from '../../../src/engine/ports.ts';
+} from '../../../src/channel/agents.ts';
+import type { Fence } from '../../../src/engine/store.ts';
 import type {
   CommandOutcome,
   DatabaseFacts,

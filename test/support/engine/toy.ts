@@ -3,10 +3,10 @@
  * count is right. Its world remembers every effect with the id it was done under, so that doubles are seen.
  */
 import { BelayError } from '../../../src/base/error.ts';
+import type { Outcome } from '../../../src/base/result.ts';
 import type { Millis } from '../../../src/base/units.ts';
-import type { Fence, StoredObject } from '../../../src/engine/ports.ts';
-import type { AnyPlan, Effect, Provider, Report, Subject } from '../../../src/engine/provider.ts';
-import type { StepOutcome } from '../../../src/mongodb/plan/decisions.ts';
+import type { AnyPlan, Performed, Provider, Report, Subject } from '../../../src/engine/provider.ts';
+import type { Fence, StoredObject } from '../../../src/engine/store.ts';
 
 export interface ToyStep {
   readonly kind: 'make' | 'open' | 'forget';
@@ -68,7 +68,7 @@ export interface ToyHooks {
 export function toyProvider(
   world: ToyWorld,
   hooks: ToyHooks = {},
-): Provider<ToyDesired, ToyState, ToyObserved, ToyStep> {
+): Provider<ToyDesired, ToyState, ToyObserved, ToyStep, object> {
   return {
     kind: 'Toy',
     finalizer: 'toy/finalizer',
@@ -96,7 +96,7 @@ export function toyProvider(
     }),
     cancel: (state, step) => ({ ...state, pending: state.pending.filter((b) => b !== step.box) }),
     guard: (step, observed) => hooks.guard?.(step, observed) ?? null,
-    perform: async (step, { object }, { stepId, fence }): Promise<Effect> => {
+    perform: async (step, { object }, { stepId, fence }): Promise<Performed<object>> => {
       const effect = (): void => world.do(step, stepId, fence);
       if (hooks.perform) await hooks.perform(step, effect);
       else effect();
@@ -133,7 +133,7 @@ function toyOutcome(
   state: ToyState,
   step: ToyStep,
   _id: string,
-  outcome: StepOutcome,
+  outcome: Outcome<object>,
   now: Millis,
 ): ToyState {
   if (outcome.kind === 'unknown') return state;

@@ -49,10 +49,10 @@ export function grpcDriver(world: World, stage: Stage): TaskDriver {
     drop: async (uid) => ({ ...EMPTY, ...(await me().drop(uid)) }),
     changed: async () => {
       stage.follow();
-      await stage.authority.setDisabled(world.disabled);
+      await stage.maintenance.setDisabled(world.disabled);
     },
     restart: () => stage.restart(),
-    drain: (id, percent) => stage.authority.progress(id, percent),
+    drain: (id, percent) => stage.maintenance.progress(id, percent),
     reachable: (yes) => stage.reachable(yes),
   };
 }

@@ -1,8 +1,8 @@
-/** A played YDB cluster behind a real endpoint on a socket: authority, store in memory, a clock that moves when told. */
+/** A played YDB cluster behind a real endpoint on a socket: maintenance, store in memory, a clock that moves when told. */
 
 import { BelayError } from '../../../src/base/error.ts';
 import { BETTER, type Compat, type FleetSpec } from '../../../src/maintenance/availability/index.ts';
-import { Authority } from '../../../src/maintenance/service/index.ts';
+import { MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { serveMaintenance } from '../../../src/server/grpc/index.ts';
 import type { ServiceDeps } from '../../../src/server/grpc/service.ts';
 import { openMemoryStore } from '../../../src/store/memory.ts';
@@ -17,7 +17,7 @@ export const TOPOLOGY = 'played';
 const tokenOf = (user: string): string => `belay_api_token_of_${user}`;
 
 export interface Stage {
-  readonly authority: Authority;
+  readonly maintenance: MaintenanceService;
   readonly clock: ManualClock;
   readonly port: number;
   client(user: string): MaintenanceClient;
@@ -56,14 +56,14 @@ export async function openStage(
     ...Object.fromEntries(Object.entries(others).map(([name, [part]]) => [name, part])),
   });
   const locksPriority = world.flags['locks_priority'] === true;
-  const newAuthority = (): Authority =>
-    new Authority({ store, clock, log: quiet, source, desk: { compat, locksPriority } });
-  let authority = newAuthority();
-  await authority.open();
+  const newMaintenanceService = (): MaintenanceService =>
+    new MaintenanceService({ store, clock, log: quiet, source, desk: { compat, locksPriority } });
+  let maintenance = newMaintenanceService();
+  await maintenance.open();
   const tasks = { ...flagsOf(world), tabletsReachable: true };
   const endpoint = await serveMaintenance({
-    get authority() {
-      return authority;
+    get maintenance() {
+      return maintenance;
     },
     authenticate: async (token) => {
       const name = /^belay_api_token_of_(.+)$/.exec(token)?.[1];
@@ -86,8 +86,8 @@ export async function openStage(
   });
   const clients: MaintenanceClient[] = [];
   return {
-    get authority() {
-      return authority;
+    get maintenance() {
+      return maintenance;
     },
     clock,
     port: endpoint.port,
@@ -98,9 +98,9 @@ export async function openStage(
     },
     follow: () => source.set(TOPOLOGY, asTopology(world.spec())),
     restart: async () => {
-      await authority.close();
-      authority = newAuthority();
-      await authority.open();
+      await maintenance.close();
+      maintenance = newMaintenanceService();
+      await maintenance.open();
     },
     reachable: (yes) => {
       tasks.tabletsReachable = yes;
@@ -108,7 +108,7 @@ export async function openStage(
     close: async () => {
       for (const client of clients) client.close();
       await endpoint.close();
-      await authority.close();
+      await maintenance.close();
       await store.close();
     },
   };

@@ -1,6 +1,7 @@
-/** A fleet that tests change by hand, and what it takes to run an authority over it. */
+/** A fleet that tests change by hand, and what it takes to run a maintenance service over it. */
+
+import type { Log } from '../../../src/base/log.ts';
 import type { Millis } from '../../../src/base/units.ts';
-import type { Log } from '../../../src/engine/ports.ts';
 import type { FleetSpec, NodeSpec, NodeState } from '../../../src/maintenance/availability/index.ts';
 import type { FleetSource } from '../../../src/maintenance/service/ports.ts';
 

@@ -1,9 +1,10 @@
-/** Two sets of three members on three hosts, a store, and as many authorities over them as a test opens. */
+/** Two sets of three members on three hosts, a store, and as many maintenance services over them as a test opens. */
 import { onTestFinished } from 'vitest';
+import type { LockRequest } from '../../../src/base/lock.ts';
 import { MINUTE } from '../../../src/base/units.ts';
-import type { Store } from '../../../src/engine/ports.ts';
-import type { Action, MemberAsk, TaskReply, TaskSpec } from '../../../src/maintenance/availability/index.ts';
-import { Authority } from '../../../src/maintenance/service/service.ts';
+import type { Store } from '../../../src/engine/store.ts';
+import type { Action, TaskReply, TaskSpec } from '../../../src/maintenance/availability/index.ts';
+import { MaintenanceService } from '../../../src/maintenance/service/service.ts';
 import { openMemoryStore } from '../../../src/store/memory.ts';
 import { memoryDisk } from '../../../src/store/memory-tables.ts';
 import { ManualClock } from '../engine/clock.ts';
@@ -18,7 +19,7 @@ export interface Stage {
   readonly clock: ManualClock;
   readonly source: PlayedFleet;
   readonly store: Store;
-  another(store?: Store): Promise<Authority>;
+  another(store?: Store): Promise<MaintenanceService>;
 }
 
 export function stage(): Stage {
@@ -26,11 +27,11 @@ export function stage(): Stage {
   const disk = memoryDisk();
   const store = openMemoryStore({ clock, disk });
   const source = new PlayedFleet({ a: playedSet('a', HOSTS), b: playedSet('b', HOSTS) });
-  const another = async (of: Store = store): Promise<Authority> => {
-    const authority = new Authority({ store: of, clock, log: quiet, source });
-    await authority.open();
-    onTestFinished(() => authority.close());
-    return authority;
+  const another = async (of: Store = store): Promise<MaintenanceService> => {
+    const maintenance = new MaintenanceService({ store: of, clock, log: quiet, source });
+    await maintenance.open();
+    onTestFinished(() => maintenance.close());
+    return maintenance;
   };
   return { clock, source, store, another };
 }
@@ -48,7 +49,7 @@ export const task = (uid: string, hosts: readonly string[], more: Partial<TaskSp
   );
 export const states = (reply: TaskReply): readonly string[] =>
   reply.groups.flat().map((a) => `${(a.action.scope as { host: string }).host} ${a.status}`);
-export const member = (node: string, more: Partial<MemberAsk> = {}): MemberAsk => ({
+export const member = (node: string, more: Partial<LockRequest> = {}): LockRequest => ({
   id: `cluster/${node}`,
   node: `default/${node}`,
   holder: 'MongoDB default/a',

@@ -1,12 +1,13 @@
 /** One suite for every platform: what the provider relies on, whoever runs the services. */
 import { describe, expect, test } from 'vitest';
-import type { Fence, Platform } from '../../../src/engine/ports.ts';
+import type { Fence } from '../../../src/engine/store.ts';
 import type {
   OperationFacts,
   OwnerMarker,
   ServiceFacts,
   ServiceSpec,
 } from '../../../src/mongodb/plan/index.ts';
+import type { Platform } from '../../../src/platforms/platform.ts';
 
 /** A platform with what a test needs to know of the world below it. */
 export interface PlatformBench {

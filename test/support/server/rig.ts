@@ -1,9 +1,9 @@
 /** The REST API over a whole control plane in memory: real engine, provider, secrets and tokens; pretended hosts and time. */
 import type { FastifyInstance } from 'fastify';
+import type { Log } from '../../../src/base/log.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { Informer } from '../../../src/engine/informer.ts';
-import type { Log } from '../../../src/engine/ports.ts';
-import { Authority, FLEET_KINDS, InformerFleet } from '../../../src/maintenance/service/index.ts';
+import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
 import { HostMembers } from '../../../src/server/hostMembers.ts';
@@ -60,7 +60,7 @@ export async function makeApi(
   const objects = new Informer({ store: rig.store, clock: rig.clock, log, kinds: FLEET_KINDS });
   await objects.open();
   const fleet = new InformerFleet(objects, rig.fleet);
-  const maintenance = new Authority({ store: rig.store, clock: rig.clock, log, source: fleet });
+  const maintenance = new MaintenanceService({ store: rig.store, clock: rig.clock, log, source: fleet });
   await maintenance.open();
   const made = async (role: Role): Promise<string> =>
     (await tokens.createApiToken({ name: `the ${role}`, role, validFor: null })).token.reveal();

@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import type { BelayError } from '../../../src/base/error.ts';
 import { makeRng, type Rng } from '../../../src/base/rng.ts';
-import type { Store } from '../../../src/engine/ports.ts';
+import type { Store } from '../../../src/engine/store.ts';
 import { openMemoryStore } from '../../../src/store/memory.ts';
 import type { ManualClock } from './clock.ts';
 

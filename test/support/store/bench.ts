@@ -8,7 +8,7 @@ import type {
   ObjectEvent,
   Store,
   TokenRow,
-} from '../../../src/engine/ports.ts';
+} from '../../../src/engine/store.ts';
 import type { StoreLimits } from '../../../src/store/limits.ts';
 import type { ManualClock } from './clock.ts';
 

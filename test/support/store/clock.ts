@@ -1,5 +1,5 @@
+import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
-import type { Clock } from '../../../src/engine/ports.ts';
 
 /** A clock that stands still until a test moves it. */
 export class ManualClock implements Clock {

@@ -1,6 +1,6 @@
 /** Conformance: objects, lists and watches. */
 import { expect, test } from 'vitest';
-import type { ObjectEvent } from '../../../src/engine/ports.ts';
+import type { ObjectEvent } from '../../../src/engine/store.ts';
 import { type Bench, brief, codeOf, key, object, take } from './bench.ts';
 
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -1,6 +1,6 @@
 /** Conformance: several instances on the same data. */
 import { expect, test } from 'vitest';
-import type { Store } from '../../../src/engine/ports.ts';
+import type { Store } from '../../../src/engine/store.ts';
 import { another, type Bench, codeOf, key, object, take, token } from './bench.ts';
 
 // ── several instances ──────────────────────────────────────────────────────────────────────────────────────────────

@@ -1,7 +1,7 @@
 /** Effects on sets and on the cluster in its databases. */
 
-import type { Effect } from '../../../engine/provider.ts';
 import type { Step } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import { command, commandAs, outcomeOf, runAs } from './commands.ts';
 import type { Work } from './work.ts';
 

@@ -1,7 +1,7 @@
 /** Commands to a member, and what their answers mean. */
 import { unreachable } from '../../../base/error.ts';
-import type { Effect } from '../../../engine/provider.ts';
 import type { CommandOutcome, Login, MemberCommand, StepOutcome } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
 import { COMMAND_LIMIT } from '../within.ts';
 import { member, ref, type Work } from './work.ts';

@@ -1,8 +1,8 @@
 /** Effects on the documents of a cluster: asking, and the end. */
 import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
-import type { Effect } from '../../../engine/provider.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
+import type { Effect } from '../effect.ts';
 import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../names.ts';
 import { isAbout } from '../operationObjects.ts';
 import { done, type Work } from './work.ts';

@@ -1,7 +1,7 @@
 /** Effects on the platform: runtimes and volumes. */
 import type { Bytes } from '../../../base/units.ts';
-import type { Effect } from '../../../engine/provider.ts';
 import { type MemberState, type Placement, type ServiceSpec, serviceHostname } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import { memberSecrets } from '../names.ts';
 import { placementOf, serviceSpec } from '../serviceSpec.ts';
 import { asSeen, done, member, notPlaced, type Work } from './work.ts';

@@ -1,7 +1,6 @@
 /** Effects on what an agent is given: configuration, certificates, logins. */
 
-import type { Proviso } from '../../../engine/ports.ts';
-import type { Effect } from '../../../engine/provider.ts';
+import type { Precondition } from '../../../channel/agents.ts';
 import {
   activatedSnapshot,
   type CommandOutcome,
@@ -10,6 +9,7 @@ import {
   type MemberSnapshot,
   snapshotInputs,
 } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import { asSeen, done, member, notPlaced, ref, type Work } from './work.ts';
@@ -20,7 +20,7 @@ export const reload = (work: Work, name: string, configVersion: number): Promise
 
 interface Giving {
   readonly certificatesOnline?: boolean;
-  readonly proviso?: Proviso;
+  readonly proviso?: Precondition;
 }
 
 export async function publish(

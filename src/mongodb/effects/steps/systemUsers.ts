@@ -1,8 +1,8 @@
 /** Effects on the system users in the database. */
 
-import type { Effect } from '../../../engine/provider.ts';
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { type MemberCommand, oldestVersion, type Step, systemUsersHash } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import { stagedPasswords } from '../names.ts';
 import { managedRoles, removedRoles, type SystemUsername, systemUser, USER_ADMIN } from '../users.ts';
 import { command, commandAs } from './commands.ts';

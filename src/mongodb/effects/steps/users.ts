@@ -1,10 +1,10 @@
 /** Effects on the users that people declare. */
 import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
-import type { StoredObject } from '../../../engine/ports.ts';
-import type { Effect } from '../../../engine/provider.ts';
+import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
 import type { DesiredUser, State, Step, StepOutcome } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
 import { USER_FINALIZER } from '../names.ts';
 import type { UserObject } from '../userObjects.ts';
 import { USER_ADMIN } from '../users.ts';

@@ -1,17 +1,11 @@
 /** What every effect works with, and how its end is said. */
+
+import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
+import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
-import type {
-  Agents,
-  Clock,
-  Fence,
-  MemberRef,
-  Platform,
-  Proviso,
-  Store,
-  StoredObject,
-} from '../../../engine/ports.ts';
-import type { Effect } from '../../../engine/provider.ts';
+import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
+import type { Platform } from '../../../platforms/platform.ts';
 import {
   type Desired,
   type MemberState,
@@ -22,6 +16,7 @@ import {
   views,
 } from '../../plan/index.ts';
 import type { Credentials } from '../credentials.ts';
+import type { Effect } from '../effect.ts';
 import type { Reading } from '../observe.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
@@ -60,7 +55,7 @@ export function member(work: Pick<Work, 'state'>, name: string): MemberState {
 }
 
 /** A member that was not seen to lead is not to be stopped as a primary (S3): readings that are still to come may tell otherwise. */
-export function asSeen({ state, reading }: Work, { name }: MemberState): Proviso {
+export function asSeen({ state, reading }: Work, { name }: MemberState): Precondition {
   const view = views(state, reading).find((v) => v.member.name === name);
   return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };
 }

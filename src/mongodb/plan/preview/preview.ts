@@ -54,7 +54,7 @@ export function preview(observed: Observed, desired: Desired, state: State, now:
 export interface Foreseen extends Preview {
   readonly observed: Observed;
   readonly state: State;
-  /** What each step would ask the maintenance authority for, in their order. */
+  /** What each step would ask the maintenance service for, in their order. */
   readonly disruptions: readonly (Disruption & { readonly step: number })[];
 }
 

@@ -1,0 +1,99 @@
+import type { Bytes, Millis } from '../base/units.ts';
+import type { Fence } from '../engine/store.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+
+export interface MemberRef {
+  readonly host: string;
+  readonly serviceId: string;
+}
+/** The last report, kept in memory; reading it costs nothing and asks nobody. */
+export interface MemberReport {
+  readonly facts: MemberFacts;
+  readonly observedAt: Millis;
+}
+export interface HostReport {
+  readonly facts: HostFacts;
+  readonly connected: boolean;
+  /** Last sign of life. */
+  readonly seenAt: Millis;
+}
+
+/** What must still hold on the host when an effect begins: what the control plane saw may be over by then. */
+export interface Precondition {
+  /** Refused with `MemberIsPrimary` (later) while the member leads its set: it is to hand over first (S3). */
+  readonly unlessPrimary?: boolean;
+}
+
+/** The agents' channel as the control plane sees it. Commands carry the fence: an agent refuses an older epoch (S9). */
+export interface Agents {
+  hosts(): readonly HostReport[];
+  host(name: string): HostReport | null;
+  member(ref: MemberRef): MemberReport | null;
+  /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
+  observe(ref: MemberRef): Promise<MemberFacts>;
+  /** Gives the member its snapshot; resolves when the agent has it safely on disk, not when the process runs with it. */
+  publish(ref: MemberRef, snapshot: MemberSnapshot, fence: Fence, proviso?: Precondition): Promise<void>;
+  run(
+    ref: MemberRef,
+    command: MemberCommand,
+    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
+  ): Promise<CommandOutcome>;
+  /** Infrastructure on hosts: the platform `hosts` speaks through these. */
+  startOperation(host: string, operation: HostOperation, fence: Fence): Promise<void>;
+  /**
+   * How it stands. With a fence the host takes note of the epoch before it answers: what an older holder has sent and has
+   * not arrived by then never lands (S9).
+   */
+  operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts>;
+  services(host: string): Promise<readonly ServiceFacts[]>;
+  /** Has the host install this version and check this configuration. Touches no member, and is repeated to poll. */
+  preflight?(host: string, inputs: SnapshotInputs): Promise<OperationFacts>;
+  /** Something about a host, a member or an operation changed. */
+  onChange(listener: (change: AgentChange) => void): () => void;
+}
+export type AgentChange =
+  | { readonly kind: 'host'; readonly host: string }
+  | {
+      readonly kind: 'member';
+      readonly host: string;
+      readonly serviceId: string;
+      readonly clusterUid: string | null;
+    }
+  | {
+      readonly kind: 'operation';
+      readonly host: string;
+      readonly operationId: string;
+      readonly clusterUid: string | null;
+    };
+
+export type HostOperation =
+  | { readonly kind: 'import'; readonly id: string; readonly spec: ServiceSpec }
+  | (Precondition & {
+      readonly kind: 'deploy';
+      readonly id: string;
+      readonly serviceId: string;
+      readonly spec: ServiceSpec;
+    })
+  | {
+      readonly kind: 'growVolume';
+      readonly id: string;
+      readonly volumeId: string;
+      readonly clusterUid: string;
+      readonly member: string;
+      readonly sizeBytes: Bytes;
+    }
+  | {
+      readonly kind: 'deleteRuntime';
+      readonly id: string;
+      readonly serviceId: string;
+      readonly clusterUid: string;
+    }
+  | {
+      readonly kind: 'deleteVolume';
+      readonly id: string;
+      readonly volumeId: string;
+      readonly clusterUid: string;
+      readonly member: string;
+    };

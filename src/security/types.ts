@@ -1,0 +1,48 @@
+import type { Secret } from '../base/secret.ts';
+import type { Millis } from '../base/units.ts';
+import type { Authority } from '../mongodb/plan/types.ts';
+
+/** The sealed secret store. Names are paths: `clusters/<uid>/users/userAdmin`, `installation/ca`. Values are text. */
+export interface Secrets {
+  get(name: string): Promise<Secret<string> | null>;
+  /** Makes and stores the value once; two callers get the same one. */
+  ensure(name: string, make: () => Promise<string> | string): Promise<Secret<string>>;
+  put(name: string, value: Secret<string>): Promise<void>;
+  list(prefix: string): Promise<readonly string[]>;
+  delete(prefix: string): Promise<void>;
+}
+
+/** A certificate authority and what it issues. PEM texts; keys only inside Secrets. */
+export interface CertificateAuthority {
+  /** The bundle everybody trusts, as last read. */
+  readonly caPem: string;
+  /** The same in the planner's terms. */
+  readonly authority: Authority;
+  /** Reads it again: another control plane may have gone on with its replacement (S12). */
+  refresh(): Promise<void>;
+  /** Fingerprint of the trusted authority that issued a certificate; null: none of them did. */
+  issuerOf(certificatePem: string): string | null;
+  issue(request: CertificateRequest): Promise<IssuedCertificate>;
+  /** Certifies somebody else's key: only the key is taken from the PKCS#10 request, all words from `request`. `InvalidRequest` (never). */
+  sign(
+    csrPem: string,
+    request: CertificateRequest,
+  ): Promise<Pick<IssuedCertificate, 'certificatePem' | 'fingerprint' | 'notAfter'>>;
+}
+export interface CertificateRequest {
+  readonly commonName: string;
+  /** Subject's O and OU: equal on all members of one cluster (server rule for member certificates). */
+  readonly organization?: string;
+  readonly organizationalUnit?: string;
+  /** DNS names and IP addresses. */
+  readonly names: readonly string[];
+  readonly usages: readonly ('server' | 'client')[];
+  readonly validForMillis?: Millis;
+}
+export interface IssuedCertificate {
+  /** Key and certificate, one PEM. */
+  readonly combinedPem: Secret<string>;
+  readonly certificatePem: string;
+  readonly fingerprint: string;
+  readonly notAfter: Millis;
+}
