@@ -30,6 +30,11 @@ const absolutePath = checkedText('/mnt/backups', (text) =>
 const prefix = checkedText('team/db', (text) =>
   text.startsWith('/') || text.split('/').includes('..') ? 'must be relative and without ".."' : undefined,
 );
+const certificates = checkedText('-----BEGIN CERTIFICATE-----', (text) =>
+  text.includes('-----BEGIN CERTIFICATE-----') && !text.includes('PRIVATE KEY')
+    ? undefined
+    : 'must hold PEM certificates and no private key',
+);
 
 const STORAGE_TYPE =
   'S3 (or anything that speaks its protocol) or Filesystem (a folder mounted on every host of the cluster).';
@@ -45,6 +50,9 @@ const s3Schema = z.strictObject({
     .default(true)
     .describe('Put the bucket into the path, as most compatible services want.'),
   insecureSkipTLSVerify: z.boolean().default(false).describe('Do not check the certificate of the service.'),
+  caBundle: certificates
+    .optional()
+    .describe('PEM certificates of the CAs that sign the certificate of the service, if they are private.'),
   credentialsSecretRef: z
     .strictObject({
       name: nameText('minio-keys').describe('Name of the secret.'),
@@ -70,6 +78,10 @@ const storageStatus = z.strictObject({
   ...commonStatus,
   lastChecked: timestampText().optional().describe('When access was last tried.'),
   backups: z.int().optional().describe('Backups known on it.'),
+  missing: z
+    .array(z.string())
+    .optional()
+    .describe('Uids of the Backups whose files the last check did not find.'),
 });
 
 /** Where backups are kept. */
@@ -94,15 +106,37 @@ const backupSpec = z.strictObject({
 const backupStatus = z.strictObject({
   ...commonStatus,
   state: z
-    .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Deleting'])
+    .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Missing', 'Deleting'])
     .optional()
-    .describe('How far it has come.'),
+    .describe('Its state. Missing: it succeeded, but its files are no longer on the storage.'),
+  source: z
+    .strictObject({
+      uid: z.string().describe('Uid of the MongoDB; a later one with the same name has another.'),
+      name: z.string().describe('Name of the MongoDB.'),
+      type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']).describe('Its type.'),
+      replicaSets: z
+        .array(
+          z.strictObject({
+            name: z.string().describe('Name of the replica set.'),
+            role: z.enum(['replicaSet', 'shardServer', 'configServer']).describe('Its role.'),
+            shardIndex: z.int().optional().describe('Its position among the shards.'),
+          }),
+        )
+        .describe('Its replica sets.'),
+    })
+    .optional()
+    .describe('The database at the time of the backup; kept after the database is deleted.'),
+  storage: z.string().optional().describe('BackupStorage of this namespace that holds it.'),
+  prefix: z.string().optional().describe('Folder of the source database within that storage.'),
   pbmName: z.string().optional().describe('Its name in Percona Backup for MongoDB.'),
-  destination: z.string().optional().describe('Where it really is; survives the source cluster (A11.8).'),
+  destination: z.string().optional().describe('URL or path of that folder.'),
   sizeBytes: z.number().optional().describe('Size on the storage, in bytes.'),
   startedAt: timestampText().optional().describe('When it started.'),
   finishedAt: timestampText().optional().describe('When it ended.'),
   restoreTo: timestampText().optional().describe('Moment the data is of.'),
+  restorableUntil: timestampText()
+    .optional()
+    .describe('End of the unbroken oplog that follows it: the latest point in time it can be restored to.'),
   mongodbVersion: z.string().optional().describe('Version of the source.'),
   featureCompatibilityVersion: z.string().optional().describe('FCV of the source.'),
   replicaSets: z.array(z.string()).optional().describe('Sets it contains.'),

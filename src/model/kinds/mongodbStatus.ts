@@ -94,6 +94,37 @@ export const replicaSetStatusSchema = z.strictObject({
 });
 export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSchema>>;
 
+const backupSummarySchema = z.strictObject({
+  running: z.string().optional().describe('Backup that is running.'),
+  lastSuccessful: z
+    .strictObject({
+      name: z.string().describe('Name of the Backup.'),
+      restoreTo: timestampText().describe('Point in time of its data.'),
+    })
+    .optional()
+    .describe('The newest backup that can be restored.'),
+  restorable: z
+    .array(
+      z.strictObject({
+        from: timestampText().describe('Earliest point in time.'),
+        to: timestampText().describe('Latest point in time.'),
+      }),
+    )
+    .describe('Time ranges for point-in-time recovery, oldest first.'),
+  pitr: z
+    .enum(['Disabled', 'WaitingForBase', 'Starting', 'Running'])
+    .describe('Whether the oplog is being saved.'),
+  schedules: z
+    .array(
+      z.strictObject({
+        name: z.string().describe('Name of the schedule.'),
+        next: timestampText().optional().describe('When it runs next.'),
+        skipped: z.int().describe('Runs skipped because its previous backup had not finished.'),
+      }),
+    )
+    .describe('The active schedules.'),
+});
+
 /** Status of a MongoDB (A7.4). */
 export const mongodbStatusSchema = z.strictObject({
   ...commonStatus,
@@ -161,6 +192,9 @@ export const mongodbStatusSchema = z.strictObject({
     )
     .optional()
     .describe('Waits with a time limit. Past the limit, the Blocked condition has the reason Stalled.'),
+  backup: backupSummarySchema
+    .optional()
+    .describe('Backups and point-in-time recovery; absent without spec.backup.'),
   planned: z.array(z.string()).optional().describe('The next steps, in words.'),
 });
 export type MongoDBStatus = DeepReadonly<z.output<typeof mongodbStatusSchema>>;

@@ -6,6 +6,10 @@ export const CLUSTER_FINALIZER = 'belay.dev/cluster';
 export const USER_FINALIZER = 'belay.dev/database-user';
 /** Held on an Operation until it has ended, so that deleting one that runs stops it first. */
 export const OPERATION_FINALIZER = 'belay.dev/operation';
+/** Held on a Backup until its files are removed from the storage. */
+export const BACKUP_FINALIZER = 'belay.dev/backup-files';
+/** On a MongoDB or Backup that is being deleted: the backup files stay on the storage. */
+export const KEEP_BACKUPS_ANNOTATION = 'belay.dev/keep-backups';
 /** Label on an Operation: name of the MongoDB it is about, to list by. */
 export const OPERATION_TARGET_LABEL = 'belay.dev/mongodb';
 /** Annotation on an Operation: name of the token it was asked for with. */
