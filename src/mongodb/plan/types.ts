@@ -2,6 +2,7 @@
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
+import type { RestoreRequest, RestoreState } from './restore/types.ts';
 import type { DesiredWindow } from './windows.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -66,6 +67,8 @@ export interface Desired {
   readonly suspend: boolean;
   /** Hands off: no effect at all (S11). */
   readonly paused: boolean;
+  /** The spec has a `dataSource`. */
+  readonly clone?: true;
   readonly deleting: null | { readonly keepVolumes: boolean };
   /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
   readonly earlierRevision?: { readonly warnings: readonly string[] };
@@ -314,6 +317,7 @@ export interface State {
   readonly operation: RunningOperation | null;
   /** Operations that ended and whose documents do not say so yet. */
   readonly ended: readonly EndedOperation[];
+  readonly restore?: RestoreState;
   /** Keys owned by other parts (backup engine): kept through every save (A2.5). */
   readonly [foreign: string]: unknown;
 }
@@ -439,6 +443,8 @@ export interface Observed {
   readonly users: readonly DesiredUser[];
   /** Operations asked for that have not ended, oldest first. */
   readonly requests: readonly OperationRequest[];
+  /** Oldest first. */
+  readonly restores?: readonly RestoreRequest[];
   /** Members that people's maintenance tasks wait for to hand over; absent: none. */
   readonly handOvers?: readonly HandOverRequest[];
   /** Members that a person's task holds now; absent: none. */

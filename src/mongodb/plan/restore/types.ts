@@ -1,0 +1,118 @@
+/** What the planner observes and persists about restores. */
+import type { Millis } from '../../../base/units.ts';
+
+/** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
+export interface RestoreSource {
+  readonly namespace: string;
+  readonly name: string;
+  readonly pbmName: string;
+  readonly physical: boolean;
+  /** The BackupStorage, and the source database's directory on it. */
+  readonly storage: string;
+  readonly prefix: string;
+  readonly database: string;
+  readonly replicaSets: readonly {
+    readonly name: string;
+    readonly configServer: boolean;
+    readonly shardIndex: number | null;
+  }[];
+  readonly version: string;
+  readonly fcv: string;
+  readonly restoreTo: Millis;
+  /** The end of the oplog that follows this backup without a gap. */
+  readonly restorableUntil: Millis | null;
+}
+
+/** A Restore object that has not ended. */
+export interface RestoreRequest {
+  readonly uid: string;
+  readonly name: string;
+  readonly source: RestoreSource | { readonly unavailable: string };
+  readonly time: Millis | null;
+  /** Empty for a full restore. */
+  readonly namespaces: readonly string[];
+}
+
+export type RestoreStage =
+  | 'verifyBackup'
+  | 'createRecoveryUser'
+  | 'startPbmAgents'
+  | 'stopPitr'
+  | 'attachStorage'
+  | 'suspendUsers'
+  | 'dropData'
+  | 'stopRouters'
+  | 'dropShardData'
+  | 'restoreData'
+  | 'resetUsers'
+  | 'detachStorage'
+  | 'resumeBalancer'
+  | 'releaseRecoveryUser'
+  | 'dropRecoveryUser'
+  | 'reapplyUsers';
+
+export interface BalancerSetting {
+  readonly enabled: boolean;
+  readonly autoMerge?: boolean;
+}
+
+export interface RestoreOutcome {
+  readonly state: 'Succeeded' | 'Failed' | 'Unknown';
+  readonly message: string;
+  readonly at: Millis;
+}
+
+/** The request is copied when the restore begins, so deleting an object cannot change it. */
+export interface ActiveRestore extends RestoreRequest {
+  readonly source: RestoreSource;
+  readonly startedAt: Millis;
+  readonly stage: RestoreStage;
+  /** The replica sets or members on which this stage is complete. */
+  readonly completed: readonly string[];
+  /** When this stage's time limit began. Null while it does not run: PBM is working, or the database is paused. */
+  readonly waitingSince: Millis | null;
+  /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
+  readonly job: { readonly member: string; readonly serviceId: string; readonly accepted: boolean } | null;
+  /** The restore holds every member's maintenance lock, and no other planner runs. */
+  readonly exclusive: boolean;
+  /** Data or users may have been changed. */
+  readonly touched: boolean;
+  /** The `storageLocation` of the backup. */
+  readonly location?: string;
+  readonly balancer?: BalancerSetting;
+  readonly routersStopped?: boolean;
+  readonly pbmName?: string;
+  /** Set when PBM has ended or an earlier stage has failed. The remaining stages clean up. */
+  readonly outcome?: RestoreOutcome;
+}
+
+export interface EndedRestore extends RestoreOutcome {
+  readonly uid: string;
+  readonly startedAt?: Millis;
+  readonly pbmName?: string;
+}
+
+/** The data cannot be trusted, however healthy the members are. */
+export interface RestoreHold {
+  readonly reason: 'RestoreFailed' | 'RestoreOutcomeUnknown' | 'LegacyRestoreUnproven';
+  readonly message: string;
+  /** Empty if all data is affected. */
+  readonly namespaces: readonly string[];
+  /** The balancer stays off during a hold. This is its setting from before. */
+  readonly balancer?: BalancerSetting;
+  /** PBM may still be replacing the data files. */
+  readonly physical?: boolean;
+}
+
+export interface RestoreState {
+  readonly active?: ActiveRestore | undefined;
+  /** Results that the Restore objects do not show yet. */
+  readonly ended?: readonly EndedRestore[];
+  readonly hold?: RestoreHold | undefined;
+  /** The temporary account that pbm-agent logs in with instead of `backup`. */
+  readonly recoveryUser?: string | undefined;
+  /** When the last successful restore ended. */
+  readonly restoredAt?: Millis;
+  /** For `spec.dataSource`: `queued` once its Restore exists, `proven` once a full restore has succeeded. */
+  readonly initialRestore?: 'pending' | 'queued' | 'proven';
+}
