@@ -1,4 +1,4 @@
-/** The agent's end of the channel: one connection to every control plane, kept up for ever. */
+/** The agent's side of the channel: one persistent connection per control plane. */
 
 import type { Clock } from '../base/clock.ts';
 import type { BelayError } from '../base/error.ts';
@@ -12,26 +12,26 @@ import { ControlPlaneLink } from './clientLink.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
 
-/** What the agent does when asked. Failures are BelayErrors and go back with their code. */
+/** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
-  /** Resolves when the snapshot is safely on disk. */
+  /** Resolves when the member config is durable. */
   publish(serviceId: string, snapshot: MemberSnapshot, proviso: Precondition): Promise<void>;
   run(
     serviceId: string,
     command: MemberCommand,
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome>;
-  /** Resolves when the operation is journalled; it then goes on by itself. */
+  /** Resolves when the operation is journalled; it continues in the background. */
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;
   preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
-  /** Gets a new certificate and bundle now; resolves when they are kept. */
+  /** Renews and stores the certificate and trust bundle. */
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;
   services(): readonly ServiceFacts[];
 }
 
-/** Where reports come from: always the newest facts, asked when there is room to send them. */
+/** The source of reports, read just before sending. */
 export interface AgentState {
   host(): HostFacts;
   members(): readonly MemberItem[];
@@ -39,7 +39,7 @@ export interface AgentState {
   member(serviceId: string): MemberItem | null;
 }
 
-/** The agent's place in the installation; keys as PEM texts that never leave this process but into the identity file. */
+/** PEM credentials. The private key is written only to the identity file. */
 export interface AgentIdentity {
   readonly host: string;
   readonly keyPem: string;
@@ -48,33 +48,32 @@ export interface AgentIdentity {
 }
 
 export interface ConnectOptions {
-  /** Base addresses of the control planes, `https://control:8443`; the agent is connected to all of them at once. */
+  /** Base URLs of all control planes, such as `https://control:8443`. */
   readonly urls: readonly string[];
-  /** Asked before every connection, so that a renewed certificate is used. */
+  /** Called for every connection, to pick up a renewed certificate. */
   readonly identity: () => AgentIdentity;
   readonly handlers: AgentHandlers;
   readonly state: AgentState;
   readonly fences: FenceGate;
   readonly clock: Clock;
   readonly log: Log;
-  /** For the spread of reconnects; tests give their own. */
+  /** Source of reconnect jitter. */
   readonly random?: () => number;
   readonly onConnected?: (url: string) => void;
 }
 
 export interface AgentConnection {
-  /** The member's facts changed (or it is gone): reported once, however often they change before there is room. */
+  /** Schedules a report for a changed or removed member. Calls are coalesced. */
   memberChanged(serviceId: string): void;
   hostChanged(): void;
   operationChanged(id: string, clusterUid: string | null, facts: OperationFacts): void;
-  /** Addresses of the control planes that are connected now. */
   connected(): readonly string[];
-  /** Has the first control plane that can sign a new certificate; BelayError when none can. */
+  /** Requests a certificate from each control plane until one succeeds. */
   renew(csrPem: string): Promise<{ readonly certificatePem: string; readonly caPem: string }>;
   close(): void;
 }
 
-/** Opens the connections and keeps them. Unreachable control planes are tried for ever; nothing here stops an agent's work. */
+/** Connects, and reconnects indefinitely in the background. */
 export function connectAgent(options: ConnectOptions): AgentConnection {
   const session = `${process.pid}-${Math.trunc((options.random ?? Math.random)() * 2 ** 48).toString(36)}`;
   const links = options.urls.map((url) => new ControlPlaneLink(url, session, options));

@@ -1,4 +1,4 @@
-/** One control plane as the agent holds it: connect, report, answer, reconnect. */
+/** An agent's connection to one control plane. */
 
 import { WebSocket } from 'ws';
 import { asBelayError } from '../base/error.ts';
@@ -39,7 +39,7 @@ export class ControlPlaneLink {
   #requests: Requests | null = null;
   #ready = false;
   #attempts = 0;
-  #heard = false;
+  #received = false;
   #silent = 0;
   #closed = false;
   #rejected = false;
@@ -68,7 +68,7 @@ export class ControlPlaneLink {
       clock: this.#options.clock,
     });
     ws.on('open', () => this.#greet());
-    ws.on('message', (data) => this.#take(String(data)));
+    ws.on('message', (data) => this.#receive(String(data)));
     ws.on('ping', () => this.#alive());
     ws.on('pong', () => this.#alive());
     ws.on('error', (error) => {
@@ -94,7 +94,7 @@ export class ControlPlaneLink {
     this.#flushSoon(REPORT_DELAY);
   }
 
-  /** Sends when connected; operations and members are complete in the next hello or answer otherwise. */
+  /** Dropped while disconnected: the next hello or reply carries the full state. */
   send(message: AgentMessage): void {
     if (this.#ready) this.#write(message);
   }
@@ -113,8 +113,8 @@ export class ControlPlaneLink {
   close(): void {
     this.#closed = true;
     this.#reset();
-    this.#ws?.close(1000, 'the agent stops');
-    // A peer that is gone does not answer the close; the process must not wait for it.
+    this.#ws?.close(1000, 'agent shutting down');
+    // Do not wait for a dead peer's close handshake.
     this.#ws?.terminate();
   }
 
@@ -162,13 +162,13 @@ export class ControlPlaneLink {
     this.#requests = null;
   }
 
-  /** The control plane pings; the agent pings only when it heard nothing, and gives up after two intervals of silence. */
+  /** Pings only after a silent interval, and disconnects after `PINGS_MISSED` of them. */
   #watch(): void {
     this.#silent = 0;
-    this.#heard = true;
+    this.#received = true;
     const look = (): void => {
-      this.#silent = this.#heard ? 0 : this.#silent + 1;
-      this.#heard = false;
+      this.#silent = this.#received ? 0 : this.#silent + 1;
+      this.#received = false;
       if (this.#silent > PINGS_MISSED) this.#ws?.terminate();
       else if (this.#silent > 0) this.#ws?.ping();
       later();
@@ -181,12 +181,12 @@ export class ControlPlaneLink {
   }
 
   #alive(): void {
-    this.#heard = true;
+    this.#received = true;
   }
 
   // ── messages ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #take(data: string): void {
+  #receive(data: string): void {
     this.#alive();
     try {
       const message = decodeMessage(data) as ServerMessage;
@@ -197,7 +197,7 @@ export class ControlPlaneLink {
       } else this.#requests?.take(message);
     } catch (failure) {
       this.#options.log.warn('control plane message refused', { error: asBelayError(failure).message });
-      this.#ws?.close(CLOSE.protocol, 'message not understood');
+      this.#ws?.close(CLOSE.protocol, 'invalid message');
     }
   }
 

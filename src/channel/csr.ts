@@ -1,4 +1,4 @@
-/** Keys and signing requests of hosts. The library is loaded on use: an agent needs it once a year. */
+/** Host keys and signing requests. The library is rarely needed, so it is loaded lazily. */
 import { webcrypto } from 'node:crypto';
 
 /** A new P-256 key (PKCS#8 PEM) and a signing request (PKCS#10 PEM) for it with the host's name as its subject. */

@@ -1,8 +1,8 @@
-/** The agent's side of S9: an effect of an older epoch never lands after one of a newer epoch. */
+/** Fencing: an effect of an older epoch never completes after one of a newer epoch. */
 import { BelayError } from '../base/error.ts';
 import type { Fence } from '../engine/store.ts';
 
-/** Where the highest epochs are kept; `save` returns when they are safe on disk. */
+/** Stores the highest epochs; `save` returns when they are durable. */
 export interface FenceMemory {
   load(): Readonly<Record<string, number>>;
   save(epochs: Readonly<Record<string, number>>): void;
@@ -14,10 +14,7 @@ interface Running {
   readonly done: Promise<unknown>;
 }
 
-/**
- * Lets effects through by lease and epoch. The first request with a newer epoch makes it durable, aborts what still
- * runs under older ones of that lease and waits for it to end; then it goes ahead.
- */
+/** The first request of a newer epoch persists it, then aborts and awaits the lease's older effects. */
 export class FenceGate {
   readonly #memory: FenceMemory;
   readonly #epochs: Map<string, number>;
@@ -64,9 +61,7 @@ export class FenceGate {
 }
 
 function stale(lease: string, epoch: number, seen: number): BelayError {
-  return new BelayError(
-    'StaleEpoch',
-    `lease ${lease} has moved on: epoch ${epoch} is older than ${seen}, which this host has seen`,
-    { retry: 'never' },
-  );
+  return new BelayError('StaleEpoch', `lease ${lease}: epoch ${epoch} is older than ${seen}`, {
+    retry: 'never',
+  });
 }

@@ -1,4 +1,3 @@
-/** The agent channel, both ends. */
 export {
   type AgentConnection,
   type AgentHandlers,
@@ -14,10 +13,10 @@ export { FenceGate, type FenceMemory } from './fence.ts';
 export {
   caFingerprint,
   createJoinHandler,
-  type JoinAnswer,
   type JoinHostOptions,
   type JoinOptions,
   type JoinRequest,
+  type JoinResponse,
   joinHost,
 } from './join.ts';
 export { RENEW_BELOW, RENEW_CHECK } from './limits.ts';

@@ -1,6 +1,6 @@
 /**
- * How a host joins: it makes its own key, asks with a one-time token for a certificate, and gets the authority and the
- * control planes' addresses with it. The token travels only over a connection that was verified against the pinned authority.
+ * A host exchanges a one-time token and a signing request for a certificate, the CA and the control plane URLs.
+ * The token is sent only over a connection verified against the pinned CA.
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { request as httpsRequest } from 'node:https';
@@ -18,7 +18,7 @@ export interface JoinRequest {
   /** PKCS#10, PEM; holds only the public key. */
   readonly csrPem: string;
 }
-export interface JoinAnswer {
+export interface JoinResponse {
   readonly certificatePem: string;
   readonly caPem: string;
   /** All control planes the agent should stay connected to. */
@@ -28,7 +28,7 @@ export interface JoinAnswer {
 // ── control plane ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface JoinOptions {
-  /** Uses the token up for this host; BelayErrors `TokenInvalid`, `TokenExpired`, `TokenUsed` (never) refuse. */
+  /** Consumes the token. Throws `TokenInvalid`, `TokenExpired` or `TokenUsed`. */
   readonly redeem: (token: string, hostName: string) => Promise<void>;
   /** Signs the host's key; called only after the token was redeemed. */
   readonly sign: (hostName: string, csrPem: string) => Promise<{ readonly certificatePem: string }>;
@@ -40,11 +40,8 @@ const joinRequest = object({ token: text, hostName: text, csrPem: text });
 /** Host names are certificate subjects, label values and file names. */
 const HOST_NAME = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
 
-/**
- * The answer to `POST /agent/v1/join`; the face mounts it (and `GET /agent/v1/ca`, which gives `caPem` as text).
- * Everything that can be wrong with the request itself is found before the token is used up.
- */
-export function createJoinHandler(options: JoinOptions): (body: unknown) => Promise<JoinAnswer> {
+/** Handles `POST /agent/v1/join`. The request is validated before the token is consumed. */
+export function createJoinHandler(options: JoinOptions): (body: unknown) => Promise<JoinResponse> {
   return async (body) => {
     const { token, hostName, csrPem } = decode<JoinRequest>(joinRequest, body, 'join');
     if (!HOST_NAME.test(hostName)) {
@@ -67,12 +64,12 @@ export interface JoinHostOptions {
   /** Any control plane. */
   readonly url: string;
   readonly token: Secret<string>;
-  /** `sha256:<hex>` of the authority's certificate; null: the server must have a certificate this machine trusts already. */
+  /** `sha256:<hex>` of the CA certificate; null uses the system trust store. */
   readonly caFingerprint: string | null;
   readonly hostName: string;
 }
 
-/** Joins and gives what the agent must keep. The key is made here and never leaves. Errors: `CaMismatch`, `JoinRefused` (never); network (later). */
+/** Generates a key and joins. `CaMismatch` and `JoinRefused` are permanent; network errors can be retried. */
 export async function joinHost(
   options: JoinHostOptions,
 ): Promise<{ readonly identity: AgentIdentity; readonly urls: readonly string[] }> {
@@ -80,27 +77,23 @@ export async function joinHost(
   const { keyPem, csrPem } = await makeSigningRequest(options.hostName);
   const body: JoinRequest = { token: options.token.reveal(), hostName: options.hostName, csrPem };
   const answer = await call(new URL('/agent/v1/join', options.url), { body, ...(ca ? { ca } : {}) });
-  const { certificatePem, caPem, urls } = decode<JoinAnswer>(joinAnswer, answer, 'response');
+  const { certificatePem, caPem, urls } = decode<JoinResponse>(joinResponse, answer, 'response');
   const identity = { host: options.hostName, keyPem, certificatePem, caPem };
   return { identity, urls: urls.length > 0 ? urls : [options.url] };
 }
 
-const joinAnswer = object({ certificatePem: text, caPem: text, urls: list(text) });
+const joinResponse = object({ certificatePem: text, caPem: text, urls: list(text) });
 
-/** The authority over an unverified connection: only a certificate with the pinned fingerprint is believed. */
+/** Downloads the CA over an unverified connection and checks its fingerprint. */
 async function fetchCa(url: string, fingerprint: string): Promise<string> {
   const answer = await call(new URL('/agent/v1/ca', url), { insecure: true });
   const pems = String(answer).match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
   const pinned = pems.find((pem) => caFingerprint(pem) === normalise(fingerprint));
   if (pinned !== undefined) return `${pinned}\n`;
-  throw new BelayError(
-    'CaMismatch',
-    `${new URL(url).host} has another certificate authority than the one given`,
-    {
-      retry: 'never',
-      fix: 'Compare --ca-fingerprint with what `belay host token` printed; somebody may be in between.',
-    },
-  );
+  throw new BelayError('CaMismatch', `the CA of ${new URL(url).host} does not match the fingerprint`, {
+    retry: 'never',
+    fix: 'Check --ca-fingerprint against the output of `belay host token`; the connection may be intercepted.',
+  });
 }
 
 /** `sha256:<hex>` of a certificate, as printed with a join token. */
@@ -136,7 +129,7 @@ function call(url: URL, options: CallOptions): Promise<unknown> {
           ? {}
           : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
     });
-    request.on('timeout', () => request.destroy(new Error('no answer in time')));
+    request.on('timeout', () => request.destroy(new Error('timed out')));
     request.on('error', (error) =>
       reject(new BelayError('ControlPlaneUnreachable', `${url.host}: ${error.message}`)),
     );
@@ -145,7 +138,7 @@ function call(url: URL, options: CallOptions): Promise<unknown> {
       response.setEncoding('utf8');
       response.on('data', (chunk: string) => {
         text += chunk;
-        if (text.length > MAX_JOIN_BODY) request.destroy(new Error('the answer is too long'));
+        if (text.length > MAX_JOIN_BODY) request.destroy(new Error('the response is too large'));
       });
       response.on('end', () => {
         if (response.statusCode === 200) return resolve(body === undefined ? text : parse(text));
@@ -160,13 +153,13 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (failure) {
-    throw new BelayError('ProtocolError', `the answer is not JSON: ${asBelayError(failure).message}`, {
+    throw new BelayError('ProtocolError', `the response is not JSON: ${asBelayError(failure).message}`, {
       retry: 'never',
     });
   }
 }
 
-/** A 4xx is an answer about this token or name and will not change by itself; anything else may. */
+/** A 4xx status other than 429 is permanent. */
 function refusal(status: number, text: string): BelayError {
   let problem: { code?: unknown; detail?: unknown; fix?: unknown } = {};
   try {
@@ -175,10 +168,11 @@ function refusal(status: number, text: string): BelayError {
     // The status says enough.
   }
   const code = typeof problem.code === 'string' ? problem.code : 'JoinRefused';
-  const detail = typeof problem.detail === 'string' ? problem.detail : `the control plane answered ${status}`;
+  const detail =
+    typeof problem.detail === 'string' ? problem.detail : `the control plane returned HTTP ${status}`;
   const final = status >= 400 && status < 500 && status !== 429;
   return new BelayError(code, detail, {
     retry: final ? 'never' : 'later',
-    fix: typeof problem.fix === 'string' ? problem.fix : 'Make a new join token on the control plane.',
+    fix: typeof problem.fix === 'string' ? problem.fix : 'Create a new join token on the control plane.',
   });
 }

@@ -1,4 +1,4 @@
-/** Requests over one connection, in both directions: ids, time limits, and what becomes of them when it breaks. */
+/** Request ids, timeouts and disconnect handling for both directions of a connection. */
 
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError, type RetryClass } from '../base/error.ts';
@@ -13,7 +13,7 @@ interface Pending {
   readonly unanswered: RetryClass;
 }
 
-/** What to do when the request was sent and no answer came: a look can be repeated, an effect cannot. */
+/** Sets the retry class of an unanswered request: only reads are safe to repeat. */
 export interface AskOptions {
   readonly timeoutMillis: Millis;
   readonly unanswered: 'later' | 'unknown-outcome';
@@ -38,28 +38,24 @@ export class Requests {
     this.#clock = options.clock;
   }
 
-  /**
-   * Sends a request. Errors: the other side's own; `NoAnswer` with the given retry class when the time ran out or the
-   * connection broke after sending; `TooManyRequests` (later) before sending.
-   */
+  /** Throws the peer's error, `NoAnswer` after a timeout or disconnect, or `TooManyRequests` before sending. */
   ask(method: string, params: unknown, options: AskOptions): Promise<unknown> {
     if (this.#closed) return Promise.reject(disconnected());
     if (this.#pending.size >= MAX_REQUESTS) {
       return Promise.reject(
-        new BelayError('TooManyRequests', `${MAX_REQUESTS} requests to this host are under way`),
+        new BelayError('TooManyRequests', `${MAX_REQUESTS} requests to this host are in flight`),
       );
     }
     const id = this.#next++;
     return new Promise((resolve, reject) => {
       const cancelTimer = this.#clock.at(this.#clock.now() + options.timeoutMillis, () =>
-        this.#fail(id, `no answer to ${method} within ${options.timeoutMillis} ms`),
+        this.#fail(id, `${method} timed out after ${options.timeoutMillis} ms`),
       );
       this.#pending.set(id, { resolve, reject, cancelTimer, unanswered: options.unanswered });
       this.#send({ t: 'ask', id, method, params });
     });
   }
 
-  /** Takes a message of the other side. */
   take(message: RequestMessage): void {
     if (message.t === 'ask') {
       void this.#serve(message.id, message.method, message.params);
@@ -70,15 +66,14 @@ export class Requests {
     else pending?.reject(decodeError(message.error));
   }
 
-  /** Number of requests without an answer yet. */
   get open(): number {
     return this.#pending.size;
   }
 
-  /** The connection is gone: nothing under way will be answered. */
+  /** Fails all requests in flight. */
   close(): void {
     this.#closed = true;
-    for (const id of [...this.#pending.keys()]) this.#fail(id, 'the connection broke before the answer came');
+    for (const id of [...this.#pending.keys()]) this.#fail(id, 'the connection closed before the response');
   }
 
   async #serve(id: number, method: string, params: unknown): Promise<void> {
@@ -103,11 +98,11 @@ export class Requests {
   }
 }
 
-/** Nothing was sent: the same call works once the agent is back. */
+/** The request was not sent, so it is safe to retry. */
 export function disconnected(host?: string): BelayError {
   const who = host === undefined ? 'The agent' : `The agent of host ${host}`;
   return new BelayError('AgentNotConnected', `${who} is not connected`, {
     retry: 'later',
-    fix: 'Start `belay agent` on the host, or look at its log for why it cannot reach the control plane.',
+    fix: 'Start `belay agent` on the host, or check its log for connection errors.',
   });
 }

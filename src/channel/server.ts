@@ -1,4 +1,4 @@
-/** The control plane's end of the agent channel: it keeps the last reports in memory and asks agents to act. */
+/** The control plane's side of the channel: caches agent reports and sends requests. */
 import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Server } from 'node:https';
@@ -24,7 +24,6 @@ import type {
 } from './agents.ts';
 import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
-  ANSWER_GRACE,
   CLOSE,
   EFFECT_TIMEOUT,
   HELLO_TIMEOUT,
@@ -32,6 +31,7 @@ import {
   MAX_MESSAGE,
   PING_GROUPS,
   PING_INTERVAL,
+  RESPONSE_GRACE,
 } from './limits.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
@@ -48,7 +48,7 @@ export interface PeerIdentity {
 }
 
 export interface AgentServerOptions {
-  /** The host this certificate stands for, or null to refuse it. */
+  /** The host that the certificate identifies, or null to reject it. */
   readonly verifyHost: (peer: PeerIdentity) => string | null | Promise<string | null>;
   /** Signs a connected host's new key; absent: this control plane renews no certificates. */
   readonly renew?: (host: string, csrPem: string, peer: PeerIdentity) => Promise<RenewedIdentity>;
@@ -65,7 +65,7 @@ export interface RenewedIdentity {
 export interface AgentServer extends Agents {
   /** Answers WebSocket upgrades on this path of a server that asks for client certificates (`requestCert`). */
   attachTo(server: Server, path?: string): void;
-  /** Asks an agent to get another certificate and bundle; resolves when it has them (S12). */
+  /** Resolves when the agent has renewed its certificate and trust bundle. */
   renewIdentity(host: string): Promise<void>;
   /** Verifies a host's open connections again and closes those whose certificate was revoked. */
   reauthenticate(host: string): void;
@@ -74,7 +74,6 @@ export interface AgentServer extends Agents {
   close(): Promise<void>;
 }
 
-/** Makes the control plane's end. It serves nothing until attached to an HTTPS server. */
 export function createAgentServer(options: AgentServerOptions): AgentServer {
   return new ChannelServer(options);
 }
@@ -156,7 +155,7 @@ class ChannelServer implements AgentServer {
   ): Promise<CommandOutcome> {
     const ask: AgentAsk = { method: 'run', serviceId: ref.serviceId, command, ...options };
     try {
-      return readOutcome(await this.#effect(ref.host, ask, options.timeoutMillis + ANSWER_GRACE));
+      return readOutcome(await this.#effect(ref.host, ask, options.timeoutMillis + RESPONSE_GRACE));
     } catch (failure) {
       const error = asBelayError(failure);
       if (error.retry === 'unknown-outcome') return { kind: 'unknown', message: error.message };
@@ -223,7 +222,7 @@ class ChannelServer implements AgentServer {
   // ── connections ────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    // Without a listener an error of a socket that nobody owns yet would end the process.
+    // An unhandled socket error would end the process.
     const ignore = (): void => {};
     socket.on('error', ignore);
     const client = await this.#identify(request.socket as TLSSocket);
@@ -279,7 +278,7 @@ class ChannelServer implements AgentServer {
       changed: (changes) => this.#emit(changes),
       renew: (csrPem) => {
         if (!renew)
-          throw new BelayError('Unsupported', 'this control plane renews no certificates', {
+          throw new BelayError('Unsupported', 'this control plane cannot renew certificates', {
             retry: 'never',
           });
         return renew(host, csrPem, peer);
@@ -292,7 +291,7 @@ class ChannelServer implements AgentServer {
     link.expectHello(HELLO_TIMEOUT);
   }
 
-  /** The newest connection of a host is the one that counts; an older one is told that it was replaced. */
+  /** A host's newest connection replaces the previous one. */
   #join(host: string, link: AgentLink, state: FullState): readonly AgentChange[] {
     let entry = this.#entries.get(host);
     if (!entry) {
@@ -304,7 +303,7 @@ class ChannelServer implements AgentServer {
     const other = older !== null && entry.session !== state.session;
     if (other) this.#options.log.warn('a second agent took over a host', { host });
     const changes = entry.hello(state, link, this.#options.clock.now());
-    older?.end(CLOSE.replaced, 'another connection of this host took over');
+    older?.end(CLOSE.replaced, 'replaced by a newer connection');
     return changes;
   }
 
@@ -358,7 +357,7 @@ class ChannelServer implements AgentServer {
     this.#closed = true;
     this.#cancelTick();
     for (const detach of this.#detach) detach();
-    for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'the control plane stops');
+    for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'control plane shutting down');
     this.#links.clear();
     this.#sockets.close();
   }

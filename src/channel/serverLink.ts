@@ -1,4 +1,4 @@
-/** One agent's connection as the control plane holds it: liveness, messages in, requests out. */
+/** The control plane's connection to one agent. */
 import type { WebSocket } from 'ws';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
@@ -20,9 +20,9 @@ export interface LinkOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly controlPlane: string;
-  /** The first message came: this connection now speaks for its host. */
+  /** Called on the first message; this becomes the host's active connection. */
   readonly hello: (state: FullState) => readonly AgentChange[];
-  /** The host's entry as long as this connection is its newest, else null. */
+  /** Null once a newer connection has replaced this one. */
   readonly entry: () => HostEntry | null;
   readonly changed: (changes: readonly AgentChange[]) => void;
   readonly renew: (csrPem: string) => Promise<RenewedIdentity>;
@@ -47,7 +47,7 @@ export class AgentLink {
       clock: options.clock,
     });
     const { ws } = options;
-    ws.on('message', (data) => this.#take(String(data)));
+    ws.on('message', (data) => this.#receive(String(data)));
     ws.on('pong', () => this.#alive());
     ws.on('ping', () => this.#alive());
     ws.on('error', (error) =>
@@ -58,14 +58,14 @@ export class AgentLink {
 
   expectHello(within: Millis): void {
     const { clock } = this.#options;
-    this.#cancelHello = clock.at(clock.now() + within, () => this.end(CLOSE.protocol, 'no hello came'));
+    this.#cancelHello = clock.at(clock.now() + within, () => this.end(CLOSE.protocol, 'hello timed out'));
   }
 
   ask(method: string, params: unknown, options: AskOptions): Promise<unknown> {
     return this.#requests.ask(method, params, options);
   }
 
-  /** Asks for a sign of life; after two unanswered ones the connection is given up. */
+  /** Disconnects after `PINGS_MISSED` unanswered pings. */
   ping(): void {
     if (this.#missed >= PINGS_MISSED) {
       this.#options.ws.terminate();
@@ -78,7 +78,7 @@ export class AgentLink {
   /** Closes with a reason; a peer that does not answer the close is cut off by the next pings. */
   end(code: number, reason: string): void {
     this.#options.ws.close(code, reason);
-    // What was under way will not be answered by this connection, and its host may already have another.
+    // Fail pending requests now: the host may already have a new connection.
     this.#closed();
   }
 
@@ -87,7 +87,7 @@ export class AgentLink {
     this.#options.entry()?.alive(this.#options.clock.now());
   }
 
-  #take(data: string): void {
+  #receive(data: string): void {
     if (this.#ended) return;
     this.#alive();
     try {
@@ -117,7 +117,7 @@ export class AgentLink {
     const { host, controlPlane, changed, hello, log } = this.#options;
     if (message.v !== PROTOCOL_VERSION)
       throw protocolError(`the protocol version is not ${PROTOCOL_VERSION}`);
-    if (message.host.name !== host) throw protocolError('host.name is not the name of the certificate');
+    if (message.host.name !== host) throw protocolError('host.name does not match the certificate');
     const state = readHello(message);
     this.#cancelHello();
     this.#greeted = true;

@@ -1,4 +1,4 @@
-/** What the control plane remembers of one host: plain fields that reports overwrite, so that reading costs nothing. */
+/** The cached reports of one host. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Millis } from '../base/units.ts';
 import type { HostFacts } from '../mongodb/plan/facts.ts';
@@ -8,14 +8,12 @@ import type { AgentMessage, Hello } from './protocol.ts';
 import type { AgentLink } from './serverLink.ts';
 import { protocolError } from './wire.ts';
 
-/** A hello, checked. */
 export interface FullState {
   readonly session: string;
   readonly host: HostFacts;
   readonly members: readonly MemberItem[];
 }
 
-/** Checks the facts inside a hello; BelayError `ProtocolError`. */
 export function readHello(message: Hello): FullState {
   return {
     session: message.session,
@@ -24,10 +22,7 @@ export function readHello(message: Hello): FullState {
   };
 }
 
-/**
- * One host. Its report is a live view, always the newest. A member's facts stand as long as the agent gives signs of
- * life, since it reports every change; so `observedAt` of a connected host is its last sign of life.
- */
+/** An agent reports every change, so a member's `observedAt` is the host's last heartbeat. */
 export class HostEntry {
   readonly #report: { facts: HostFacts; connected: boolean; seenAt: Millis };
   #link: AgentLink | null = null;
@@ -42,12 +37,12 @@ export class HostEntry {
     return this.#report;
   }
 
-  /** The connection that speaks for the host; null while it is away. */
+  /** The active connection; null while disconnected. */
   get link(): AgentLink | null {
     return this.#link;
   }
 
-  /** The start of the agent's process that this connection belongs to. */
+  /** Identifies the agent process. */
   get session(): string {
     return this.#session;
   }
@@ -66,12 +61,9 @@ export class HostEntry {
     return item ? { facts: item.facts, observedAt: this.#report.seenAt } : null;
   }
 
-  /**
-   * Takes the full state a connection starts with. A host that was away changes with all its members; one that only
-   * got a new connection gives what really changed.
-   */
+  /** Replaces the cached state. If the host was disconnected, all its members count as changed. */
   hello(state: FullState, link: AgentLink, now: Millis): readonly AgentChange[] {
-    const wasAway = this.#link === null;
+    const wasDisconnected = this.#link === null;
     this.#link = link;
     this.#session = state.session;
     Object.assign(this.#report, { facts: state.host, connected: true, seenAt: now });
@@ -79,16 +71,15 @@ export class HostEntry {
     const gone = this.#remove([...this.#members.keys()].filter((id) => !present.has(id)));
     const changed = this.#put(state.members);
     const host: AgentChange = { kind: 'host', host: state.host.name };
-    return [host, ...gone, ...(wasAway ? this.memberChanges() : changed)];
+    return [host, ...gone, ...(wasDisconnected ? this.memberChanges() : changed)];
   }
 
-  /** Takes a report of changes. */
   change(message: Extract<AgentMessage, { t: 'report' }>): readonly AgentChange[] {
     const changes: AgentChange[] = [];
     if (message.host) {
       const facts = readHostFacts(message.host);
       if (facts.name !== this.#report.facts.name)
-        throw protocolError('host.name is not the name of the certificate');
+        throw protocolError('host.name does not match the certificate');
       this.#report.facts = facts;
       changes.push({ kind: 'host', host: facts.name });
     }
@@ -97,7 +88,7 @@ export class HostEntry {
     return changes;
   }
 
-  /** Every member as changed: their host came or went, and with it what is known of them. */
+  /** One change per member, for when the host connects or disconnects. */
   memberChanges(): readonly AgentChange[] {
     return [...this.#members.values()].map((item) => this.#changeOf(item));
   }

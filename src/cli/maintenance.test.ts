@@ -130,7 +130,7 @@ test('C1.3 C6.1 extend holds longer what is held, all of it or what is named; on
     .createApiToken({ name: 'eve', role: 'operator', validFor: null })
     .then(async ({ token }) => {
       const other = await belay([...extend, '3h'], { env: { BELAY_TOKEN: token.reveal() } });
-      expect([other.code, other.err]).toEqual([4, expect.stringContaining('task t is of the operator')]);
+      expect([other.code, other.err]).toEqual([4, expect.stringContaining('task t belongs to the operator')]);
     });
   expect(await until()).toEqual([120, 60]);
   expect((await belay([...extend, 'long'])).code).toBe(4);
@@ -155,7 +155,7 @@ test('C1.3 C6.1 an extension that ends before what is held says that nothing cha
   const never = await belay(['maintenance', 'extend', 't', '--duration', '1h', '--action', 'foo']);
   expect([never.code, never.err]).toEqual([
     1,
-    'error NotFound: task t holds no action foo\nfix: see what it holds: belay maintenance get t\n',
+    'error NotFound: task t holds no action foo\nfix: list its locks: belay maintenance get t\n',
   ]);
 });
 
@@ -166,7 +166,7 @@ test('C6.1 a task that has ended is told from one that there never was: how, whe
     return [code, ...lines(err)];
   };
   const fix = (name: string) =>
-    `fix: it holds nothing any more; if it is still needed, ask again: belay maintenance create; what happened: belay events maintenancetask ${name}`;
+    `fix: its locks are released; to request them again: belay maintenance create; history: belay events maintenancetask ${name}`;
   const gone = (name: string, how: string) => [
     1,
     expect.stringMatching(`^error NotFound: Task not found: ${name} has ended at \\S+Z: ${how}$`),
@@ -187,7 +187,7 @@ test('C6.1 a task that has ended is told from one that there never was: how, whe
   expect(await told('drop', 'never')).toEqual([
     1,
     'error NotFound: Task not found: never',
-    'fix: see what there is: belay maintenance list',
+    'fix: list tasks: belay maintenance list',
   ]);
 });
 
@@ -298,7 +298,7 @@ test('C6.1 members are of the namespace the verb is about; problems name the opt
   expect(bad.code).toBe(4);
   expect(bad.err.match(/--duration {2}must be a duration/g)).toHaveLength(1);
   expect((await cli.belay([...create, 'ydb'])).err).toContain('--node  node ydb/1 is on host y1, which');
-  expect((await cli.belay([...create, 'nope'])).err).toContain('--topology  there is no topology nope');
+  expect((await cli.belay([...create, 'nope'])).err).toContain('--topology  topology nope does not exist');
 });
 
 test('C6.4 nodes of what is not known is an error; what is gone still has its events', async () => {
@@ -325,7 +325,7 @@ test('C1.5 complete with nothing held names the way out; the switch is a verb, a
   const none = await belay(['maintenance', 'complete', 'u']);
   expect([none.code, none.err]).toEqual([
     4,
-    'error Invalid: task u holds nothing, so there is nothing to give back\nfix: to want nothing any more: belay maintenance drop u\n',
+    'error Invalid: task u has no locks to release\nfix: to delete it: belay maintenance drop u\n',
   ]);
   expect((await belay(['maintenance', 'switch', 'off'])).out).toBe(
     'nothing new is granted; what is held stays held\n',
@@ -451,7 +451,7 @@ test('C6.4 S16 whoever gives back or drops what is not theirs is told whose it w
   await belay(['maintenance', 'create', '--host', 'y1,y2', '--name', 't'], { env });
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'u'], { env });
   const done = await belay(['maintenance', 'complete', 't']);
-  expect([done.code, done.err]).toEqual([0, 'task t is of the operator, who may still be at work\n']);
+  expect([done.code, done.err]).toEqual([0, 'task t belongs to the operator, who may still be at work\n']);
   const dropped = await belay(['maintenance', 'drop', 'u']);
   expect(dropped.err).toBe('task u was of the operator, who may still be at work\n');
   expect((await belay(['events', 'maintenancetask', 't'])).out).toContain(

@@ -60,7 +60,7 @@ test('A13.1 restart prints its operation, follows it member by member, and ends 
   expect(err).toContain('  state      Succeeded  100 %\n');
   const nobody = await cli.belay(['operations', 'nobody']);
   expect(nobody).toMatchObject({ code: 1, out: '' });
-  expect(nobody.err).toBe('error NotFound: mongodb default/nobody does not exist\nfix: there are: orders\n');
+  expect(nobody.err).toBe('error NotFound: mongodb default/nobody does not exist\nfix: available: orders\n');
 });
 
 test('a database without operations has none, and is not mistaken for one that does not exist', async () => {
@@ -156,8 +156,8 @@ test('operations that are refused exit 4 with the reason, and every verb asks fo
   expect(off.err).toContain('StopBalancer of orders: only a sharded cluster has a balancer');
   const host = await cli.belay(['move', 'orders', 'orders-1', '--to', 'db77', '--avoid', 'db78']);
   expect(host.code).toBe(4);
-  expect(host.err).toContain('spec.host  there is no host db77');
-  expect(host.err).toContain('spec.avoidHosts.0  there is no host db78');
+  expect(host.err).toContain('spec.host  host db77 does not exist');
+  expect(host.err).toContain('spec.avoidHosts.0  host db78 does not exist');
 });
 
 test('restart --plan shows the steps and does nothing', async () => {

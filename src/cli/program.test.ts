@@ -81,7 +81,7 @@ test.each([
   [['agent'], "required option '--data <dir>'"],
   [
     ['up', '--listen', 'nonsense', '--data', '/tmp/belay-unused', '--simulate'],
-    'is not an address to listen on',
+    'is not a valid listen address',
   ],
 ])('%j is wrong usage: exit 2 and the way out', async (args, text) => {
   const { code, out, err } = await belay(args, NOWHERE);

@@ -160,7 +160,7 @@ test('a conflict is told at its document', async () => {
   const { code, err } = await cli.belay(['apply', '-f', file]);
   expect(code).toBe(4);
   expect(err).toContain('MongoDB default/orders was not applied, 1 problem');
-  expect(err).toContain('fix: read it again');
+  expect(err).toContain('fix: get the latest version');
 });
 
 // ── plan ───────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -402,7 +402,7 @@ test('refusals of the server exit 4 and say who may', async () => {
   expect(refused).toMatchObject({
     code: 4,
     err: expect.stringContaining(
-      'error Forbidden: token the viewer has role viewer, but operator is needed: Create or change',
+      'error Forbidden: token the viewer has role viewer, but operator is needed: Create or update',
     ),
   });
   expect((await cli.belay(['apply', '--dry-run', '-f', '-'], { ...viewer, stdin: ORDERS_YAML })).code).toBe(

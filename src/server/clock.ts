@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
 
-/** Longest wait a timer takes; a later time is waited for in pieces. */
+/** The maximum delay of `setTimeout`. */
 const LONGEST: Millis = 2 ** 31 - 1;
 
 /** Real time. Its timers do not keep the process alive. */

@@ -1,7 +1,4 @@
-/**
- * The composition of a control plane: store, sealed secrets, CA, agents, engine and provider become one thing that is
- * opened and closed. Faces (REST, command line) stand on it; it knows none of them.
- */
+/** Assembles a control plane from the store, secrets, CA, agent channel, engine and provider. */
 
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
@@ -21,7 +18,7 @@ import type { Secrets } from '../security/types.ts';
 import { openStore } from '../store/open.ts';
 import { resolveStoredVersions } from './admission/versions.ts';
 import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
-import { AuthorityRotation } from './auth/authorityRotation.ts';
+import { CaRotation } from './auth/caRotation.ts';
 import { StoredDatabaseCas } from './auth/databaseCas.ts';
 import { authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
 import { systemClock } from './clock.ts';
@@ -29,16 +26,16 @@ import { type ClaimedFolder, claimFolder } from './instance.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
   readonly storeUrl: string;
-  /** Folder of this process: its claim lies there. */
+  /** Data directory, locked by this process. */
   readonly dataDir: string;
   readonly masterKey: MasterKey;
   readonly log: Log;
   readonly clock?: Clock;
-  /** Version of the agent artifact that runtimes are made with. */
+  /** Agent version for new runtimes. */
   readonly version: string;
-  /** How urgent our own work is beside people's maintenance tasks; a smaller number is more urgent. */
+  /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
-  /** O of certificates. */
+  /** The O attribute of certificate subjects. */
   readonly organization?: string;
 }
 
@@ -48,7 +45,7 @@ export interface ControlPlane {
   /** Signs the certificates of listeners and agents. */
   readonly ca: ReplaceableAuthority;
   readonly databaseCas: StoredDatabaseCas;
-  readonly caRotation: AuthorityRotation;
+  readonly caRotation: CaRotation;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
@@ -61,15 +58,15 @@ export interface ControlPlane {
   readonly installation: string;
   /** Where agents connect, `https://host:port`. */
   readonly agentUrls: readonly string[];
-  /** `sha256:` and hex of the CA: what a joining agent pins. */
+  /** `sha256:<hex>` of the CA, pinned by joining agents. */
   readonly caFingerprint: string;
-  /** The store answers and this process looks after its clusters or stands by. */
+  /** The store is reachable and this process is active or on standby. */
   ready(): Promise<boolean>;
-  /** Stops acting, hands leases over, closes everything. Nothing on hosts is touched (fail-static). */
+  /** Stops reconciling and releases leases. Members keep running. */
   close(): Promise<void>;
 }
 
-/** Opens everything in order; what was opened is closed again when a later part fails. */
+/** Opens the components in order, and closes them if a later one fails. */
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   const undo: (() => Promise<void> | void)[] = [];
   try {
@@ -87,7 +84,7 @@ async function compose(
   const { log, clock = systemClock, organization = 'Belay' } = options;
   const store = await openStore(options.storeUrl, { clock });
   undo.push(() => store.close());
-  const secrets = announcing(await openSecrets(store, options.masterKey));
+  const secrets = observable(await openSecrets(store, options.masterKey));
   const ca = await openCertificateAuthority(secrets, clock, { organization });
   const installation = await store.initSetting('installation', randomUUID());
   const tokens = openTokens(store, clock);
@@ -131,7 +128,7 @@ async function compose(
   });
   secrets.onChange = (name) => provider.secretChanged(name);
   undo.push(() => provider.close());
-  const caRotation = new AuthorityRotation({
+  const caRotation = new CaRotation({
     ca,
     databaseCas,
     store,
@@ -188,7 +185,7 @@ async function compose(
   };
 }
 
-/** Acting ends first, then agents are let go, then the memory is closed. */
+/** Order: engine, agent connections, store. */
 async function closeAll(parts: {
   readonly engine: Engine;
   readonly provider: RunningProvider;
@@ -196,7 +193,7 @@ async function closeAll(parts: {
   readonly listener: AgentListener;
   readonly store: Store;
   readonly folder: ClaimedFolder;
-  readonly caRotation: AuthorityRotation;
+  readonly caRotation: CaRotation;
   readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
   readonly stopResolving: () => void;
@@ -215,13 +212,13 @@ async function closeAll(parts: {
 
 // ── secrets ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Secrets that tell of their own changes, so that a new password is applied within moments. */
-interface AnnouncingSecrets extends Secrets {
+/** Notifies listeners of changes, so that a new password is applied promptly. */
+interface ObservableSecrets extends Secrets {
   onChange: (name: string) => void;
 }
 
-function announcing(secrets: Secrets): AnnouncingSecrets {
-  const wrapped: AnnouncingSecrets = {
+function observable(secrets: Secrets): ObservableSecrets {
+  const wrapped: ObservableSecrets = {
     onChange: () => {},
     get: (name) => secrets.get(name),
     ensure: (name, make) => secrets.ensure(name, make),

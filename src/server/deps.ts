@@ -6,15 +6,14 @@ import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
 import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
-import type { AuthorityRotation } from './auth/authorityRotation.ts';
+import type { CaRotation } from './auth/caRotation.ts';
 
-/** Who is asking: the token's name and what its role permits. */
 export interface Identity {
   readonly name: string;
   readonly role: 'admin' | 'operator' | 'viewer';
 }
 
-/** What the REST API needs; a `main` gives it. */
+/** Dependencies of the REST API. */
 export interface ApiDeps {
   readonly store: Store;
   readonly secrets: Secrets;
@@ -24,7 +23,7 @@ export interface ApiDeps {
   readonly provider: MongoDBProvider;
   /** Throws TokenUnknown, TokenExpired. */
   readonly authenticate: (token: string) => Promise<Identity>;
-  /** A one-time token for a host to join with (its name, or `*`), and what an agent is started with. */
+  /** A one-time join token for a host name or `*`, with the agent's connection settings. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
   /** Grants maintenance locks. */
@@ -33,16 +32,14 @@ export interface ApiDeps {
   readonly databaseCaPem: (uid: string) => Promise<string>;
   /** The control plane's host names if its CA signs this database's certificates, otherwise none. */
   readonly reservedNames: (uid: string) => Promise<readonly string[]>;
-  /** Replacement of the certificate authority. */
-  readonly caRotation: Pick<AuthorityRotation, 'status' | 'introduce' | 'switchOver'>;
-  /** Members a host carries, `namespace/name`, as far as this process knows. */
+  readonly caRotation: Pick<CaRotation, 'status' | 'introduce' | 'switchOver'>;
+  /** The members on a host, as `namespace/name`. */
   readonly membersOn: (host: string) => readonly string[];
-  /** Prometheus text. */
   readonly metrics: () => Promise<string>;
-  /** Store and engine work. */
+  /** Whether the store and engine are ready. */
   readonly ready: () => Promise<boolean>;
   readonly version: string;
-  /** Told of every answered request: method, route (with placeholders) and status. */
+  /** Records a completed request by its route pattern. */
   readonly counted?: (method: string, route: string, status: number) => void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Which members every host carries, from the statuses of all databases. Any control plane that shares the store can answer,
- * also one that leads none of these databases; a suspended one's volumes are still on its hosts, so they count.
+ * Indexes members by host from stored statuses, so a standby can answer too. Suspended databases count:
+ * their volumes remain.
  */
 import type { Informer } from '../engine/informer.ts';
 import type { StoredObject } from '../engine/store.ts';

@@ -1,7 +1,4 @@
-/**
- * One control plane per data folder, and no wait after a crash. The folder names the process that holds the leases; a
- * new start that finds that process dead gives its leases back in its name, instead of waiting for them to end.
- */
+/** Locks the data directory. After a crash, the next start releases the dead process's leases without waiting for expiry. */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,20 +9,20 @@ import { atomicWriteFile } from '../security/files.ts';
 
 interface Instance {
   readonly pid: number;
-  /** Start of that process in clock ticks since boot: a pid alone may have been given to another. */
+  /** Process start time in clock ticks since boot; guards against pid reuse. */
   readonly startedAt: string;
   readonly holder: string;
 }
 
 export interface ClaimedFolder {
-  /** The name leases are held under. */
+  /** The lease holder's name. */
   readonly holder: string;
   release(): void;
 }
 
 const FILE = 'control-plane.json';
 
-/** Claims the folder. `DataFolderInUse` (never) while another control plane lives in it. */
+/** Throws `DataFolderInUse` if another control plane is running there. */
 export async function claimFolder(
   folder: string,
   store: Pick<Store, 'releaseLeases'>,
@@ -34,14 +31,14 @@ export async function claimFolder(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const file = join(folder, FILE);
   const before = readInstance(file);
-  if (before !== null && lives(before)) {
+  if (before !== null && isAlive(before)) {
     throw new BelayError('DataFolderInUse', `a control plane with process id ${before.pid} uses ${folder}`, {
       retry: 'never',
-      fix: `Stop it first, or give this one another folder.`,
+      fix: 'Stop it, or use another data directory.',
     });
   }
   if (before !== null) {
-    log.info('the control plane before this one did not stop orderly', { pid: before.pid });
+    log.info('the previous control plane did not shut down cleanly', { pid: before.pid });
     await store.releaseLeases(before.holder);
   }
   const holder = `${process.pid}-${randomUUID()}`;
@@ -58,9 +55,9 @@ function readInstance(file: string): Instance | null {
   }
 }
 
-const lives = (instance: Instance): boolean => startOf(instance.pid) === instance.startedAt;
+const isAlive = (instance: Instance): boolean => startOf(instance.pid) === instance.startedAt;
 
-/** Field 22 of /proc/PID/stat; the name in field 2 may hold blanks and brackets. Null: no such process. */
+/** Field 22 of /proc/PID/stat, or null. Field 2 may contain spaces and parentheses. */
 function startOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

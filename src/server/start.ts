@@ -12,8 +12,8 @@ import type { MasterKey } from '../security/seal.ts';
 import { hasMasterKey } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
 import { namesOf } from './auth/agentListener.ts';
+import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
-import { isWildcard, ownCertificate } from './auth/ownCertificate.ts';
 import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { ApiDeps, JoinInvitation } from './deps.ts';
@@ -33,12 +33,12 @@ export interface ServerOptions {
   readonly storeUrl?: string;
   readonly listen: Address;
   readonly agentListen: Address;
-  /** What joining agents are told to connect to. */
+  /** URLs advertised to joining agents. */
   readonly publicUrls?: readonly string[];
   readonly masterKeyFile?: string;
-  /** How urgent the control plane's own work is beside people's maintenance tasks; a smaller number is more urgent. */
+  /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
-  /** YDB's maintenance service over gRPC; not served without it. */
+  /** Enables the gRPC maintenance endpoint. */
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
   readonly tls: boolean;
@@ -51,7 +51,7 @@ export interface RunningServer {
   readonly agentUrls: readonly string[];
   readonly caFingerprint: string;
   readonly caPem: string;
-  /** The same in a file, for clients that connect over TLS. */
+  /** Path of the CA bundle for TLS clients. */
   readonly caFile: string;
   /** File with an admin token, made at the first start. */
   readonly tokenFile: string;
@@ -67,18 +67,17 @@ export function parseAddress(text: string): Address {
   const match = /^(?:\[([^\]]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
-    throw new BelayError('Usage', `${text} is not an address to listen on`, {
+    throw new BelayError('Usage', `${text} is not a valid listen address`, {
       retry: 'never',
-      fix: 'write host:port, 127.0.0.1:7717 for example',
+      fix: 'use host:port, such as 127.0.0.1:7717',
     });
   }
   return { host: match[1] ?? (match[2] === '' || match[2] === undefined ? '0.0.0.0' : match[2]), port };
 }
 
-/** Whether an address to listen on is reached from this machine only. */
 export const isLoopback = (host: string): boolean => /^(localhost|::1|127(\.\d+){3})$/.test(host);
 
-/** Opens everything; when the API cannot listen, everything is closed again. */
+/** Closes the control plane again if the API cannot listen. */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
   const { dataDir, listen, log } = options;
   for (const [what, at] of [
@@ -113,7 +112,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   }
 }
 
-/** A new key could not open what is sealed already: a key file is made only for a store that never had a key. */
+/** Generates a key only for a store that never had one: a new key cannot decrypt existing secrets. */
 async function findMasterKey(options: ServerOptions, storeUrl: string): Promise<MasterKey> {
   const file = options.masterKeyFile ?? masterKeyFile(options.dataDir);
   const sources = { file, environment: process.env };
@@ -130,12 +129,12 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
   const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
   const caFile = path.join(options.dataDir, 'ca.pem');
   await atomicWriteFile(caFile, caPem, 0o644);
-  // Clients on this machine trust what is in the file: it follows a replaced authority.
+  // Keep the file current for local clients during a CA rotation.
   const leave = controlPlane.ca.onChange(() => void atomicWriteFile(caFile, controlPlane.ca.caPem, 0o644));
-  // For every name this machine is known by: people connect to the API by the same ones as agents.
+  // API clients use the same host names as agents.
   const names = [listen.host, ...namesOf(options.publicUrls ?? [])];
   const own = options.tls
-    ? await ownCertificate(controlPlane, { commonName: 'belay-api', names, clients: false })
+    ? await listenerCertificate(controlPlane, { commonName: 'belay-api', names, clients: false })
     : null;
   let stop = (): void => {};
   const factory: ServerFactory | null =
@@ -153,16 +152,16 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
     const taken = (failure as NodeJS.ErrnoException).code === 'EADDRINUSE';
     throw new BelayError(
       taken ? 'PortTaken' : 'CannotListen',
-      `the API cannot be served on ${listen.host}:${listen.port}: ${(failure as Error).message}`,
+      `the API cannot listen on ${listen.host}:${listen.port}: ${(failure as Error).message}`,
       {
         retry: 'never',
-        fix: 'choose another address with --listen HOST:PORT, or stop what listens there',
+        fix: 'free the port, or set --listen HOST:PORT',
         cause: failure,
       },
     );
   }
   const port = (app.server.address() as AddressInfo).port;
-  // An address that stands for all is none to connect to; on this machine localhost always is.
+  // Clients cannot connect to a wildcard address.
   const reached = isWildcard(listen.host) ? 'localhost' : listen.host;
   const host = reached.includes(':') ? `[${reached}]` : reached;
   const url = `${own === null ? 'http' : 'https'}://${host}:${port}`;
@@ -242,7 +241,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
   };
 }
 
-/** The first token: an admin's, in a file that only this user may read. One that was revoked or lost is made anew. */
+/** Writes an admin token to an owner-only file. A revoked or lost token is recreated. */
 async function ensureAdminToken(dataDir: string, { tokens }: ControlPlane): Promise<string> {
   const file = path.join(dataDir, 'admin.token');
   if (existsSync(file)) {
@@ -250,7 +249,7 @@ async function ensureAdminToken(dataDir: string, { tokens }: ControlPlane): Prom
       await tokens.verifyApiToken(readFileSync(file, 'utf8').trim());
       return file;
     } catch {
-      // Of another store, or revoked.
+      // Revoked, or from another store.
     }
   }
   const made = await tokens.createApiToken({ name: 'first admin', role: 'admin', validFor: null });

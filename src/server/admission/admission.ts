@@ -1,7 +1,4 @@
-/**
- * Admission: the one gate between a document and the store (B1.4). A document of any accepted API version becomes what is
- * stored, or every problem at once; nothing is half-done.
- */
+/** Converts and validates a document before it is stored, reporting all errors together. */
 
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
@@ -32,7 +29,7 @@ export type Admitted =
       readonly annotations: Readonly<Record<string, string>>;
       readonly finalizers: readonly string[];
       readonly warnings: readonly Warning[];
-      /** What the sender has seen of the stored object, as far as its document says. */
+      /** Preconditions from the document's metadata. */
       readonly expect: { readonly resourceVersion: string | undefined; readonly uid: string | undefined };
     }
   | { readonly kind: 'secret'; readonly secret: SecretDocument }
@@ -43,10 +40,10 @@ const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
   MongoDBUser: [USER_FINALIZER],
 };
 
-/** Kinds of the language nobody acts on yet: refused, so that nothing is promised and ignored. */
+/** Kinds that are in the API schema but not implemented. */
 const NOT_YET: ReadonlySet<string> = new Set(['BackupStorage', 'Backup', 'Restore']);
 
-/** Puts the namespace of the request into a document that names none. */
+/** Defaults the document's namespace to the request's. */
 export function withNamespace(document: unknown, namespace: string): unknown {
   if (typeof document !== 'object' || document === null || Array.isArray(document)) return document;
   const metadata = (document as { metadata?: unknown }).metadata;
@@ -55,7 +52,7 @@ export function withNamespace(document: unknown, namespace: string): unknown {
   return { ...document, metadata: { ...metadata, namespace } };
 }
 
-/** The key a document is about, before it is checked; null when it does not say. */
+/** The key of an unvalidated document, or null if incomplete. */
 export function keyOf(document: unknown, namespace: string): ObjectKey | null {
   const value = document as { kind?: unknown; metadata?: { name?: unknown; namespace?: unknown } } | null;
   if (
@@ -74,10 +71,7 @@ export function keyOf(document: unknown, namespace: string): ObjectKey | null {
   };
 }
 
-/**
- * Checks a document against the stored object of the same name (null: new), now. `clashes`: what stands against it beside other
- * stored objects. Throws `Invalid` with all problems.
- */
+/** Validates against the stored object (null if new). Throws `Invalid` with all errors, including `clashes`. */
 export function admit(
   document: unknown,
   current: StoredObject | null,
@@ -100,18 +94,18 @@ export function admit(
   const { spec, annotations, warnings } = revise(database.spec, current);
   const object = admitted(
     { ...database, spec },
-    [...result.warnings, ...remarksOn(spec, current), ...warnings],
+    [...result.warnings, ...warningsFor(spec, current), ...warnings],
     current,
   );
   return { ...object, annotations: { ...object.annotations, ...annotations } };
 }
 
-function remarksOn(spec: MongoDBSpec, current: StoredObject | null): readonly Warning[] {
+function warningsFor(spec: MongoDBSpec, current: StoredObject | null): readonly Warning[] {
   const changes = current === null ? [] : changeRemarks(current.spec as MongoDBSpec, spec);
   return [...remarks(spec), ...changes];
 }
 
-/** What no schema knows: what this version can do, and what time it is. */
+/** Checks beyond the schema: supported features and times. */
 function furtherProblems(read: Loose, current: StoredObject | null, now: Millis): readonly Problem[] {
   return [...unsupported(read), ...(read['kind'] === 'Topology' ? lateStarts(read, current, now) : [])];
 }
@@ -146,7 +140,7 @@ function unsupported(read: Loose): readonly Problem[] {
   return kind === 'MongoDB' ? unsupportedFeatures(mapAt(read, 'spec')) : [];
 }
 
-/** What was accepted once is not refused again (UPG-02). */
+/** A start time that was already accepted is not checked again. */
 function lateStarts(read: Loose, current: StoredObject | null, now: Millis): readonly Problem[] {
   const before = startProblems(mapAt(current, 'spec'), now);
   const old = new Set(before.map(({ path }) => path));
@@ -158,7 +152,6 @@ const beingDeleted = (current: StoredObject): Problem => ({
   message: `${current.kind} ${current.metadata.namespace}/${current.metadata.name} is being deleted; wait until it is gone: belay wait ${current.kind.toLowerCase()} ${current.metadata.name} --for delete`,
 });
 
-/** A document with problems, as one error with all of them. */
 export function invalid(document: unknown, problems: readonly Problem[]): BelayError {
   const kind = (document as { kind?: unknown })?.kind;
   const count = formatCount(problems.length, 'problem');

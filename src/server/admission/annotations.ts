@@ -1,7 +1,4 @@
-/**
- * Annotations of stored objects. Those below `belay.dev/` are the server's own: a document of a person neither sets nor
- * wipes them. All others are as the document has them.
- */
+/** Annotations under `belay.dev/` belong to the server: a document cannot set or remove them. */
 
 import type { StoredObject } from '../../engine/store.ts';
 import {
@@ -15,14 +12,14 @@ import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/name
 
 const OWN_PREFIX = 'belay.dev/';
 
-/** Made by the conversion of foreign documents; accepted in documents too, so that an exported object can come back. */
+/** Set by converters, and accepted as input so that exported objects can be applied. */
 const CONVERTED: ReadonlySet<string> = new Set([ORIGIN_ANNOTATION, KEPT_FIELDS_ANNOTATION]);
-/** Computed anew at every apply: what is not true any more must not stay. */
+/** Recomputed on every apply. */
 const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION, REVISION_ANNOTATION]);
 
 type Annotations = Readonly<Record<string, string>>;
 
-/** The annotations to store, with the warnings that stay true, and all warnings with one more for each annotation that was left out. */
+/** The annotations to store, and the warnings with one added per ignored annotation. */
 export function annotationsOf(
   object: BelayObject,
   found: readonly Warning[],
@@ -36,7 +33,7 @@ export function annotationsOf(
     ...found.filter((warning) => warning.once !== true),
     ...left.map(([name]) => ({
       path: `metadata.annotations.${name}`,
-      message: `was left out: annotations below ${OWN_PREFIX} are written by Belay`,
+      message: `is ignored: annotations under ${OWN_PREFIX} are reserved`,
     })),
   ];
   const suspended = (object.spec as { readonly suspend?: unknown }).suspend === true;

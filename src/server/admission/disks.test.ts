@@ -12,7 +12,7 @@ test('A6.6 STO-06 apply and plan warn of a size that no disk holds; it stands in
   const rig = await makeApi();
   const warning = {
     path: 'spec.storage.size',
-    message: '200 GiB is more than the whole disk of host db1 (100 GiB), db2 (100 GiB), db3 (100 GiB)',
+    message: '200 GiB exceeds the disk size of host db1 (100 GiB), db2 (100 GiB), db3 (100 GiB)',
   };
   const apply = (size: string, query = '') => rig.call('POST', `/api/v1/apply${query}`, { body: set(size) });
   expect((await apply('100Gi', '?dryRun=plan')).body.warnings).toEqual([]);
@@ -37,7 +37,7 @@ test('A6.6 STO-06 apply and plan warn of a size that no disk holds; it stands in
     },
   });
   expect(sharded.body.warnings).toEqual([
-    { path: 'spec.shard.storage.size', message: '101 GiB is more than the whole disk of host db1 (100 GiB)' },
+    { path: 'spec.shard.storage.size', message: '101 GiB exceeds the disk size of host db1 (100 GiB)' },
   ]);
   await rig.close();
 });

@@ -1,21 +1,18 @@
-/** What hosts report of their disks, held against the sizes that a document asks for. */
+/** Compares requested volume sizes with host disks. */
 import { formatBytes } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
 
-/** Where a role's size stands in a document, and what its members are called in the status. */
+/** The spec path and status name of each role. */
 const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> = {
   replicaSet: ['spec.storage.size', 'replica'],
   shardServer: ['spec.shard.storage.size', 'shard'],
   configServer: ['spec.configSrv.storage.size', 'config'],
 };
 
-/**
- * A size that is more than a disk holds: that of a host which carries such a member, or of every host that could. Only a
- * warning: a volume that is there does not grow (`DiskFull`), a new one runs for as long as there is room.
- */
+/** Warns if a size exceeds the disk of a member's host, or of every eligible host. */
 export function diskWarnings(
   agents: Pick<Agents, 'hosts'>,
   spec: MongoDBSpec,
@@ -36,7 +33,7 @@ export function diskWarnings(
     const small = disks.filter((h) => h.facts.diskTotalBytes < size);
     if (small.length === 0 || (carrying.length === 0 && small.length < disks.length)) continue;
     const who = small.map(({ facts }) => `${facts.name} (${formatBytes(facts.diskTotalBytes)})`).join(', ');
-    found.set(path, { path, message: `${formatBytes(size)} is more than the whole disk of host ${who}` });
+    found.set(path, { path, message: `${formatBytes(size)} exceeds the disk size of host ${who}` });
   }
   return [...found.values()];
 }

@@ -1,13 +1,10 @@
-/**
- * What may not change in a Topology document while maintenance tasks hold something of it. A lock of a host is a lock of what
- * the document places there: a node that goes elsewhere in it, or out of it, would count as well while somebody works on it (S13).
- */
+/** A locked node cannot move or leave its Topology: it would count as available during maintenance. */
 import type { Problem } from '../../base/error.ts';
 import { formatMoment } from '../../base/units.ts';
 import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 
-/** Problems with a document of this topology, one for each held node that is not where it was; none for a new one. */
+/** One error per locked node that the document moves or removes. */
 export async function heldNodeProblems(
   { maintenance }: Pick<ApiDeps, 'maintenance'>,
   topology: string,
@@ -22,7 +19,7 @@ export async function heldNodeProblems(
       const path = place < 0 ? 'spec.nodes' : `spec.nodes[${place}].host`;
       const end = until === null ? '' : ` until ${formatMoment(until)}`;
       const held = `node ${id} on host ${host} is held by maintenance task ${task} (owner ${owner})${end}`;
-      const message = `${held}, and stays where it is until then; wait, or give it back: belay maintenance drop ${task}`;
+      const message = `${held} and cannot move; wait, or release it: belay maintenance drop ${task}`;
       return [{ path, message }];
     }),
   );

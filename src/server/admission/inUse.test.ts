@@ -36,7 +36,7 @@ test('C1.5 S13 a host that a task holds is not deleted, and the task is named; o
       detail: expect.stringMatching(
         /^host spare is held by maintenance task kernel \(owner the operator\) until \d{4}-\S+Z$/,
       ),
-      fix: 'wait until the work is done, or give it back: belay maintenance drop kernel',
+      fix: 'wait for the task, or release its locks: belay maintenance drop kernel',
     },
   });
   expect((await api.call('DELETE', `${TASKS}/kernel`)).status).toBe(204);
@@ -79,7 +79,7 @@ test('C6.3 S13 a node that a task holds stays where its topology document has it
     body: document('Topology', 'ydb', spec(['yy1', 'y2', 'y3'])),
   });
   expect(refused.body.errors[0].message).toMatch(
-    /^node 1 on host y1 is held by maintenance task kernel \(owner the operator\) until \S+Z, and stays where it is until then; wait, or give it back: belay maintenance drop kernel$/,
+    /^node 1 on host y1 is held by maintenance task kernel \(owner the operator\) until \S+Z and cannot move; wait, or release it: belay maintenance drop kernel$/,
   );
   // What nobody holds may go elsewhere, and come.
   expect(await tried(['y1', 'y2', 'y9', 'y1'])).toEqual([200, undefined]);

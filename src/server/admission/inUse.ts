@@ -1,4 +1,4 @@
-/** What keeps an object from being deleted: whoever still relies on it would be let down without a word. */
+/** Prevents the deletion of objects that are in use. */
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment } from '../../base/units.ts';
 import type { ObjectKey } from '../../engine/store.ts';
@@ -10,28 +10,28 @@ type Deps = Pick<ApiDeps, 'membersOn' | 'maintenance'>;
 /** `Refused` for a host with members, and for a host or topology that maintenance tasks hold. */
 export async function refuseInUse(deps: Deps, { kind, name }: ObjectKey): Promise<void> {
   if (kind === 'Host') {
-    refuseCarrier(deps, name);
+    refuseHostWithMembers(deps, name);
     const holder = deps.maintenance.hostHolderOf(name);
     refuseHeld(`host ${name}`, holder === null ? [] : [holder]);
   }
   if (kind === 'Topology') refuseHeld(`topology ${name}`, await deps.maintenance.topologyHolders(name));
 }
 
-/** Deleting a host locks its agent out; that must not happen under members nobody could reach any more. */
-function refuseCarrier({ membersOn }: Deps, host: string): void {
+/** Deleting a host revokes its agent, which would leave its members unmanaged. */
+function refuseHostWithMembers({ membersOn }: Deps, host: string): void {
   const members = membersOn(host);
   if (members.length === 0) return;
   throw new BelayError(
     'Refused',
-    `host ${host} carries ${formatCount(members.length, 'member')}: ${members.join(', ')}`,
+    `host ${host} runs ${formatCount(members.length, 'member')}: ${members.join(', ')}`,
     {
       retry: 'never',
-      fix: 'move them first (belay move NAME MEMBER); spec.unschedulable: true keeps new members away meanwhile',
+      fix: 'move them first (belay move NAME MEMBER); set spec.unschedulable: true to prevent new placements',
     },
   );
 }
 
-/** Its locks would go with it, while somebody works there. */
+/** Deletion would remove locks during maintenance. */
 function refuseHeld(what: string, holders: readonly Holder[]): void {
   const byTask = new Map(holders.map((holder) => [holder.task, holder]));
   if (byTask.size === 0) return;
@@ -42,6 +42,6 @@ function refuseHeld(what: string, holders: readonly Holder[]): void {
   const drops = [...byTask.keys()].map((task) => `belay maintenance drop ${task}`);
   throw new BelayError('Refused', `${what} is held by maintenance task ${tasks.join(', ')}`, {
     retry: 'never',
-    fix: `wait until the work is done, or give it back: ${drops.join('; ')}`,
+    fix: `wait for the task, or release its locks: ${drops.join('; ')}`,
   });
 }

@@ -1,4 +1,4 @@
-/** What is wrong with a request for maintenance as a whole, told with its fields: another's name, things named twice, a topology that is not there. */
+/** Validates a maintenance request's owner, topology and duplicate targets. */
 
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
@@ -6,24 +6,24 @@ import { BETTER, ORIGINAL, type TaskSpec, taskSpecOf } from '../../maintenance/a
 import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
 import { inFlightProblem, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import type { Identity } from '../deps.ts';
-import type { TaskRequest } from '../rest/maintenanceWords.ts';
+import type { TaskRequest } from '../rest/maintenanceSchemas.ts';
 
 /** Throws `Invalid` with all problems. */
-export async function refuseUnfit(
+export async function validateTaskRequest(
   maintenance: MaintenanceService,
   request: TaskRequest,
   spec: TaskSpec,
   by: Identity | null,
 ): Promise<void> {
   const { topology } = request;
-  const places = placesOf(request, spec);
+  const targets = targetsOf(request, spec);
   const nodes = await maintenance.nodes();
   const problems = [
     ...ownerProblems(spec.owner, by, 'owner'),
-    ...(topology === undefined ? [] : topologyProblems(topology, places, nodes)),
+    ...(topology === undefined ? [] : topologyProblems(topology, targets, nodes)),
     ...(request.compat === true ? [] : capProblems(spec)),
-    // The original lets such an action wait for its own task.
-    ...(request.compat === true ? [] : twice(places, nodes)),
+    // YDB CMS lets such an action wait for its own task.
+    ...(request.compat === true ? [] : duplicateTargets(targets, nodes)),
   ];
   if (problems.length === 0) return;
   const count = formatCount(problems.length, 'problem');
@@ -36,8 +36,7 @@ function capProblems({ maxInFlight, groups }: TaskSpec): readonly Problem[] {
   return message === null ? [] : [{ path: 'maxInFlight', message }];
 }
 
-/** A host or a node, and where the request names it. */
-interface Place {
+interface Target {
   readonly path: string;
   readonly kind: 'host' | 'node';
   /** Name of the host, or key of the node. */
@@ -45,11 +44,11 @@ interface Place {
 }
 
 /** In the order of the task: hosts and nodes of the short form, then groups. */
-function placesOf({ hosts = [], nodes = [] }: TaskRequest, { groups }: TaskSpec): readonly Place[] {
+function targetsOf({ hosts = [], nodes = [] }: TaskRequest, { groups }: TaskSpec): readonly Target[] {
   const short = hosts.length + nodes.length;
   let nth = -1;
   return groups.flatMap((group, g) =>
-    group.flatMap(({ scope }, a): readonly Place[] => {
+    group.flatMap(({ scope }, a): readonly Target[] => {
       nth++;
       const path =
         nth < hosts.length
@@ -65,42 +64,42 @@ function placesOf({ hosts = [], nodes = [] }: TaskRequest, { groups }: TaskSpec)
 
 function topologyProblems(
   topology: string,
-  places: readonly Place[],
+  targets: readonly Target[],
   nodes: readonly NodeView[],
 ): readonly Problem[] {
   const hosts = new Set(nodes.flatMap(({ node }) => (node.cluster === topology ? [node.host] : [])));
-  if (hosts.size === 0) return [{ path: 'topology', message: `there is no topology ${topology}` }];
-  return places.flatMap(({ path, kind, name }) =>
+  if (hosts.size === 0) return [{ path: 'topology', message: `topology ${topology} does not exist` }];
+  return targets.flatMap(({ path, kind, name }) =>
     kind === 'host' && !hosts.has(name)
-      ? [{ path, message: `host ${name} carries nothing of topology ${topology}` }]
+      ? [{ path, message: `host ${name} has no node of topology ${topology}` }]
       : [],
   );
 }
 
-/** What is taken twice would wait for itself. */
-function twice(places: readonly Place[], nodes: readonly NodeView[]): readonly Problem[] {
-  const hosts = new Set(places.flatMap(({ kind, name }) => (kind === 'host' ? [name] : [])));
+/** A duplicate target would wait for its own lock. */
+function duplicateTargets(targets: readonly Target[], nodes: readonly NodeView[]): readonly Problem[] {
+  const hosts = new Set(targets.flatMap(({ kind, name }) => (kind === 'host' ? [name] : [])));
   const hostOf = new Map(nodes.map(({ node }) => [node.key, node.host]));
   const seen = new Set<string>();
-  return places.flatMap(({ path, kind, name }) => {
+  return targets.flatMap(({ path, kind, name }) => {
     const again = seen.has(`${kind} ${name}`);
     seen.add(`${kind} ${name}`);
     if (again) return [{ path, message: `${kind} ${name} is named twice` }];
     const host = kind === 'node' ? hostOf.get(name) : undefined;
     if (host === undefined || !hosts.has(host)) return [];
-    return [{ path, message: `node ${name} is on host ${host}, which is asked for as well` }];
+    return [{ path, message: `node ${name} is on host ${host}, which is also requested` }];
   });
 }
 
-/** Events say who took what: nobody but an admin asks in somebody else's name. */
+/** Events record the owner, so only admins may name another. */
 export function ownerProblems(owner: string, by: Identity | null, path: string): readonly Problem[] {
   if (by === null || by.role === 'admin' || owner === by.name) return [];
-  const message = `must be ${by.name}, who asks: only admins ask for others; leave it out, or have an admin ask`;
+  const message = `must be ${by.name} or omitted: only admins can set another owner`;
   return [{ path, message }];
 }
 
-/** A document that could not be granted as things are is stored, and fails a moment later when nobody looks: said at once. */
-export async function hopelessWarnings(
+/** Warns at admission about a task that would fail right after it is stored. */
+export async function ungrantableWarnings(
   maintenance: MaintenanceService,
   name: string,
   spec: MaintenanceTask['spec'],
@@ -109,5 +108,10 @@ export async function hopelessWarnings(
   const compat = spec.compat === true ? ORIGINAL : BETTER;
   const { status, issues } = await maintenance.create(task, spec.topology, { compat });
   if (status === 'SUCCESS' || status === 'UNAVAILABLE') return [];
-  return [{ path: 'spec.groups', message: `can never be granted as things are: ${issues.join('; ')}` }];
+  return [
+    {
+      path: 'spec.groups',
+      message: `can never be granted in the current configuration: ${issues.join('; ')}`,
+    },
+  ];
 }

@@ -41,8 +41,7 @@ test('VAL-12 a MongoDB that has the name of a shard to come is told when the clu
   expect(await taken({ 'events-s4': replicaSet, 'events-s9': replicaSet }, sharded)).toEqual([
     {
       path: 'spec.shardCount',
-      message:
-        'there is a MongoDB events-s4, and shard 5 would be called so: this cluster can never have more than 4',
+      message: 'MongoDB events-s4 has the name of shard 5, which limits the shard count to 4',
     },
   ]);
   expect(await taken({ 'events-s1': replicaSet, 'events-s04': replicaSet }, sharded)).toEqual([]);

@@ -1,16 +1,15 @@
-/** What is stored under names that a cluster's groups would get, or the other way round (`clusters/nameClash.ts`). */
+/** Finds name conflicts between a cluster's replica sets and stored databases. */
 import type { Problem } from '../../base/error.ts';
 import type { Store } from '../../engine/store.ts';
 import { MAX_SHARDS, type MongoDBSpec } from '../../model/index.ts';
 import type { Loose } from '../../model/paths.ts';
 import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/index.ts';
 
-/** Where a MongoDB is to be stored, and as what. */
 export interface PlacedSpec extends NamedSpec {
   readonly namespace: string;
 }
 
-/** Names that are another's already. The document need not be finished. */
+/** Accepts an unvalidated document. */
 export async function clashesWithStored(
   store: Pick<Store, 'get'>,
   one: PlacedSpec,
@@ -26,10 +25,7 @@ export async function clashesWithStored(
   return found.flatMap((message) => (message === null ? [] : [{ path: 'metadata.name', message }]));
 }
 
-/**
- * What to know when a sharded cluster is made: a MongoDB that has the name of a shard to come. Neither can be renamed
- * then, so the number of shards ends before it.
- */
+/** Warns when another MongoDB has the name of a future shard, which limits the shard count. */
 export async function shardNamesTaken(
   store: Pick<Store, 'get'>,
   object: { readonly namespace: string; readonly name: string; readonly spec: unknown },
@@ -40,7 +36,7 @@ export async function shardNamesTaken(
   for (let index = spec.shardCount; index < MAX_SHARDS; index++) {
     const shard = `${name}-s${index}`;
     if ((await store.get({ kind: 'MongoDB', namespace, name: shard })) === null) continue;
-    const message = `there is a MongoDB ${shard}, and shard ${index + 1} would be called so: this cluster can never have more than ${index}`;
+    const message = `MongoDB ${shard} has the name of shard ${index + 1}, which limits the shard count to ${index}`;
     return [{ path: 'spec.shardCount', message }];
   }
   return [];

@@ -1,4 +1,4 @@
-/** Create, apply, patch and delete as the API does them: admission, then one write. */
+/** Create, apply, patch and delete: admission, then one write. */
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -17,12 +17,12 @@ import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { diskWarnings } from './disks.ts';
+import { existingNames } from './existingNames.ts';
 import { heldNodeProblems } from './heldNodes.ts';
 import { refuseInUse } from './inUse.ts';
-import { hopelessWarnings, ownerProblems } from './maintenanceRequest.ts';
+import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { deletionOf } from './operationDocuments.ts';
-import { othersOf } from './others.ts';
 import { applySecret } from './secretDocuments.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
@@ -31,28 +31,28 @@ export type Outcome = 'created' | 'configured' | 'unchanged';
 
 export interface Applied {
   readonly outcome: Outcome;
-  /** Null for secrets and documents that were passed over. */
+  /** Null for secrets and skipped documents. */
   readonly object: StoredObject | null;
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly warnings: readonly Warning[];
 }
 
-/** What must hold of the stored object besides what the document itself says. */
+/** Request preconditions and options. */
 export interface Conditions {
   /** Checks everything and writes nothing. */
   readonly dryRun: boolean;
-  /** Who asks; null: nobody that is known, who may do everything. */
+  /** The caller; null is unrestricted. */
   readonly by: Identity | null;
-  /** `If-Match`: this resourceVersion, or `*` for any object that is there. Else `PreconditionFailed`. */
+  /** `If-Match`: a resourceVersion or `*`. A mismatch is `PreconditionFailed`. */
   readonly ifMatch?: string | undefined;
-  /** There must be none yet: `AlreadyExists`, or `PreconditionFailed` when it was asked for by `If-None-Match: *`. */
+  /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
   readonly absent?: 'create' | 'if-none-match' | undefined;
 }
 
-/** How often a change by somebody else in between is looked at again before giving up; a status may change all the time. */
+/** Attempts on write conflicts, which status updates cause often. */
 const ATTEMPTS = 10;
 
-/** Stores what a document asks for: new, changed or as it was. An apply that changes nothing writes nothing. */
+/** Creates or updates an object. An unchanged document causes no write. */
 export function applyDocument(
   deps: ApiDeps,
   document: unknown,
@@ -75,7 +75,7 @@ export function patchObject(
   conditions: Conditions,
 ): Promise<Applied> {
   if (typeof change !== 'object' || change === null || Array.isArray(change))
-    throw new BelayError('Malformed', 'a merge patch is a map of fields', { retry: 'never' });
+    throw new BelayError('Malformed', 'a merge patch must be an object', { retry: 'never' });
   return untilSettled(async () => {
     const current = await getObject(deps, key);
     const { status: _, ...whole } = presentObject(current);
@@ -99,24 +99,21 @@ function mergePatch(target: unknown, change: unknown): unknown {
   return base;
 }
 
-/** Thrown instead of a conflict nobody asked about: look again and decide anew. */
-class Raced extends Error {}
+/** A write conflict without a client precondition; triggers a retry. */
+class WriteConflict extends Error {}
 
 async function untilSettled<T>(attempt: () => Promise<T>): Promise<T> {
   for (let left = ATTEMPTS; ; left--) {
     try {
       return await attempt();
     } catch (error) {
-      if (!(error instanceof Raced)) throw error;
+      if (!(error instanceof WriteConflict)) throw error;
       if (left <= 1) throw error.cause;
     }
   }
 }
 
-/**
- * A maintenance task belongs to who asks for it, unless the document names somebody: so it does when somebody else applies the
- * same document again.
- */
+/** Defaults a maintenance task's owner to the stored owner, then to the caller. */
 function withOwner(document: unknown, current: StoredObject | null, by: Identity | null): unknown {
   const task = document as { readonly kind?: unknown; readonly spec?: { readonly owner?: unknown } } | null;
   if (task?.kind !== 'MaintenanceTask' || typeof task.spec !== 'object' || task.spec === null)
@@ -149,8 +146,8 @@ async function applyOver(
   }
   checkConditions(admitted, current, conditions);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
-  // Before it is stored: afterwards its name is taken by itself.
-  const hopeless =
+  // Check before storing, or the task would conflict with its own name.
+  const ungrantable =
     admitted.key.kind === 'MaintenanceTask' && current === null
       ? await newTask(deps, admitted, document, conditions)
       : [];
@@ -160,20 +157,19 @@ async function applyOver(
       : [];
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
-    return { ...all, warnings: [...all.warnings, ...hopeless, ...missing] };
+    return { ...all, warnings: [...all.warnings, ...ungrantable, ...missing] };
   };
-  if (conditions.dryRun) return told(tried(found, current));
+  if (conditions.dryRun) return told(dryRunResult(found, current));
   try {
     return told(await write(deps, found, current));
   } catch (error) {
     const code = error instanceof BelayError ? error.code : '';
     throw ['Conflict', 'AlreadyExists', 'NotFound'].includes(code)
-      ? new Raced('raced', { cause: error })
+      ? new WriteConflict('raced', { cause: error })
       : error;
   }
 }
 
-/** Warnings about a task that is new. Whose it is cannot be changed later. */
 async function newTask(
   { maintenance }: ApiDeps,
   { key, spec }: AdmittedObject,
@@ -183,10 +179,10 @@ async function newTask(
   const task = spec as MaintenanceTask['spec'];
   const problems = ownerProblems(task.owner ?? '', by, 'spec.owner');
   if (problems.length > 0) throw invalid(document, problems);
-  return hopelessWarnings(maintenance, key.name, task);
+  return ungrantableWarnings(maintenance, key.name, task);
 }
 
-/** Asked of the document as it came, so that a clash is told together with all else. */
+/** Runs on the raw document, so that conflicts are reported with the other errors. */
 async function nameClashes({ store }: ApiDeps, document: unknown): Promise<readonly Problem[]> {
   const key = keyOf(document, DEFAULT_NAMESPACE);
   return key?.kind === 'MongoDB' ? clashesWithStored(store, { ...key, spec: mapAt(document, 'spec') }) : [];
@@ -203,7 +199,7 @@ const withVersionNotes = (
   warnings: [...warnings, ...admitted.warnings],
 });
 
-/** While it has no name yet that clients know, another one is easily chosen. */
+/** Warn at creation, while the name is easy to change. */
 async function withNames(
   { store }: ApiDeps,
   admitted: AdmittedObject,
@@ -214,7 +210,7 @@ async function withNames(
   return more.length === 0 ? admitted : { ...admitted, warnings: [...admitted.warnings, ...more] };
 }
 
-/** What the hosts say of it is of this moment, and no part of what is stored. */
+/** Disk warnings are transient and not stored. */
 function withDisks(
   { agents }: ApiDeps,
   { key, spec }: AdmittedObject,
@@ -235,20 +231,20 @@ function checkConditions(
   const version = current?.metadata.resourceVersion;
   const { ifMatch, absent } = conditions;
   if (current !== null && absent === 'create') {
-    throw new BelayError('AlreadyExists', `${what} exists already`, {
+    throw new BelayError('AlreadyExists', `${what} already exists`, {
       retry: 'never',
       fix: 'use belay apply to change it',
     });
   }
-  if (current !== null && absent === 'if-none-match') throw preconditionFailed(`${what} exists already`);
+  if (current !== null && absent === 'if-none-match') throw preconditionFailed(`${what} already exists`);
   if (ifMatch !== undefined) checkIfMatch(what, current, ifMatch);
   if (expect.uid !== undefined && current !== null && expect.uid !== current.metadata.uid)
-    throw conflict(`${what} is another object than the one this document was read from`, 'metadata.uid');
+    throw conflict(`${what} was recreated since this document was read`, 'metadata.uid');
   if (expect.resourceVersion === undefined || expect.resourceVersion === version) return;
   throw conflict(
     current === null
-      ? `${what} does not exist any more`
-      : `${what} is at version ${version}, not at ${expect.resourceVersion}: it changed meanwhile`,
+      ? `${what} no longer exists`
+      : `${what} was modified: its version is ${version}, not ${expect.resourceVersion}`,
     'metadata.resourceVersion',
   );
 }
@@ -257,19 +253,19 @@ function checkIfMatch(what: string, current: StoredObject | null, ifMatch: strin
   const version = current?.metadata.resourceVersion;
   if (version === undefined) throw preconditionFailed(`${what} does not exist`);
   if (ifMatch !== '*' && ifMatch !== version)
-    throw preconditionFailed(`${what} is at version ${version}, not at ${ifMatch}: it changed meanwhile`);
+    throw preconditionFailed(`${what} was modified: its version is ${version}, not ${ifMatch}`);
 }
 
 const preconditionFailed = (message: string): BelayError =>
   new BelayError('PreconditionFailed', message, {
     retry: 'never',
-    fix: 'read it again and repeat the change on what is there now',
+    fix: 'get the latest version and retry',
   });
 
 const conflict = (message: string, field: string): BelayError =>
   new BelayError('Conflict', message, {
     retry: 'never',
-    fix: `read it again and repeat the change on what is there now, or leave out ${field} to change it all the same`,
+    fix: `get the latest version and retry, or omit ${field} to overwrite it`,
   });
 
 async function write(
@@ -288,8 +284,8 @@ async function write(
   return { outcome, object, name: key, warnings };
 }
 
-/** What would be stored. A new object has no identity yet: those fields are empty and left out of answers. */
-function tried(admitted: AdmittedObject, current: StoredObject | null): Applied {
+/** The result of a dry run. A new object's server-assigned fields are empty. */
+function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Applied {
   const { key, spec, labels, annotations, warnings } = admitted;
   const metadata = current?.metadata ?? {
     namespace: key.namespace,
@@ -321,23 +317,22 @@ function tried(admitted: AdmittedObject, current: StoredObject | null): Applied 
   };
 }
 
-/** As it is stored: plain JSON. */
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-/** Gets an object or NotFound with what there is instead. */
+/** Throws `NotFound`, listing existing names. */
 export async function getObject(deps: Pick<ApiDeps, 'store'>, key: ObjectKey): Promise<StoredObject> {
   const object = await deps.store.get(key);
   if (object !== null) return object;
   const info = findKind(key.kind);
-  const others = await othersOf(deps, key);
+  const others = await existingNames(deps, key);
   const place = info?.scope === 'cluster' ? key.name : `${key.namespace}/${key.name}`;
   throw new BelayError('NotFound', `${info?.plural ?? key.kind} ${place} does not exist`, {
     retry: 'never',
-    ...(others === '' ? {} : { fix: `there are: ${others}` }),
+    ...(others === '' ? {} : { fix: `available: ${others}` }),
   });
 }
 
-/** Marks for deletion; null when it went at once. With `keepVolumes` the cluster is suspended instead (A14.2). */
+/** Marks for deletion; null if deleted immediately. `keepVolumes` suspends the cluster instead. */
 export async function deleteObject(
   deps: ApiDeps,
   key: ObjectKey,
@@ -354,7 +349,7 @@ export async function deleteObject(
   });
 }
 
-/** A task that goes is dropped by whoever deletes it, so that its events say who that was. False: it is none, or holds nothing. */
+/** Drops a task in the caller's name, for its events. False for other kinds and tasks without locks. */
 async function droppedTask(
   { maintenance }: ApiDeps,
   { kind, metadata, spec }: StoredObject,
@@ -367,7 +362,7 @@ async function droppedTask(
   return (await maintenance.drop(uid, {}, by)).status === 'SUCCESS';
 }
 
-/** Changes a stored object as it is decided from what it is now; null changes nothing. */
+/** Read-modify-write; a null change writes nothing. */
 export function changeObject(
   deps: ApiDeps,
   key: ObjectKey,
@@ -389,16 +384,17 @@ async function replaced(
   try {
     return await deps.store.update({ kind, namespace, name }, change, resourceVersion);
   } catch (error) {
-    if (error instanceof BelayError && error.code === 'Conflict') throw new Raced('raced', { cause: error });
+    if (error instanceof BelayError && error.code === 'Conflict')
+      throw new WriteConflict('raced', { cause: error });
     throw error;
   }
 }
 
 function suspension(object: StoredObject) {
   if (object.kind !== 'MongoDB')
-    throw new BelayError('Malformed', 'keepVolumes is for kind MongoDB', { retry: 'never' });
+    throw new BelayError('Malformed', 'keepVolumes applies only to MongoDB', { retry: 'never' });
   if (object.metadata.deletionTimestamp !== null)
-    throw new BelayError('Conflict', `${object.metadata.name} is being deleted with its volumes already`, {
+    throw new BelayError('Conflict', `${object.metadata.name} is already being deleted with its volumes`, {
       retry: 'never',
     });
   const spec = { ...(object.spec as Readonly<Record<string, unknown>>), suspend: true };

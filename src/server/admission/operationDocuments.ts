@@ -1,4 +1,4 @@
-/** Operations as documents (A13.1): how one is named, admitted, forgotten; what of it the reconciler does not decide. */
+/** Naming, admission and pruning of Operation objects. */
 import { randomInt } from 'node:crypto';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -15,13 +15,13 @@ import {
 import type { ApiDeps } from '../deps.ts';
 import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../limits.ts';
 import { invalid } from './admission.ts';
-import { othersOf } from './others.ts';
+import { existingNames } from './existingNames.ts';
 
 type Loose = Readonly<Record<string, unknown>>;
 const isMap = (value: unknown): value is Loose =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The document with kind, namespace and a name (`orders-restart-x7k2`) where it says none. */
+/** Defaults kind, namespace and name (`orders-restart-x7k2`). */
 export function completed(body: unknown, namespace: string): unknown {
   if (!isMap(body)) return body;
   const metadata = isMap(body['metadata']) ? body['metadata'] : {};
@@ -34,10 +34,10 @@ export function completed(body: unknown, namespace: string): unknown {
   };
 }
 
-/** Without the letters and digits that are taken for each other when read aloud. */
+/** Excludes easily confused characters. */
 const LETTERS = 'abcdefghjkmnpqrstuvwxyz23456789';
 const RANDOM_LETTERS = 4;
-/** A DNS name's end: the cluster's name is cut so that the whole still is one. */
+/** Maximum length of a DNS label. */
 const NAME_LIMIT = 253;
 
 function nameFor(spec: unknown): string {
@@ -51,7 +51,7 @@ function nameFor(spec: unknown): string {
   const random = Array.from({ length: RANDOM_LETTERS }, () => LETTERS[randomInt(LETTERS.length)]).join('');
   const tail = `-${what}-${random}`;
   const name = `${typeof target === 'string' ? target.slice(0, NAME_LIMIT - tail.length) : 'operation'}${tail}`;
-  // What was given is wrong, and admission says so by its own path, not by that of a name made of it.
+  // Report invalid input at its own path, not at the generated name.
   return isDnsName(name) ? name : `operation-${random}`;
 }
 
@@ -60,7 +60,7 @@ export interface AdmittedOperation {
   readonly cluster: StoredObject;
 }
 
-/** Everything that can be said against an operation before it is stored: `Invalid`, `BeingDeleted` or `Refused`. */
+/** Throws `Invalid`, `BeingDeleted` or `Refused`. */
 export async function admitOperation(deps: ApiDeps, document: unknown): Promise<AdmittedOperation> {
   const result = validate(document, { readOnlyKinds: true });
   if (result.problems.length > 0 || result.object === undefined) throw invalid(document, result.problems);
@@ -98,14 +98,14 @@ const asStored = ({ kind, metadata, spec }: Operation): StoredObject => ({
 });
 
 async function noTarget(deps: ApiDeps, { namespace, name }: ObjectKey): Promise<Problem> {
-  const others = await othersOf(deps, { kind: 'MongoDB', namespace });
+  const others = await existingNames(deps, { kind: 'MongoDB', namespace });
   return {
     path: 'spec.mongodbResourceRef.name',
-    message: `there is no MongoDB ${namespace}/${name}${others === '' ? '' : `; there are: ${others}`}`,
+    message: `MongoDB ${namespace}/${name} does not exist${others === '' ? '' : `; available: ${others}`}`,
   };
 }
 
-/** Hosts that are named must be there: a misspelt one would never be avoided. */
+/** A misspelt host would silently not be avoided. */
 async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonly Problem[]> {
   if (spec.type !== 'Move') return [];
   const named = [
@@ -115,11 +115,11 @@ async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonl
   const found: Problem[] = [];
   for (const { path, name } of named)
     if ((await deps.store.get({ kind: 'Host', namespace: 'default', name })) === null)
-      found.push({ path, message: `there is no host ${name}` });
+      found.push({ path, message: `host ${name} does not exist` });
   return found;
 }
 
-/** A cluster as its planner sees it now; nothing is written. */
+/** The cluster's current planner input. Read-only. */
 export async function sceneOf(deps: ApiDeps, cluster: StoredObject) {
   const { metadata } = cluster;
   const desired = desiredFrom({ metadata, spec: cluster.spec as MongoDBSpec });
@@ -129,10 +129,10 @@ export async function sceneOf(deps: ApiDeps, cluster: StoredObject) {
   return { desired, state, observed, now: deps.clock.now() };
 }
 
-// ── how many ───────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── limits ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Refuses one more when too many wait, and forgets the oldest ended ones for it. */
-export async function makeRoom(deps: ApiDeps, cluster: StoredObject): Promise<void> {
+/** Enforces the queue limit and prunes the oldest finished operations. */
+export async function pruneOperations(deps: ApiDeps, cluster: StoredObject): Promise<void> {
   const { name, namespace } = cluster.metadata;
   const { items } = await deps.store.list({
     kind: 'Operation',
@@ -141,14 +141,10 @@ export async function makeRoom(deps: ApiDeps, cluster: StoredObject): Promise<vo
   const own = items.filter((o) => operationTarget(o).namespace === namespace);
   const ended = own.filter(hasEnded);
   if (own.length - ended.length >= OPERATIONS_OPEN)
-    throw new BelayError(
-      'Refused',
-      `${name} has ${own.length - ended.length} operations that have not ended`,
-      {
-        retry: 'later',
-        fix: `wait, or cancel some: belay operations ${name}, then belay cancel OPERATION`,
-      },
-    );
+    throw new BelayError('Refused', `${name} has ${own.length - ended.length} unfinished operations`, {
+      retry: 'later',
+      fix: `wait, or cancel some: belay operations ${name}, then belay cancel OPERATION`,
+    });
   const oldest = [...ended].sort((a, b) =>
     a.metadata.creationTimestamp.localeCompare(b.metadata.creationTimestamp),
   );
@@ -162,10 +158,7 @@ export async function makeRoom(deps: ApiDeps, cluster: StoredObject): Promise<vo
 
 const FORGET: ObjectChange = { finalizers: [], delete: true };
 
-/**
- * What deletes an object. An operation that has ended, or whose cluster is gone, goes at once; any other is cancelled by it
- * and goes when it has ended.
- */
+/** A finished or orphaned operation is deleted immediately; any other is cancelled first. */
 export async function deletionOf(deps: ApiDeps, object: StoredObject): Promise<ObjectChange> {
   if (object.kind !== 'Operation') return { delete: true };
   if (hasEnded(object)) return FORGET;

@@ -1,7 +1,4 @@
-/**
- * `v1` Secret documents: every value is sealed under its own name, nothing of it is kept as an object, and nothing reads
- * it back (S8). What the API shows of a secret are its name and its keys.
- */
+/** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
 import { BelayError, type Problem } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/names.ts';
@@ -11,14 +8,13 @@ import type { Json } from '../rest/routes.ts';
 
 type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
 
-/** Below this prefix lie the named secrets of all namespaces. */
 const ALL = 'users/';
-/** Row that names the MongoDBUser a secret with connection strings belongs to; never shown. */
+/** Hidden key that names the MongoDBUser owning a connection secret. */
 const OWNER_KEY = '.owner';
-/** What Belay itself writes into such a secret. */
+/** Keys that Belay writes to a connection secret. */
 const PUBLISHED_KEYS: readonly string[] = [OWNER_KEY, 'username', 'connectionString.standard'];
 
-/** What is wrong with a Secret beyond what its schema says: names become paths, so they must not break out of theirs. */
+/** Names become store paths, so they must not escape their prefix. */
 export function secretProblems(secret: SecretDocument): readonly Problem[] {
   const problems: Problem[] = [];
   if (!isDnsLabel(secret.namespace))
@@ -32,12 +28,13 @@ export function secretProblems(secret: SecretDocument): readonly Problem[] {
     if (!/^[A-Za-z0-9_-][A-Za-z0-9._-]*$/.test(key))
       problems.push({
         path: `stringData.${key}`,
-        message: 'a key has letters, digits, dots, dashes and underscores, and begins with no dot',
+        message:
+          'a key must contain only letters, digits, dots, dashes and underscores, and not start with a dot',
       });
   return problems;
 }
 
-/** Seals what changed and drops keys the document does not have any more. `Refused` for a secret that Belay keeps itself. */
+/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret. */
 export async function applySecret(
   deps: SecretDeps,
   secret: SecretDocument,
@@ -52,7 +49,7 @@ export async function applySecret(
   const outcome =
     known.length === 0 ? 'created' : changed.length + dropped.length > 0 ? 'configured' : 'unchanged';
   if (dry || outcome === 'unchanged') return outcome;
-  // Deletion goes by prefix: it may take a longer key along, so what stays is looked at again afterwards.
+  // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
   for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));
   for (const key of dropped.length === 0 ? changed : await changedKeys(deps, secret)) {
     const value = values[key];
@@ -91,7 +88,7 @@ export async function readSecret(deps: SecretDeps, namespace: string, name: stri
   return view({ namespace, name, keys: keys.filter((key) => key !== OWNER_KEY) });
 }
 
-/** Removes a secret. `NotFound`, `Refused` for one that goes with a MongoDBUser. */
+/** Throws `NotFound`, or `Refused` for a managed secret. */
 export async function removeSecret(deps: SecretDeps, namespace: string, name: string): Promise<void> {
   await readSecret(deps, namespace, name);
   await refuseOwned(deps, namespace, name, await keysOf(deps, namespace, name), 'deleted');
@@ -103,10 +100,7 @@ async function keysOf(deps: SecretDeps, namespace: string, name: string): Promis
   return (await deps.secrets.list(prefix)).map((path) => path.slice(prefix.length));
 }
 
-/**
- * Secrets with connection strings are kept by Belay: a lost password in one would lock its applications out. Unless the
- * user's own password was asked to be taken from that very secret.
- */
+/** Connection secrets are read-only, unless the user's password is read from the same secret. */
 async function refuseOwned(
   deps: SecretDeps,
   namespace: string,
@@ -121,10 +115,10 @@ async function refuseOwned(
   if (owner === undefined || userSpec(owner).passwordSecretKeyRef?.name === name) return;
   throw new BelayError(
     'Refused',
-    `secret ${namespace}/${name} is kept for MongoDBUser ${owner.metadata.name} and cannot be ${what} by hand`,
+    `secret ${namespace}/${name} is managed for MongoDBUser ${owner.metadata.name} and cannot be ${what}`,
     {
       retry: 'never',
-      fix: 'put a password of your own into another secret and name it in spec.passwordSecretKeyRef of the user',
+      fix: 'store the password in another secret and reference it in spec.passwordSecretKeyRef',
     },
   );
 }

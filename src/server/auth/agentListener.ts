@@ -1,4 +1,4 @@
-/** Where agents come in: joining with a one-time token, and the channel over mutual TLS. */
+/** The listener for join requests and the mutual-TLS agent channel. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -6,27 +6,25 @@ import { hostname } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import { type AgentServer, createJoinHandler, type JoinAnswer } from '../../channel/index.ts';
+import { type AgentServer, createJoinHandler, type JoinResponse } from '../../channel/index.ts';
 import type { Store } from '../../engine/store.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { Tokens } from '../../security/tokens.ts';
 import { enrollHost } from './hostKeys.ts';
-import { isWildcard, ownCertificate } from './ownCertificate.ts';
+import { isWildcard, listenerCertificate } from './listenerCertificate.ts';
 
-/** Body of a join request. */
 const JOIN_BODY_LIMIT = 64 * 1024;
 
 export interface ListenOptions {
   /** Where agents connect; port 0 takes a free one. */
   readonly agentListen: { readonly host: string; readonly port: number };
-  /** Names agents reach this machine by, besides localhost and the host's name. */
+  /** Certificate names in addition to localhost and the hostname. */
   readonly agentNames?: readonly string[];
-  /** What joining agents are told to connect to; without it the address listened on. */
+  /** URLs advertised to joining agents; defaults to the listen address. */
   readonly agentUrls?: readonly string[];
 }
 
 export interface AgentListener {
-  /** What agents connect to. */
   readonly urls: readonly string[];
   close(): Promise<void>;
 }
@@ -45,7 +43,7 @@ export async function listenForAgents(
 ): Promise<AgentListener> {
   const { ca, tokens, agents } = parts;
   const { host, port } = options.agentListen;
-  const own = await ownCertificate(parts, {
+  const own = await listenerCertificate(parts, {
     commonName: 'belay',
     names: [host, ...(options.agentNames ?? []), ...namesOf(options.agentUrls ?? [])],
     clients: true,
@@ -81,11 +79,11 @@ export async function listenForAgents(
   };
 }
 
-/** Host names of URLs, as certificates have them: the name that others connect to must be one of them. `Usage` (never). */
+/** The host names of URLs, for certificates. Throws `Usage`. */
 export const namesOf = (urls: readonly string[]): readonly string[] =>
   urls.map((url) => {
     if (URL.canParse(url)) return new URL(url).hostname.replace(/^\[|\]$/g, '');
-    const fix = 'write it like https://control.example.com:7718';
+    const fix = 'use a URL such as https://control.example.com:7718';
     throw new BelayError('Usage', `${url} is not a URL`, { retry: 'never', fix });
   });
 
@@ -99,10 +97,10 @@ function listen(server: Server, host: string, port: number): Promise<void> {
       reject(
         new BelayError(
           taken ? 'PortTaken' : 'CannotListen',
-          `agents cannot be served on ${host}:${port}: ${failure.message}`,
+          `cannot listen for agents on ${host}:${port}: ${failure.message}`,
           {
             retry: 'never',
-            fix: 'Choose another address with --agent-listen HOST:PORT, or stop what listens there.',
+            fix: 'Free the port, or set --agent-listen HOST:PORT.',
           },
         ),
       );
@@ -120,12 +118,12 @@ function closeServer(server: Server): Promise<void> {
 
 // ── joining ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The two plain requests of a host that has no certificate yet. */
+/** Handles the two requests that need no client certificate. */
 async function answer(
   request: IncomingMessage,
   response: ServerResponse,
   caPem: string,
-  join: (body: unknown) => Promise<JoinAnswer>,
+  join: (body: unknown) => Promise<JoinResponse>,
 ): Promise<void> {
   const path = new URL(request.url ?? '/', 'https://host').pathname;
   if (request.method === 'GET' && path === '/agent/v1/ca') {
@@ -133,11 +131,7 @@ async function answer(
     return;
   }
   if (request.method !== 'POST' || path !== '/agent/v1/join') {
-    send(
-      response,
-      404,
-      problemOf(new BelayError('NotFound', `there is nothing at ${path}`, { retry: 'never' })),
-    );
+    send(response, 404, problemOf(new BelayError('NotFound', `no route for ${path}`, { retry: 'never' })));
     return;
   }
   try {

@@ -1,4 +1,4 @@
-/** Rotation of the master key from outside a running control plane. */
+/** Offline rotation of the master key. */
 import { existsSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import type { Clock } from '../../base/clock.ts';
@@ -20,9 +20,8 @@ export interface RotationResult {
 }
 
 /**
- * Makes a new key beside the old one, seals everything anew in one transaction, then swaps the files. After a crash
- * between the two the new key lies in `master.key.next` and a second call finishes. `DataFolderInUse` while a control
- * plane runs in the folder: it would go on sealing with the old key.
+ * Writes `master.key.next`, re-encrypts all secrets in one transaction, then swaps the files. A second call completes
+ * an interrupted rotation. Throws `DataFolderInUse` while a control plane runs, since it would keep using the old key.
  */
 export async function rotateMasterKeyOf(options: {
   readonly dataDir: string;

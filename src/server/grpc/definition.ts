@@ -1,4 +1,4 @@
-/** From generated descriptors to what the gRPC library registers and calls. */
+/** Converts protobuf descriptors to grpc-js service definitions. */
 import {
   create,
   type DescMethod,

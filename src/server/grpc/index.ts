@@ -1,5 +1,5 @@
-/** YDB's maintenance service over gRPC, so that unmodified clients such as ydbops work (C6.2). */
+/** YDB's maintenance API over gRPC, for clients such as ydbops. */
 
-export type { DefaultScope } from './place.ts';
+export type { DefaultScope } from './callScope.ts';
 export { type Endpoint, type EndpointOptions, serveMaintenance } from './server.ts';
 export type { Caller, ServiceDeps } from './service.ts';

@@ -1,8 +1,8 @@
-/** The gRPC port of the maintenance service, beside the API: plain on this machine, with the API's kind of certificate elsewhere. */
+/** Opens the gRPC maintenance endpoint. TLS is required off loopback. */
 import { Secret } from '../../base/secret.ts';
 import { BETTER, ORIGINAL } from '../../maintenance/availability/index.ts';
 import type { Host } from '../../model/index.ts';
-import { ownCertificate } from '../auth/ownCertificate.ts';
+import { listenerCertificate } from '../auth/listenerCertificate.ts';
 import type { ControlPlane } from '../controlplane.ts';
 import { type DefaultScope, type Endpoint, serveMaintenance } from './index.ts';
 
@@ -10,11 +10,11 @@ export interface MaintenanceEndpointOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: boolean;
-  /** Names this machine is reached by. */
+  /** Host names for the certificate. */
   readonly names: readonly string[];
-  /** Judge tasks that come this way as YDB's own service does. */
+  /** Match YDB CMS behaviour. */
   readonly compat: boolean;
-  /** Topology a client speaks of that names none. */
+  /** Default topology. */
   readonly topology?: string;
   readonly scopes?: readonly DefaultScope[];
   readonly stepDown?: boolean;
@@ -29,7 +29,7 @@ export async function openMaintenanceEndpoint(
   const { maintenance, tokens, engine, log } = controlPlane;
   const { host, port, topology, scopes = [], stepDown = false, tenants = false } = options;
   const own = options.tls
-    ? await ownCertificate(controlPlane, {
+    ? await listenerCertificate(controlPlane, {
         commonName: 'belay-maintenance',
         names: [host, ...options.names],
         clients: false,
@@ -60,7 +60,7 @@ export async function openMaintenanceEndpoint(
   const stop = own?.keep({
     setSecureContext: ({ key }) => {
       endpoint.renew(new Secret(String(key))).catch((failure) =>
-        log.error('the maintenance endpoint could not take its new certificate', {
+        log.error('maintenance endpoint certificate reload failed', {
           failure: String(failure),
         }),
       );

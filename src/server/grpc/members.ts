@@ -1,6 +1,6 @@
 /** How the members of managed databases appear to gRPC clients, and how tasks about them are prepared. */
 import type { Action, NodeSpec, TaskSpec } from '../../maintenance/availability/index.ts';
-import { BadAction } from './words.ts';
+import { BadAction } from './convert.ts';
 
 export interface MemberOptions {
   /** A primary steps down before its lock is granted. */

@@ -1,4 +1,4 @@
-/** The maintenance endpoint: one port, plain or TLS, all services a client such as ydbops calls. */
+/** The gRPC server for all services that ydbops calls. */
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
@@ -16,12 +16,12 @@ import {
   type ServiceDeps,
 } from './service.ts';
 
-/** Clients send and take as much. */
+/** Matches the clients' limit. */
 const MESSAGE_LIMIT = 32 * MIB;
 
 export interface EndpointOptions extends ServiceDeps {
   readonly host: string;
-  /** 0: any free one. */
+  /** 0 selects a free port. */
   readonly port: number;
   /** Key and certificate, one PEM; without it the endpoint is plain. */
   readonly tls?: { readonly pem: Secret<string> };
@@ -29,7 +29,7 @@ export interface EndpointOptions extends ServiceDeps {
 
 export interface Endpoint {
   readonly port: number;
-  /** Serves with another certificate from now on. Clients that are connected connect again. */
+  /** Replaces the certificate; clients reconnect. */
   renew(pem: Secret<string>): Promise<void>;
   close(): Promise<void>;
 }
@@ -61,7 +61,7 @@ function serverOf(deps: ServiceDeps): Server {
   return server;
 }
 
-/** Clients that keep an idle connection open must not hold up the end. */
+/** Idle connections must not delay shutdown. */
 const stop = (server: Server): Promise<void> =>
   new Promise((resolve) => {
     server.tryShutdown(() => resolve());
@@ -74,7 +74,7 @@ function bind(server: Server, { host, port, tls }: EndpointOptions): Promise<num
     server.bindAsync(address, credentialsOf(tls), (failure, bound) => {
       if (failure === null) return resolve(bound);
       const taken = /EADDRINUSE|address already in use/i.test(failure.message);
-      const message = `the maintenance endpoint cannot be served on ${address}: ${failure.message}`;
+      const message = `the maintenance endpoint cannot listen on ${address}: ${failure.message}`;
       const fix = 'choose another address with --maintenance-listen HOST:PORT';
       reject(
         new BelayError(taken ? 'PortTaken' : 'CannotListen', message, {

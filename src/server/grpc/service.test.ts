@@ -83,7 +83,7 @@ test('C6.2 who has no token, a wrong one or too weak a role is refused in the op
   const refused = await viewer.create(request('t', 1));
   expect([refused.status, refused.issues]).toEqual([
     'UNAUTHORIZED',
-    ["Access denied: 'viewer' is a viewer, and this takes an operator"],
+    ["Access denied: 'viewer' has role viewer, but operator is required"],
   ]);
   expect((await viewer.drop('t')).status).toBe('UNAUTHORIZED');
   const other = await stage.client('').login('eve', 'belay_api_token_of_bob');
@@ -168,11 +168,11 @@ test('C6.2 C6.3 which topology a call is about is never guessed: by its name, by
   expect(await told('/played')).toHaveLength(2);
   expect(await told('/default/orders')).toEqual(['db1', 'db2']);
   const ask =
-    'There are co, played: name one, or a database of it, in x-ydb-database, or start the server with --maintenance-scope';
-  expect(await told('')).toEqual(['BAD_REQUEST', `which topology? ${ask}`]);
+    'Specify one of co, played, or one of its databases, in x-ydb-database, or start the server with --maintenance-scope';
+  expect(await told('')).toEqual(['BAD_REQUEST', `cannot select a topology: ${ask}`]);
   expect(await told('/Root/nope')).toEqual([
     'BAD_REQUEST',
-    `which topology? there is no database /Root/nope. ${ask}`,
+    `cannot select a topology: database /Root/nope does not exist. ${ask}`,
   ]);
 });
 
@@ -206,10 +206,7 @@ test('C6.2 tasks about another topology or a managed set are neither listed nor 
     ...request('t'),
     actionGroups: [{ actions: [{ action: { case: 'lockAction', value: { scope: host } } }] }],
   });
-  expect([foreign.status, foreign.issues]).toEqual([
-    'BAD_REQUEST',
-    ['there is no host c1 in topology played'],
-  ]);
+  expect([foreign.status, foreign.issues]).toEqual(['BAD_REQUEST', ['host c1 is not in topology played']]);
   expect(await stage.maintenance.list('')).toEqual(['mine', 'theirs', 'members']);
 });
 
@@ -353,7 +350,7 @@ test('C6.2 C6.3 a database that is not known is refused also where there is one 
   for (const database of ['/Root/nope', '/nope']) {
     const [status, issue] = await told(database);
     expect(status).toBe('BAD_REQUEST');
-    expect(issue).toContain(`there is no database ${database}. There are played: name one`);
+    expect(issue).toContain(`database ${database} does not exist. Specify one of played`);
   }
 });
 

@@ -1,4 +1,4 @@
-/** YDB's maintenance service with what a client needs around it (C6.2): the calls, who may make them, and their answers. */
+/** Handlers and authorization for YDB's maintenance, auth and CMS services. */
 import { create, type DescMessage, type Message, type MessageInitShape } from '@bufbuild/protobuf';
 import { type Any, anyPack, timestampFromMs } from '@bufbuild/protobuf/wkt';
 import type { ServerUnaryCall, sendUnaryData, UntypedServiceImplementation } from '@grpc/grpc-js';
@@ -13,6 +13,17 @@ import {
   type TaskReply,
   type TaskStatus,
 } from '../../maintenance/availability/index.ts';
+import { type CallScope, databaseOf, resolveScope, type ScopeDeps } from './callScope.ts';
+import {
+  BadAction,
+  groupsOf,
+  type NodeIds,
+  nodeMessage,
+  optionsOf,
+  STATUS,
+  taskOf,
+  timesOf,
+} from './convert.ts';
 import { type LoginRequest, LoginResultSchema } from './gen/auth_pb.js';
 import { ListDatabasesResultSchema } from './gen/cms_pb.js';
 import { type WhoAmIRequest, WhoAmIResultSchema } from './gen/discovery_pb.js';
@@ -31,34 +42,22 @@ import {
 } from './gen/maintenance_pb.js';
 import { type Operation, OperationSchema } from './gen/operation_pb.js';
 import { type MemberOptions, memberTask, presenter } from './members.ts';
-import { databaseOf, type Place, type PlaceDeps, placeOf } from './place.ts';
-import {
-  BadAction,
-  groupsOf,
-  type Numbers,
-  nodeMessage,
-  optionsOf,
-  STATUS,
-  taskOf,
-  timesOf,
-} from './words.ts';
 
-/** Who calls. */
 export interface Caller {
   readonly name: string;
   readonly role: 'admin' | 'operator' | 'viewer';
 }
 
-export interface ServiceDeps extends PlaceDeps, MemberOptions {
+export interface ServiceDeps extends ScopeDeps, MemberOptions {
   /** Throws `TokenUnknown`, `TokenExpired`. */
   readonly authenticate: (token: string) => Promise<Caller>;
   readonly log: Log;
   readonly compat?: Compat;
-  /** Further switches of tasks. */
+  /** Additional task options. */
   readonly tasks?: TaskOptions;
 }
 
-/** Answers with an error in the operation; the transport is fine. */
+/** Reported in the operation status, not as a gRPC error. */
 class Refused extends Error {
   readonly status: TaskStatus | 'UNAUTHORIZED';
   constructor(status: TaskStatus | 'UNAUTHORIZED', message: string) {
@@ -67,19 +66,19 @@ class Refused extends Error {
   }
 }
 
-/** What a handler gives: a status with its result. The result is there on errors too: clients unpack it first. */
+/** Errors carry a result too, because clients unpack it first. */
 interface Outcome {
   readonly status: TaskStatus;
   readonly issues: readonly string[];
   readonly result: Any | null;
 }
 type Call<Request extends Message> = ServerUnaryCall<Request, { operation: Operation }>;
-/** What stands for a result in an answer that has none: it tells at least which task was spoken of. */
+/** The placeholder result of a failed call, which identifies the task. */
 type Fallback<Request> = (request: Request) => Any | null;
 type Handler<Request extends Message> = (call: Call<Request>, caller: Caller) => Promise<Outcome>;
 
 const TICKET = 'x-ydb-auth-ticket';
-/** Where an issue stands on YDB's scale. */
+/** YDB's issue severity for errors. */
 const ERROR_SEVERITY = 1;
 
 const packed = <Desc extends DescMessage>(schema: Desc, value: MessageInitShape<Desc>): Any =>
@@ -95,7 +94,7 @@ const outcome = (status: TaskStatus, issues: readonly string[], result: Any | nu
 export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementation {
   const { compat = BETTER } = deps;
   const options = (): TaskOptions => ({ ...deps.tasks, compat });
-  const answer = (reply: TaskReply, numbers: Numbers): Outcome =>
+  const answer = (reply: TaskReply, numbers: NodeIds): Outcome =>
     outcome(
       reply.status,
       reply.issues,
@@ -109,17 +108,20 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       }),
     );
   const empty = (taskUid: string): Any => packed(MaintenanceTaskResultSchema, { taskUid });
-  /** The place of a call about a task. One that is about something elsewhere cannot be told, and is not touched. */
-  const placeOfTask = async (
-    call: Parameters<typeof placeOf>[1],
+  /** A task outside the call's scope is reported as not found. */
+  const scopeOfTask = async (
+    call: Parameters<typeof resolveScope>[1],
     caller: Caller,
     uid: string,
-  ): Promise<Place> => {
-    const place = await placeOf(deps, call, caller);
+  ): Promise<CallScope> => {
+    const callScope = await resolveScope(deps, call, caller);
     const entry = await deps.maintenance.find(uid);
-    const foreign = entry === null ? null : await place.foreign(actionsOf(entry));
-    if (foreign === null) return place;
-    throw new Refused('BAD_REQUEST', `Task not found: ${uid} is about ${foreign}, not about ${place.name}`);
+    const foreign = entry === null ? null : await callScope.foreign(actionsOf(entry));
+    if (foreign === null) return callScope;
+    throw new Refused(
+      'BAD_REQUEST',
+      `Task not found: ${uid} is about ${foreign}, not about ${callScope.name}`,
+    );
   };
   return {
     listClusterNodes: handler(
@@ -127,7 +129,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'viewer',
       () => packed(ListClusterNodesResultSchema, {}),
       async (call, caller) => {
-        const { numbers, views } = await placeOf(deps, call, caller);
+        const { numbers, views } = await resolveScope(deps, call, caller);
         const present = presenter(deps);
         const nodes = (await views()).map((v) =>
           nodeMessage(present(v.node), v.state, numbers.idOf(v.node.key) ?? 0),
@@ -140,7 +142,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       ({ taskOptions }) => empty(taskOptions?.taskUid ?? ''),
       async (call, caller) => {
-        const { numbers, foreign, name, views } = await placeOf(deps, call, caller);
+        const { numbers, foreign, name, views } = await resolveScope(deps, call, caller);
         const asked = taskOf(call.request, caller.name, numbers);
         const task =
           numbers.topology === undefined
@@ -151,7 +153,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
               )
             : asked;
         const other = await foreign(task.groups.flat());
-        if (other !== null) throw new Refused('BAD_REQUEST', `there is no ${other} in ${name}`);
+        if (other !== null) throw new Refused('BAD_REQUEST', `${other} is not in ${name}`);
         return answer(await deps.maintenance.create(task, numbers.topology, options()), numbers);
       },
     ),
@@ -160,7 +162,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       ({ taskUid }) => empty(taskUid),
       async (call, caller) => {
-        const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
+        const { numbers } = await scopeOfTask(call, caller, call.request.taskUid);
         return answer(await deps.maintenance.refresh(call.request.taskUid), numbers);
       },
     ),
@@ -169,7 +171,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'viewer',
       ({ taskUid }) => packed(GetMaintenanceTaskResultSchema, { taskOptions: { taskUid } }),
       async (call, caller) => {
-        const { numbers } = await placeOfTask(call, caller, call.request.taskUid);
+        const { numbers } = await scopeOfTask(call, caller, call.request.taskUid);
         const reply = await deps.maintenance.get(call.request.taskUid);
         const result = packed(GetMaintenanceTaskResultSchema, {
           taskOptions: optionsOf(reply, compat.getForgetsOptions),
@@ -184,7 +186,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'viewer',
       () => packed(ListMaintenanceTasksResultSchema, {}),
       async (call, caller) => {
-        const { foreign } = await placeOf(deps, call, caller);
+        const { foreign } = await resolveScope(deps, call, caller);
         const tasksUids: string[] = [];
         for (const uid of await deps.maintenance.list(call.request.user ?? '')) {
           const entry = await deps.maintenance.find(uid);
@@ -198,7 +200,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       () => null,
       async (call, caller) => {
-        await placeOfTask(call, caller, call.request.taskUid);
+        await scopeOfTask(call, caller, call.request.taskUid);
         const reply = await deps.maintenance.drop(call.request.taskUid, options(), caller.name);
         return outcome(reply.status, reply.issues, null);
       },
@@ -213,7 +215,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       async (call, caller) => {
         const { actionUids } = call.request;
         for (const uid of new Set(actionUids.map(({ taskUid }) => taskUid)))
-          await placeOfTask(call, caller, uid);
+          await scopeOfTask(call, caller, uid);
         // ydbops refreshes forever if it cannot complete its last action, even one whose lock has expired.
         const refs = actionUids.map(({ actionId: id, taskUid: task }) =>
           task === '' || compat.completeIgnoresTask ? { id } : { id, task, mayHaveEnded: true },
@@ -229,10 +231,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
   };
 }
 
-/**
- * A token for a name and a password. Passwords are API tokens: whoever has one has the right already, and what is given back
- * is the same token.
- */
+/** Login: the password is an API token, which is returned as the session token. */
 export const authService = (deps: ServiceDeps): UntypedServiceImplementation => ({
   login: unary<LoginRequest>(
     deps,
@@ -276,7 +275,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
     'viewer',
     () => packed(ListDatabasesResultSchema, {}),
     async (call, caller) => {
-      const { numbers, views } = await placeOf(deps, call, caller);
+      const { numbers, views } = await resolveScope(deps, call, caller);
       // ydbops, which names no database, reports success for a listed tenant without nodes.
       const present = presenter(deps);
       const names =
@@ -290,7 +289,6 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
   ),
 });
 
-/** Everything a task is about. */
 const actionsOf = ({ held, pending }: Entry): readonly Action[] =>
   [...held, ...pending].map(({ action }) => action);
 
@@ -298,7 +296,7 @@ const actionsOf = ({ held, pending }: Entry): readonly Action[] =>
 
 const ROLES = ['admin', 'operator', 'viewer'] as const;
 
-/** A call by somebody who is known and may make it. */
+/** Wraps a handler with authentication and authorization. */
 function handler<Request extends Message>(
   deps: ServiceDeps,
   role: Caller['role'],
@@ -312,7 +310,7 @@ function handler<Request extends Message>(
     if (ROLES.indexOf(caller.role) > ROLES.indexOf(role))
       throw new Refused(
         'UNAUTHORIZED',
-        `Access denied: '${caller.name}' is a ${caller.role}, and this takes an ${role}`,
+        `Access denied: '${caller.name}' has role ${caller.role}, but ${role} is required`,
       );
     return work(call, caller);
   });

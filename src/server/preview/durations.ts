@@ -1,36 +1,32 @@
-/** How long steps took before, from the journal: what `belay plan` expects of the next ones. */
+/** Estimates step durations for `belay plan` from the journal. */
 import { type Bytes, DAY, HOUR, type Millis } from '../../base/units.ts';
 import type { JournalEntry } from '../../engine/store.ts';
 
-/** By earlier steps of the same kind of this cluster: their median, for a first copy by what they copied in a second. */
+/** The median of the cluster's earlier steps of this kind. Initial syncs are estimated by throughput. */
 export interface Expected {
   readonly millis: Millis;
-  /** How many steps it is the median of. */
+  /** Sample count. */
   readonly of: number;
-  /** What is to be copied in that time. */
+  /** Size of the initial sync. */
   readonly bytes?: Bytes;
 }
 
-/** Of a step as a plan tells it. */
 export interface Planned {
   readonly verb: string;
   readonly detail: string;
   readonly copies: Bytes | null;
 }
 
-/** A copy of so many times as much, or of as little, is another thing: what it takes is not known. */
-const ALIKE = 10;
+/** Syncs that differ in size by this factor are not comparable. */
+const MAX_SIZE_RATIO = 10;
 
-/** A step that was followed by another only after this says nothing about itself: something else was waited for. */
+/** A longer gap between steps is an unrelated wait. */
 const LONGEST: Millis = 6 * HOUR;
-/** A first copy of a large database takes days; nothing else of the same change is planned meanwhile. */
-const LONGEST_COPY: Millis = 14 * DAY;
+/** An initial sync can take days. */
+const LONGEST_SYNC: Millis = 14 * DAY;
 
-/**
- * Steps that only begin something: they are over when the next one of the same change could be planned. The last of a
- * change has no next one and says nothing.
- */
-const BEGINNERS: ReadonlySet<string> = new Set([
+/** Asynchronous steps, which last until the next step of the same change. */
+const ASYNC_STEPS: ReadonlySet<string> = new Set([
   'import',
   'deploy',
   'upgrade',
@@ -42,20 +38,20 @@ const BEGINNERS: ReadonlySet<string> = new Set([
   'deleteVolume',
 ]);
 
-/** The kind of a step in the history: a reconfiguration that lets members in takes as long as their first copy. */
+/** A reconfig that adds members is classified as an initial sync. */
 export const kindOf = (step: string, detail: string): string =>
   step === 'reconfig' && / join without vote/.test(detail) ? 'join' : step;
 
-/** What a planned step is expected to take, by a cluster's journal, oldest first; null: there is nothing to judge by. */
+/** The journal is ordered oldest first. An estimate is null without samples. */
 export function expectationsOf(journal: readonly JournalEntry[]): (step: Planned) => Expected | null {
-  const [known, copies] = [durationsOf(journal), copiesOf(journal)];
+  const [known, copies] = [durationsOf(journal), initialSyncsOf(journal)];
   return ({ verb, detail, copies: bytes }) => {
     const kind = kindOf(verb, detail);
-    return kind === 'join' ? copyOf(copies, bytes) : (known.get(kind) ?? null);
+    return kind === 'join' ? initialSyncOf(copies, bytes) : (known.get(kind) ?? null);
   };
 }
 
-/** Steps with what each is expected to take; it is left out of one whose time is told with the step before. */
+/** Adds estimates, except to steps included in the previous one. */
 export function withExpected<T extends Planned & { readonly targets: readonly string[] }>(
   steps: readonly T[],
   expected: (step: Planned) => Expected | null,
@@ -67,7 +63,7 @@ export function withExpected<T extends Planned & { readonly targets: readonly st
 
 type Aimed = Pick<Planned, 'verb'> & { readonly targets: readonly string[] };
 
-/** A member that gets another binary and another configuration goes down once for both. */
+/** A binary change and a config change share one restart. */
 const isPartOf = (step: Aimed, before: Aimed | undefined): boolean =>
   step.verb === 'reload' && before?.verb === 'upgrade' && before.targets.join() === step.targets.join();
 
@@ -76,33 +72,35 @@ interface Copy {
   readonly millis: Millis;
 }
 
-/** First copies of which it was known how large they were. */
-function copiesOf(journal: readonly JournalEntry[]): readonly Copy[] {
+/** Initial syncs of known size. */
+function initialSyncsOf(journal: readonly JournalEntry[]): readonly Copy[] {
   return journal.flatMap((entry, i) => {
     const { copies } = (entry.detail ?? {}) as { readonly copies?: unknown };
     const isJoin = entry.outcome?.kind === 'done' && kindOf(entry.step, changeOf(entry.detail)) === 'join';
     const millis = isJoin ? untilNext(entry, journal.slice(i + 1)) : null;
-    if (millis === null || millis <= 0 || millis > LONGEST_COPY || typeof copies !== 'number') return [];
+    if (millis === null || millis <= 0 || millis > LONGEST_SYNC || typeof copies !== 'number') return [];
     return [{ bytes: copies, millis }];
   });
 }
 
-function copyOf(known: readonly Copy[], bytes: Bytes | null): Expected | null {
+function initialSyncOf(known: readonly Copy[], bytes: Bytes | null): Expected | null {
   if (bytes === null) return null;
-  const alike = known.filter((copy) => bytes <= copy.bytes * ALIKE && copy.bytes <= bytes * ALIKE);
+  const alike = known.filter(
+    (copy) => bytes <= copy.bytes * MAX_SIZE_RATIO && copy.bytes <= bytes * MAX_SIZE_RATIO,
+  );
   if (alike.length === 0) return null;
   const bytesPerMilli = median(alike.map((copy) => copy.bytes / copy.millis));
   return { millis: Math.round(bytes / bytesPerMilli), of: alike.length, bytes };
 }
 
-/** By kind, from a cluster's journal, oldest first; first copies are judged by their size instead. */
+/** Durations by step kind, except initial syncs. */
 export function durationsOf(journal: readonly JournalEntry[]): ReadonlyMap<string, Expected> {
   const known = new Map<string, number[]>();
   journal.forEach((entry, i) => {
     if (entry.outcome?.kind !== 'done') return;
     const kind = kindOf(entry.step, changeOf(entry.detail));
     if (kind === 'join') return;
-    const took = BEGINNERS.has(kind) ? untilNext(entry, journal.slice(i + 1)) : entry.outcome.at - entry.at;
+    const took = ASYNC_STEPS.has(kind) ? untilNext(entry, journal.slice(i + 1)) : entry.outcome.at - entry.at;
     if (took === null || took < 0 || took > LONGEST) return;
     known.set(kind, [...(known.get(kind) ?? []), took]);
   });
@@ -115,8 +113,8 @@ const changeOf = (detail: unknown): string => {
 };
 
 /**
- * Until the next step of the same change, without what that one waited for a window or for somebody else's task: by then this
- * one was over. Steps of one moment belong together. Negative: it waited already when a process that knew since when ended.
+ * Time until the next later step of the same change, excluding waits for windows and locks.
+ * Negative if a restart lost the start time of such a wait.
  */
 function untilNext(entry: JournalEntry, later: readonly JournalEntry[]): Millis | null {
   const next = later.find((other) => other.at > entry.at);

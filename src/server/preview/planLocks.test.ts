@@ -71,7 +71,7 @@ test('C3.1 C3.2 a plan says which more urgent task is to have a member first, th
     'pending',
   );
   expect((await api.call('DELETE', `${TASKS}/kernel`)).status).toBe(204);
-  const wanted = `waits: orders-1 on host ${one} is wanted by the more urgent task disks of the operator, which waits too`;
+  const wanted = `waits: orders-1 on host ${one} is requested by the higher-priority task disks of the operator`;
   const word = 'restart with configuration 2';
   expect(waitsOf(await restart(['orders-1']))).toEqual([
     `MaintenanceGrant: from step 1 on: orders-1: ${word} ${wanted}`,
@@ -101,7 +101,7 @@ test('C3.1 C3.2 a plan says which more urgent task holds up a member by waiting 
   const disruptions = [{ step: 1, member: 'orders-2', why: 'restart', mode: 'strong' }] as const;
   const told = await waitsForLocks(deps, object, state, { disruptions } as never);
   expect(told.map((w) => w.detail)).toEqual([
-    `from step 1 on: orders-2: restart waits: orders-0 on host ${first?.host} is wanted by the more urgent task disks of eve, which waits too`,
+    `from step 1 on: orders-2: restart waits: orders-0 on host ${first?.host} is requested by the higher-priority task disks of eve`,
   ]);
 });
 
@@ -109,7 +109,7 @@ test('C3.2 a plan says that maintenance is switched off, where a step needs a gr
   await api.call('PUT', '/api/v1/maintenance/switch', { body: { disabled: true } });
   const change = await planned(CHANGE);
   expect(waitsOf(change)).toEqual([
-    'MaintenanceGrant: from step 1 on: maintenance is switched off by the admin, and nothing new is granted: belay maintenance switch on',
+    'MaintenanceGrant: from step 1 on: maintenance is switched off by the admin; to resume: belay maintenance switch on',
   ]);
   expect(change.body).toMatchObject({ refusals: [], converges: true });
   expect(waitsOf(await planned({ members: 5 }))).toEqual([]);

@@ -1,4 +1,4 @@
-/** What of a plan would have to wait for people's maintenance tasks (C3.2, C6.4): the plan says so, and is no less a plan. */
+/** Finds the maintenance tasks that would delay a plan. */
 
 import type { StoredObject } from '../../engine/store.ts';
 import { ENGINE_OWNER, memberKey, type Refusal } from '../../maintenance/availability/index.ts';
@@ -13,16 +13,12 @@ import {
 } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
 
-/** A task in the way of a step, as it is told. */
 interface Held {
   readonly text: string;
   readonly task: string;
 }
 
-/**
- * One wait for each task that holds up a step, with the first such step, and one where nothing is granted to anybody. The maintenance service
- * decides, as it will before the step.
- */
+/** One wait per blocking task, at the first step it blocks, and one if grants are switched off. */
 export async function waitsForLocks(
   deps: Pick<ApiDeps, 'provider' | 'maintenance'>,
   { metadata }: StoredObject,
@@ -37,14 +33,14 @@ export async function waitsForLocks(
   const hosts = await deps.maintenance.hosts();
   for (const { step, ...disruption } of disruptions) {
     const ask = deps.provider.askOf(metadata, disruption);
-    const holder = heldBeside(deps, metadata.namespace, state, disruption.member);
-    const wanted = holder === null ? wantedFirst(hosts, state, disruption.member, ask.priority) : [];
+    const holder = lockInReplicaSet(deps, metadata.namespace, state, disruption.member);
+    const wanted = holder === null ? higherPriorityTask(hosts, state, disruption.member, ask.priority) : [];
     const question = JSON.stringify(ask);
     if ((holder === null && wanted.length === 0) || asked.has(question)) continue;
     asked.add(question);
     const answer = await deps.maintenance.mayTake(ask);
     if (answer.kind === 'granted') continue;
-    // What waits has nothing yet: only what the maintenance service says tells whether it is in the way.
+    // A pending task holds no lock; only the availability check shows whether it blocks.
     const held = holder ?? wanted.find(({ task }) => isFor(answer.refusal, task));
     if (held === undefined || told.has(held.task)) continue;
     told.add(held.task);
@@ -61,16 +57,16 @@ async function whileOff(
   const { disabled, switched } = await maintenance.switchState();
   if (!disabled) return [];
   const who = switched === undefined || switched.by === '' ? '' : ` by ${switched.by}`;
-  const detail = `from step ${step} on: maintenance is switched off${who}, and nothing new is granted: belay maintenance switch on`;
+  const detail = `from step ${step} on: maintenance is switched off${who}; to resume: belay maintenance switch on`;
   return [{ on: 'MaintenanceGrant', detail }];
 }
 
-/** Its host may be waited for because of something else there. */
+/** A task may want the host because of another member. */
 const isFor = ({ by }: Refusal, task: string): boolean =>
   by.some((b) => b.kind === 'pending' && b.task === task);
 
-/** The lock on a member, or else on another of its set, which can spare no second one. Null: nobody holds any of them. */
-function heldBeside(
+/** The lock on this member or another of its replica set, or null. */
+function lockInReplicaSet(
   { maintenance }: Pick<ApiDeps, 'maintenance'>,
   namespace: string,
   state: State,
@@ -85,11 +81,8 @@ function heldBeside(
   return null;
 }
 
-/**
- * C3.1: who waits for a member, or for another of its set, and is more urgent than this: that one is to have it first, and the set can
- * spare no second one meanwhile.
- */
-function wantedFirst(
+/** A pending task of higher priority for this member or another of its replica set. */
+function higherPriorityTask(
   hosts: readonly HostView[],
   state: State,
   name: string,
@@ -100,12 +93,12 @@ function wantedFirst(
     const first = waiting.find((w) => w.priority < priority && !w.stale && w.owner !== ENGINE_OWNER);
     if (first === undefined) return [];
     const { task, owner } = first;
-    const text = `${member} on host ${host} is wanted by the more urgent task ${task} of ${owner}, which waits too`;
+    const text = `${member} on host ${host} is requested by the higher-priority task ${task} of ${owner}`;
     return [{ task, text }];
   });
 }
 
-/** The member first; none where it is not there yet, and neither is a lock on it. */
+/** The member, then its peers. Empty if the member does not exist yet. */
 function withItsSet(state: State, name: string): readonly MemberState[] {
   const own = memberOf(state, name);
   if (own === null) return [];

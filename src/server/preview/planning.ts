@@ -1,4 +1,4 @@
-/** `?dryRun=plan`: the production planner over a reading of now, nothing written. */
+/** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { StoredObject } from '../../engine/store.ts';
 import { type Foreseen, foresee, operationWait, type State } from '../../mongodb/plan/index.ts';
@@ -10,7 +10,7 @@ import { waitsForLocks } from './planLocks.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** What would happen if this document were applied. */
+/** Previews applying a document. */
 export async function planDocument(
   deps: ApiDeps,
   applied: Applied,
@@ -60,7 +60,7 @@ export async function planDocument(
   return { ...base, generation: { from, to }, ...(await previewOf(deps, object, current, to)) };
 }
 
-/** What would happen if this operation were asked for now. */
+/** Previews an operation. */
 export async function planOperation(deps: ApiDeps, { operation, cluster }: AdmittedOperation): Promise<Json> {
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
   const request = {
@@ -84,13 +84,17 @@ export async function planOperation(deps: ApiDeps, { operation, cluster }: Admit
     generation: { from: null, to: 1 },
     changes: [],
     warnings: [],
-    // What is in the way of the cluster now is nothing that this one, which has not begun, could be told of.
-    ...(await told(deps, cluster, state, { ...seen, waits, refusals: why === '' ? seen.refusals : [] })),
+    // The cluster's current blocks do not belong to an operation that has not started.
+    ...(await annotatePlan(deps, cluster, state, {
+      ...seen,
+      waits,
+      refusals: why === '' ? seen.refusals : [],
+    })),
     converges: over?.state === 'Succeeded' && seen.converges,
   };
 }
 
-/** A list of more changes than this is nothing a person reads. */
+/** Keeps the diff readable. */
 const MAX_CHANGES = 50;
 
 async function previewOf(
@@ -102,14 +106,11 @@ async function previewOf(
   const uid = current?.metadata.uid ?? 'new';
   const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
   const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
-  return told(deps, { ...object, metadata }, state, foresee(observed, desired, state, now));
+  return annotatePlan(deps, { ...object, metadata }, state, foresee(observed, desired, state, now));
 }
 
-/**
- * The plan as it is told: with what each step is expected to take, by earlier ones here (null: there is none to judge by), and
- * with the maintenance tasks that would hold it up now.
- */
-async function told(
+/** Adds duration estimates and blocking maintenance tasks. */
+async function annotatePlan(
   deps: ApiDeps,
   cluster: StoredObject,
   state: State,
@@ -122,7 +123,7 @@ async function told(
   return { ...seen, steps, waits: [...seen.waits, ...locks] };
 }
 
-/** All that is kept of one cluster. */
+/** The journal's retention per cluster. */
 const JOURNAL_ROWS = 500;
 
 /** Leaves that differ, with their paths. */

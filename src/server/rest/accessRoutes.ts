@@ -1,4 +1,4 @@
-/** Routes about who gets in and how: connection strings, secrets, tokens, joining hosts. */
+/** Routes for connection strings, secrets, API tokens and join tokens. */
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { DAY, HOUR, SECOND } from '../../base/units.ts';
@@ -8,19 +8,18 @@ import { withNamespace } from '../admission/admission.ts';
 import { applyDocument, getObject } from '../admission/objects.ts';
 import { listSecrets, readSecret, removeSecret } from '../admission/secretDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
-import { authorityRoutes } from './authorityRoutes.ts';
+import { caRoutes } from './caRoutes.ts';
 import { connectionOf } from './connection.ts';
 import { DOCUMENT_TYPES } from './objectRoutes.ts';
 import { presentList } from './present.ts';
 import type { Body, Call, Json, Route } from './routes.ts';
 
-/** How long a join token is good for when nobody says, and at most. */
+/** Default and maximum lifetime of a join token. */
 const JOIN_TOKEN_LIFE = HOUR;
 const JOIN_TOKEN_LIMIT = 30 * DAY;
-/** Longest life of an API token that has an end. */
+/** Maximum lifetime of an expiring API token. */
 const API_TOKEN_LIMIT = 10 * 365 * DAY;
 
-/** A small JSON body, checked and described by one schema. */
 const body = (check: z.ZodType, required = true): Body => ({
   check,
   required,
@@ -35,19 +34,18 @@ const seconds = (limit: number) =>
     .max(limit / SECOND, { error: `must be at most ${limit / DAY} days` })
     .optional();
 
-/** Routes of this file. */
 export const accessRoutes = (deps: ApiDeps, caPem: () => string): readonly Route[] => [
   ...connectionRoutes(deps),
   ...secretRoutes(deps),
   ...tokenRoutes(deps),
   joinRoute(deps),
-  ...authorityRoutes(deps, caPem),
+  ...caRoutes(deps, caPem),
   {
     method: 'GET',
     path: '/api/v1/whoami',
     id: 'whoAmI',
     tag: 'access',
-    summary: 'Name and role of the token',
+    summary: 'Get the name and role of the token',
     role: 'viewer',
     answers: { 200: { description: 'Identity' } },
     handle: (call) => call.identity,
@@ -73,7 +71,7 @@ function connectionRoutes(deps: ApiDeps): readonly Route[] {
       ...base,
       method: 'GET',
       id: 'readConnection',
-      summary: 'How to reach a database, without a user',
+      summary: 'Get a connection string without credentials',
       role: 'viewer',
       handle: (call) => give(call, undefined),
     },
@@ -81,7 +79,7 @@ function connectionRoutes(deps: ApiDeps): readonly Route[] {
       ...base,
       method: 'POST',
       id: 'readConnectionWithPassword',
-      summary: 'How to reach a database as a user, with the password',
+      summary: 'Get a connection string with a user’s password',
       role: 'admin',
       body: body(CONNECTION),
       handle: (call) => give(call, (call.body as z.infer<typeof CONNECTION>).user),
@@ -99,7 +97,7 @@ function secretRoutes(deps: ApiDeps): readonly Route[] {
     method: 'GET',
     path,
     id,
-    summary: 'Names and keys of secrets; values are never given',
+    summary: 'List secrets and their keys, without values',
     answers: { 200: { description: 'Secrets' } },
     handle: async (call) =>
       presentList('Secret', await listSecrets(deps, call.param('ns') || undefined), '0', null),
@@ -112,7 +110,7 @@ function secretRoutes(deps: ApiDeps): readonly Route[] {
       method: 'GET',
       path: `${collection}/{name}`,
       id: 'readSecret',
-      summary: 'Keys of one secret; values are never given',
+      summary: 'Get the keys of a secret, without values',
       answers: { 200: { description: 'Secret' } },
       handle: (call) => readSecret(deps, call.param('ns'), call.param('name')),
     },
@@ -122,9 +120,9 @@ function secretRoutes(deps: ApiDeps): readonly Route[] {
       path: `${collection}/{name}`,
       id: 'replaceSecret',
       role: 'operator',
-      summary: 'Seal the values of a v1 Secret document',
+      summary: 'Create or replace a v1 Secret',
       body: { schema: { type: 'object' }, types: DOCUMENT_TYPES, required: true },
-      answers: { 200: { description: 'Changed, or as it was' }, 201: { description: 'Created' } },
+      answers: { 200: { description: 'Updated or unchanged' }, 201: { description: 'Created' } },
       handle: (call) => putSecret(deps, call),
     },
     {
@@ -161,7 +159,7 @@ async function putSecret(deps: ApiDeps, call: Call): Promise<unknown> {
 
 const NEW_TOKEN = z.strictObject({
   name: z
-    .string({ error: 'is required: who or what the token is for' })
+    .string({ error: 'is required: a name for the token' })
     .min(1, { error: 'must not be empty' })
     .max(253, { error: 'must have at most 253 characters' }),
   role: z.enum(ROLES as readonly ['admin', 'operator', 'viewer'], {
@@ -170,7 +168,6 @@ const NEW_TOKEN = z.strictObject({
   ttlSeconds: seconds(API_TOKEN_LIMIT),
 });
 
-/** API tokens: made, listed without their secrets, taken back. Admins only. */
 function tokenRoutes(deps: ApiDeps): readonly Route[] {
   const base = { tag: 'access', role: 'admin' as const };
   return [
@@ -179,7 +176,7 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       method: 'POST',
       path: '/api/v1/tokens',
       id: 'createToken',
-      summary: 'Make an API token; it is shown this once',
+      summary: 'Create an API token; it is shown only once',
       body: body(NEW_TOKEN),
       answers: { 200: { description: 'id, token, expiresAt' } },
       handle: async (call) => {
@@ -211,13 +208,13 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       method: 'DELETE',
       path: '/api/v1/tokens/{id}',
       id: 'revokeToken',
-      summary: 'Take a token back',
+      summary: 'Revoke a token',
       answers: { 204: { description: 'Gone' } },
       handle: async (call) => {
         const id = call.param('id');
         const known = [...(await deps.tokens.list('api')), ...(await deps.tokens.list('join'))];
         if (!known.some((row) => row.id === id))
-          throw new BelayError('NotFound', `there is no token ${id}`, {
+          throw new BelayError('NotFound', `token ${id} does not exist`, {
             retry: 'never',
             fix: 'see: belay token list',
           });
@@ -233,7 +230,7 @@ const iso = (time: number | null): string | null => (time === null ? null : new 
 const JOIN = z.strictObject({
   host: z
     .string({ error: 'must be the name of a host' })
-    .refine((text) => isDnsName(text), { error: 'must be a DNS name in lower case, as hosts have' })
+    .refine((text) => isDnsName(text), { error: 'must be a lower-case DNS name' })
     .optional(),
   ttlSeconds: seconds(JOIN_TOKEN_LIMIT),
 });
@@ -243,11 +240,11 @@ const joinRoute = (deps: ApiDeps): Route => ({
   path: '/api/v1/join-tokens',
   id: 'createJoinToken',
   tag: 'access',
-  summary: 'Make a one-time token for an agent to join with',
+  summary: 'Create a one-time join token',
   role: 'admin',
   body: body(JOIN, false),
   answers: {
-    200: { description: 'token, expiresAt, urls and caFingerprint: what an agent is started with' },
+    200: { description: 'token, expiresAt, urls and caFingerprint' },
   },
   handle: (call) => {
     const { host = '*', ttlSeconds } = call.body as z.infer<typeof JOIN>;

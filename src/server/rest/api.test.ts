@@ -110,14 +110,14 @@ test('If-Match that does not hold is 412, a stale resourceVersion or uid in the 
   expect(stale.status).toBe(412);
   expect(stale.body).toMatchObject({
     code: 'PreconditionFailed',
-    fix: expect.stringContaining('read it again'),
+    fix: expect.stringContaining('get the latest version'),
   });
   expect((await call('PUT', path, { body: ports(2000), headers: { 'if-match': '*' } })).status).toBe(200);
   const { resourceVersion, uid } = first.body.metadata;
   const old = await call('PUT', path, { body: host('db9', {}, { resourceVersion }) });
   expect(old).toMatchObject({ status: 409, body: { code: 'Conflict' } });
   const other = await call('PUT', path, { body: host('db9', {}, { uid: `${uid}x` }) });
-  expect(other).toMatchObject({ status: 409, body: { detail: expect.stringContaining('another object') } });
+  expect(other).toMatchObject({ status: 409, body: { detail: expect.stringContaining('was recreated') } });
   expect((await call('DELETE', path, { headers: { 'if-match': tag } })).status).toBe(412);
   expect((await call('PATCH', path, { ...patch({}), headers: { 'if-match': tag } })).status).toBe(412);
   const { body } = await call('GET', path);

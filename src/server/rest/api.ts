@@ -1,4 +1,4 @@
-/** The REST API (interfaces, REST) as a fastify app: parsers, failures, hooks, and the table of routes. */
+/** The REST API as a Fastify app. */
 import { randomUUID } from 'node:crypto';
 import type { RequestListener, Server } from 'node:http';
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
@@ -14,13 +14,12 @@ import { openApiDocument } from './openapi.ts';
 import { sendProblem } from './problem.ts';
 import { addRoute, identityOf, type Route } from './routes.ts';
 
-/** Largest request body: documents of people are a thousand times smaller. */
+/** Default request body limit. */
 const BODY_LIMIT = MIB;
 
-/** Makes the HTTP server behind the app: plain HTTP when absent. */
+/** Creates the underlying server; the default is plain HTTP. */
 export type ServerFactory = (handler: RequestListener) => Server;
 
-/** All routes. */
 export function apiRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
   const routes: Route[] = [...accessRoutes(deps, caPem), ...maintenanceRoutes(deps), ...objectRoutes(deps)];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));
@@ -44,7 +43,7 @@ export function buildApi(
   });
   addBodyParsers(app);
   app.setErrorHandler((error, request, reply) => sendProblem(reply, request, error, deps.log));
-  app.setNotFoundHandler((request, reply) => sendProblem(reply, request, nothingThere(request), deps.log));
+  app.setNotFoundHandler((request, reply) => sendProblem(reply, request, routeNotFound(request), deps.log));
   app.addHook('onRequest', async (request, reply) => {
     reply.headers({ 'x-request-id': request.id, 'cache-control': 'no-store' });
   });
@@ -57,14 +56,14 @@ export function buildApi(
   return app;
 }
 
-/** Who changed what. The path only: bodies and queries may hold anything. */
+/** Logs only the path: bodies and queries may contain secrets. */
 function audit(deps: ApiDeps, request: FastifyRequest, status: number): void {
   const { method, id } = request;
   const who = identityOf(request)?.name ?? null;
   deps.log.info('request', { id, who, method, path: request.url.split('?')[0], status });
 }
 
-function nothingThere(request: FastifyRequest): BelayError {
+function routeNotFound(request: FastifyRequest): BelayError {
   const path = request.url.split('?')[0] ?? '';
   const plural = /^\/api\/v1\/(?:namespaces\/[^/]+\/)?([^/]+)/.exec(path)?.[1];
   const known = plural === undefined ? undefined : findKind(plural);
@@ -73,7 +72,7 @@ function nothingThere(request: FastifyRequest): BelayError {
     known === undefined
       ? `kinds: ${kinds}; see /openapi.json`
       : `kind ${known.kind}: /api/v1/namespaces/NAMESPACE/${known.plural}/NAME; see /openapi.json`;
-  return new BelayError('NotFound', `there is nothing at ${request.method} ${path}`, { retry: 'never', fix });
+  return new BelayError('NotFound', `no route for ${request.method} ${path}`, { retry: 'never', fix });
 }
 
 function openRoutes(deps: ApiDeps, description: () => unknown): readonly Route[] {
@@ -84,16 +83,16 @@ function openRoutes(deps: ApiDeps, description: () => unknown): readonly Route[]
       ...base,
       path: '/healthz',
       id: 'health',
-      summary: 'The process lives',
-      answers: { 200: { description: 'It does' } },
+      summary: 'Liveness check',
+      answers: { 200: { description: 'Alive' } },
       handle: () => ({ status: 'ok' }),
     },
     {
       ...base,
       path: '/readyz',
       id: 'ready',
-      summary: 'Store and engine work',
-      answers: { 200: { description: 'They do' }, 503: { description: 'Not yet' } },
+      summary: 'Readiness check',
+      answers: { 200: { description: 'Ready' }, 503: { description: 'Not ready' } },
       handle: async ({ reply }) => {
         const ready = await deps.ready();
         return reply.status(ready ? 200 : 503).send({ status: ready ? 'ok' : 'not ready' });
@@ -103,7 +102,7 @@ function openRoutes(deps: ApiDeps, description: () => unknown): readonly Route[]
       ...base,
       path: '/metrics',
       id: 'metrics',
-      summary: 'Prometheus text',
+      summary: 'Prometheus metrics',
       answers: { 200: { description: 'Metrics' } },
       handle: async ({ reply }) => reply.type('text/plain; version=0.0.4').send(await deps.metrics()),
     },
@@ -111,7 +110,7 @@ function openRoutes(deps: ApiDeps, description: () => unknown): readonly Route[]
       ...base,
       path: '/openapi.json',
       id: 'openApi',
-      summary: 'This description',
+      summary: 'OpenAPI document',
       answers: { 200: { description: 'OpenAPI 3.1' } },
       handle: () => {
         document ??= description();

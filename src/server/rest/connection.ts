@@ -1,4 +1,4 @@
-/** Connection strings. The one place where the API answers with a password, and only when it is asked for by name. */
+/** Connection strings: the only API response that contains a database password. */
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -24,7 +24,7 @@ export interface Connection {
   readonly password?: string;
 }
 
-/** How to reach a cluster; with `user` including that user's password. NotReady until every member has its place. */
+/** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
 export async function connectionOf(
   deps: ApiDeps,
   object: StoredObject,
@@ -32,7 +32,7 @@ export async function connectionOf(
 ): Promise<Connection> {
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const stored = await deps.store.loadState(object.metadata.uid);
-  const state = stored === null ? undefined : withoutStrays(recordOf(stored.value), object.status);
+  const state = stored === null ? undefined : withoutForeignMembers(recordOf(stored.value), object.status);
   const plain = state === undefined ? null : connectionString(state, desired);
   if (state === undefined || plain === null) {
     throw new BelayError('NotReady', `${object.metadata.name} has no address yet`, {
@@ -54,8 +54,8 @@ export async function connectionOf(
   };
 }
 
-/** INI-06: members that show another set's id are listed for nobody, as the last reading told. */
-function withoutStrays(state: State, status: unknown): State {
+/** Omits members that last reported another replica set's id. */
+function withoutForeignMembers(state: State, status: unknown): State {
   const { conditions = [], endpoints = [] } = knownStatus(status) ?? {};
   const split = conditions.some(({ type, reason }) => type === 'Blocked' && reason === 'SplitIdentity');
   if (!split) return state;

@@ -1,20 +1,20 @@
-/** A maintenance task that is gone leaves its events: whoever asks for it by its name is told how and when it ended. */
+/** Uses a deleted maintenance task's events to explain how it ended. */
 import { BelayError } from '../../base/error.ts';
 import type { Store, StoredEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Route } from './routes.ts';
 
-/** Events that are looked through for the end of a task: the newest, of everything. */
-const LOOKED_AT = 1000;
+/** Number of recent events to search. */
+const EVENTS_SEARCHED = 1000;
 const ENDS: ReadonlySet<string> = new Set([
   'MaintenanceExpired',
   'MaintenanceCompleted',
   'MaintenanceDropped',
 ]);
 
-/** The route of one task (`{name}`): `NotFound` of one that there was says how it ended. */
-export const tellingEnds = ({ store }: ApiDeps, route: Route): Route => ({
+/** Adds the task's outcome to the route's `NotFound` error. */
+export const withTaskOutcome = ({ store }: ApiDeps, route: Route): Route => ({
   ...route,
   handle: async (call) => {
     try {
@@ -29,7 +29,7 @@ export const tellingEnds = ({ store }: ApiDeps, route: Route): Route => ({
 });
 
 async function endOf(store: Store, name: string): Promise<StoredEvent | undefined> {
-  const events = await store.events({ namespace: DEFAULT_NAMESPACE, limit: LOOKED_AT });
+  const events = await store.events({ namespace: DEFAULT_NAMESPACE, limit: EVENTS_SEARCHED });
   return events.findLast(
     ({ regarding, reason }) =>
       regarding.kind === 'MaintenanceTask' && regarding.name === name && ENDS.has(reason),
@@ -42,6 +42,6 @@ const ended = (name: string, { at, message }: StoredEvent): BelayError =>
     `Task not found: ${name} has ended at ${new Date(at).toISOString()}: ${message}`,
     {
       retry: 'never',
-      fix: `it holds nothing any more; if it is still needed, ask again: belay maintenance create; what happened: belay events maintenancetask ${name}`,
+      fix: `its locks are released; to request them again: belay maintenance create; history: belay events maintenancetask ${name}`,
     },
   );

@@ -64,15 +64,15 @@ test('C1.5 what is named twice, and a topology that is not there, are refused wi
   const problems = async (body: unknown) => (await api.call('POST', TASKS, { body })).body.errors;
   expect(await problems({ hosts: ['y1', 'y2', 'y1'], nodes: ['2', '3', '3'], topology: 'ydb' })).toEqual([
     { path: 'hosts.2', message: 'host y1 is named twice' },
-    { path: 'nodes.0', message: 'node ydb/2 is on host y2, which is asked for as well' },
+    { path: 'nodes.0', message: 'node ydb/2 is on host y2, which is also requested' },
     { path: 'nodes.2', message: 'node ydb/3 is named twice' },
   ]);
   expect(await problems({ hosts: ['y1'], topology: 'nope' })).toEqual([
-    { path: 'topology', message: 'there is no topology nope' },
+    { path: 'topology', message: 'topology nope does not exist' },
   ]);
   const groups = [{ actions: [{ scope: { host: 'db9' } }] }];
   expect(await problems({ topology: 'ydb', groups })).toEqual([
-    { path: 'groups.0.actions.0.scope', message: 'host db9 carries nothing of topology ydb' },
+    { path: 'groups.0.actions.0.scope', message: 'host db9 has no node of topology ydb' },
   ]);
   expect((await api.call('GET', TASKS)).body.items).toEqual([]);
 });
@@ -86,7 +86,9 @@ test('C1.5 a document that can never be granted is warned of, shown as refused, 
     spec: { groups: [{ actions: [{ scope: { host: 'nowhere' } }] }] },
   };
   const applied = await api.call('POST', '/api/v1/apply', { body: document });
-  expect(applied.text).toContain('can never be granted as things are: there is no host nowhere');
+  expect(applied.text).toContain(
+    'can never be granted in the current configuration: there is no host nowhere',
+  );
   await api.clock.advance(60_000);
   expect((await api.call('GET', `${TASKS}/doc`)).body).toMatchObject({
     code: 'Invalid',
@@ -442,8 +444,7 @@ test('C1.5 C6.4 S13 nobody but an admin asks in the name of somebody else, over 
     metadata: { name: 'forged' },
     spec: { owner: 'boss', mode: 'force', groups: [{ actions: [{ scope: { host: 'y5' } }] }] },
   };
-  const message =
-    'must be the operator, who asks: only admins ask for others; leave it out, or have an admin ask';
+  const message = 'must be the operator or omitted: only admins can set another owner';
   const path = '/api/v1/maintenancetasks/forged';
   for (const [method, url] of [
     ['POST', '/api/v1/apply'],

@@ -1,13 +1,13 @@
-/** Routes of maintenance: tasks, what they would do, nodes and hosts, and the health of topologies. */
+/** Routes for maintenance tasks, nodes, hosts and topology health. */
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { memberIds, ORIGINAL, type TaskReply } from '../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
 import { parseDuration, type TopologyHealth, topologyHealthSchema } from '../../model/index.ts';
-import { refuseUnfit } from '../admission/maintenanceRequest.ts';
+import { validateTaskRequest } from '../admission/maintenanceRequest.ts';
 import type { ApiDeps } from '../deps.ts';
-import { carriedBy } from './carried.ts';
-import { tellingEnds } from './endedTask.ts';
+import { affectedMembers } from './affectedMembers.ts';
+import { withTaskOutcome } from './endedTask.ts';
 import {
   COMPLETE,
   EXTEND,
@@ -20,9 +20,9 @@ import {
   taskFrom,
   taskJson,
   throwUnlessDone,
-} from './maintenanceWords.ts';
+} from './maintenanceSchemas.ts';
 import type { Body, Call, Json, Parameter, Route } from './routes.ts';
-import { noteHealth } from './topologyHealth.ts';
+import { recordHealth } from './topologyHealth.ts';
 
 const body = (check: z.ZodType): Body => ({
   check,
@@ -42,16 +42,14 @@ const TASKS = '/api/v1/maintenance/tasks';
 const ONE = `${TASKS}/{name}`;
 const TAG = 'maintenance';
 
-/** Routes of this file. */
 export const maintenanceRoutes = (deps: ApiDeps): readonly Route[] => [
   ...[...taskRoutes(deps), ...taskChanges(deps)].map((route) =>
-    route.path.startsWith(ONE) ? tellingEnds(deps, route) : route,
+    route.path.startsWith(ONE) ? withTaskOutcome(deps, route) : route,
   ),
-  ...lookRoutes(deps),
+  ...inventoryRoutes(deps),
   healthRoute(deps),
 ];
 
-/** Who calls, for the record. */
 const nameOf = (call: Call): string => call.identity?.name ?? '';
 
 /** Whether new grants are switched off, and who switched last. */
@@ -65,11 +63,11 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
   const make = async (call: Call, dryRun: boolean): Promise<Json> => {
     const request = call.body as TaskRequest;
     const spec = taskFrom(request, nameOf(call), dryRun);
-    await refuseUnfit(deps.maintenance, request, spec, call.identity);
+    await validateTaskRequest(deps.maintenance, request, spec, call.identity);
     const options = { evenOff: dryRun, ...(request.compat === true ? { compat: ORIGINAL } : {}) };
     const reply = await deps.maintenance.create(spec, request.topology, options);
     throwUnlessDone(reply.status, reply.issues);
-    return told(deps.maintenance, reply, request.topology);
+    return taskResponse(deps.maintenance, reply, request.topology);
   };
   return [
     {
@@ -77,10 +75,10 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       path: TASKS,
       id: 'createMaintenance',
       tag: TAG,
-      summary: 'Ask for hosts, nodes or disks to be taken out of service; what cannot be granted now waits',
+      summary: 'Request locks on hosts, nodes or disks',
       role: 'operator',
       body: body(TASK),
-      answers: { 201: { description: 'The task, with what was granted and what waits for what' } },
+      answers: { 201: { description: 'The task with its granted and pending actions' } },
       handle: async (call) => call.reply.status(201).send(await make(call, false)),
     },
     {
@@ -88,11 +86,11 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       path: '/api/v1/maintenance/explain',
       id: 'explainMaintenance',
       tag: TAG,
-      summary: 'What a task would be given now, and what stands in the way of the rest; nothing changes',
+      summary: 'Preview which actions would be granted',
       role: 'viewer',
       body: body(TASK),
       answers: {
-        200: { description: 'The task as it would be, and whether new grants are switched off (`switch`)' },
+        200: { description: 'The previewed task and the maintenance `switch`' },
       },
       handle: async (call) => ({ ...(await make(call, true)), switch: await switchJson(deps.maintenance) }),
     },
@@ -101,25 +99,24 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       path: TASKS,
       id: 'listMaintenance',
       tag: TAG,
-      summary: 'Tasks that hold or wait for something',
+      summary: 'List active tasks',
       role: 'viewer',
-      parameters: [
-        query('owner', 'Only this owner’s'),
-        query('all', 'true: also what the control plane itself holds and waits for (with holder)'),
-      ],
+      parameters: [query('owner', 'Filter by owner'), query('all', 'Include the control plane’s own tasks')],
       answers: { 200: { description: 'Tasks' } },
       handle: async (call) => {
         const holds = call.query['all'] === 'true';
         const uids = await deps.maintenance.list(call.query['owner'] ?? '', { holds });
         const replies = await Promise.all(uids.map((uid) => deps.maintenance.get(uid)));
         const there = replies.filter((reply) => reply.entry !== null);
-        // All hosts are looked at once for all tasks, and only if a task is about one.
+        // Load the hosts lazily, once for all tasks.
         let looked: Promise<readonly HostView[]> | null = null;
         const hosts = (): Promise<readonly HostView[]> => {
           looked ??= deps.maintenance.hosts();
           return looked;
         };
-        const items = await Promise.all(there.map((r) => told(deps.maintenance, r, undefined, hosts)));
+        const items = await Promise.all(
+          there.map((r) => taskResponse(deps.maintenance, r, undefined, hosts)),
+        );
         return { items };
       },
     },
@@ -128,7 +125,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       path: ONE,
       id: 'readMaintenance',
       tag: TAG,
-      summary: 'One task; nothing is tried',
+      summary: 'Get a task',
       role: 'viewer',
       answers: { 200: { description: 'The task' } },
       handle: async (call) => answer(deps.maintenance, await deps.maintenance.get(call.param('name'))),
@@ -144,7 +141,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       ...base,
       path: `${ONE}/refresh`,
       id: 'refreshMaintenance',
-      summary: 'Try what waits again',
+      summary: 'Retry pending actions',
       answers: { 200: { description: 'The task' } },
       handle: async (call) => answer(maintenance, await maintenance.refresh(call.param('name'))),
     },
@@ -152,16 +149,16 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       ...base,
       path: `${ONE}/complete`,
       id: 'completeMaintenance',
-      summary: 'Give granted actions back before their deadline: all that are named, or none',
+      summary: 'Release the given locks atomically',
       body: body(COMPLETE),
-      answers: { 200: { description: 'What was completed, and whether anything is left' } },
+      answers: { 200: { description: 'The completed actions, and whether any remain' } },
       handle: (call) => complete(maintenance, call),
     },
     {
       ...base,
       path: `${ONE}/extend`,
       id: 'extendMaintenance',
-      summary: 'Hold granted actions longer than they were asked for: all that are named, or none',
+      summary: 'Extend the given locks atomically',
       body: body(EXTEND),
       answers: { 200: { description: 'The task' } },
       handle: (call) => extend(maintenance, call),
@@ -170,21 +167,21 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       ...base,
       path: `${ONE}/withdraw`,
       id: 'withdrawMaintenance',
-      summary: 'Want nothing more of what waits; what is held stays held',
-      answers: { 200: { description: 'What is left of the task; null: nothing' } },
+      summary: 'Cancel pending actions and keep granted locks',
+      answers: { 200: { description: 'The remaining task, or null' } },
       handle: async (call) => {
         const reply = await maintenance.withdraw(call.param('name'), nameOf(call));
         throwUnlessDone(reply.status, reply.issues);
-        return { task: reply.entry === null ? null : await told(maintenance, reply) };
+        return { task: reply.entry === null ? null : await taskResponse(maintenance, reply) };
       },
     },
     {
       ...base,
       path: `${ONE}/progress`,
       id: 'progressMaintenance',
-      summary: 'How far a drain is',
+      summary: 'Report drain progress',
       body: body(PROGRESS),
-      answers: { 204: { description: 'Noted' } },
+      answers: { 204: { description: 'HealthReceipt' } },
       handle: async (call) => {
         const { id, percent } = call.body as z.infer<typeof PROGRESS>;
         await maintenance.progress(id, percent);
@@ -196,8 +193,8 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       method: 'DELETE',
       path: ONE,
       id: 'dropMaintenance',
-      summary: 'Give everything back and want nothing any more',
-      answers: { 204: { description: 'It is gone' } },
+      summary: 'Delete the task and release its locks',
+      answers: { 204: { description: 'Deleted' } },
       handle: async (call) => {
         const { status, issues } = await maintenance.drop(call.param('name'), {}, nameOf(call));
         throwUnlessDone(status, issues);
@@ -210,9 +207,9 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       path: '/api/v1/maintenance/switch',
       id: 'switchMaintenance',
       role: 'admin',
-      summary: 'Switch new grants off or on; what is held stays held',
+      summary: 'Switch new grants off or on; existing locks are kept',
       body: body(SWITCH),
-      answers: { 200: { description: 'As it is now' } },
+      answers: { 200: { description: 'The new setting' } },
       handle: async (call) => {
         const { disabled } = call.body as z.infer<typeof SWITCH>;
         await maintenance.setDisabled(disabled, nameOf(call));
@@ -226,28 +223,28 @@ async function complete(maintenance: MaintenanceService, call: Call): Promise<Js
   const uid = call.param('name');
   const reply = await maintenance.get(uid);
   throwUnlessDone(reply.status, reply.issues);
-  const wanted = chosen(reply, call.body as z.infer<typeof COMPLETE>);
+  const wanted = selectedActions(reply, call.body as z.infer<typeof COMPLETE>);
   if (wanted.length === 0)
-    throw new BelayError('Invalid', `task ${uid} holds nothing, so there is nothing to give back`, {
+    throw new BelayError('Invalid', `task ${uid} has no locks to release`, {
       retry: 'never',
-      fix: `to want nothing any more: belay maintenance drop ${uid}`,
+      fix: `to delete it: belay maintenance drop ${uid}`,
     });
   const done = await maintenance.complete(wanted, nameOf(call));
   throwUnlessDone(done.status, done.issues);
   const left = await maintenance.get(uid);
   return {
     completed: done.actions.map(({ id }) => id),
-    task: left.entry === null ? null : await told(maintenance, left),
+    task: left.entry === null ? null : await taskResponse(maintenance, left),
   };
 }
 
-/** Identities of the granted actions that a request names, each once; `NotFound` for one the task does not hold. */
-function chosen(
+/** The distinct ids of the selected granted actions. Throws `NotFound` for any other. */
+function selectedActions(
   reply: TaskReply,
   { ids = [], hosts = [], all }: z.infer<typeof COMPLETE>,
 ): readonly string[] {
   const { uid } = reply;
-  const fix = `see what it holds: belay maintenance get ${uid}`;
+  const fix = `list its locks: belay maintenance get ${uid}`;
   const held = reply.groups.flat().filter((view) => view.id !== null);
   const onHosts = hosts.map((host) => {
     const view = held.find(({ action: { scope } }) => scope.kind === 'host' && scope.host === host);
@@ -264,15 +261,15 @@ function chosen(
   return [...new Set(all ? held.flatMap((view) => view.id ?? []) : [...ids, ...onHosts])];
 }
 
-/** How long a lock is needed only its owner knows; everybody may give one back, and nobody keeps what is another's. */
-function refuseOthers({ identity }: Call, { uid, entry }: TaskReply): void {
+/** Any operator can release a lock, but only its owner or an admin can extend it. */
+function requireOwner({ identity }: Call, { uid, entry }: TaskReply): void {
   if (identity === null || identity.role === 'admin' || entry?.owner === identity.name) return;
   throw new BelayError(
     'Forbidden',
-    `task ${uid} is of ${entry?.owner}: only they, or an admin, hold it longer`,
+    `task ${uid} belongs to ${entry?.owner}; only its owner or an admin can extend it`,
     {
       retry: 'never',
-      fix: 'ask them, or an admin',
+      fix: 'use the owner’s token or an admin token',
     },
   );
 }
@@ -281,35 +278,35 @@ async function extend(maintenance: MaintenanceService, call: Call): Promise<Json
   const uid = call.param('name');
   const asked = call.body as z.infer<typeof EXTEND>;
   const parsed = parseDuration(asked.duration);
-  // Checked with the body: it is a duration within bounds.
+  // Already validated by the body schema.
   const needed = parsed.ok ? parsed.value : 0;
   const before = await maintenance.get(uid);
   throwUnlessDone(before.status, before.issues);
-  refuseOthers(call, before);
+  requireOwner(call, before);
   const gone = (what: string): BelayError =>
-    new BelayError('NotFound', `task ${uid} does not hold ${what} any more`, {
+    new BelayError('NotFound', `task ${uid} no longer holds ${what}`, {
       retry: 'never',
-      fix: `ask for it again: belay maintenance create`,
+      fix: 'request it again: belay maintenance create',
     });
-  const ids = chosen(before, asked);
+  const ids = selectedActions(before, asked);
   if (ids.length === 0)
-    throw new BelayError('Invalid', `task ${uid} holds nothing that could be held longer`, {
+    throw new BelayError('Invalid', `task ${uid} has no locks to extend`, {
       retry: 'never',
-      fix: `see what it waits for: belay maintenance get ${uid}`,
+      fix: `list its pending actions: belay maintenance get ${uid}`,
     });
   if ((await maintenance.extend(ids, needed)) !== 'SUCCESS') throw gone(ids.join(', '));
   return answer(maintenance, await maintenance.get(uid));
 }
 
-function lookRoutes(deps: ApiDeps): readonly Route[] {
+function inventoryRoutes(deps: ApiDeps): readonly Route[] {
   const base = { method: 'GET' as const, tag: TAG, role: 'viewer' as const };
   return [
     {
       ...base,
       path: '/api/v1/maintenance/nodes',
       id: 'listMaintenanceNodes',
-      summary: 'Members and nodes with state, holder and deadline',
-      parameters: [query('cluster', 'Only those of this topology, or of this database (NAMESPACE/NAME)')],
+      summary: 'List members and nodes with their state and locks',
+      parameters: [query('cluster', 'Filter by topology or database (NAMESPACE/NAME)')],
       answers: { 200: { description: 'Nodes' } },
       handle: async (call) => {
         const nodes = await deps.maintenance.nodes(call.query['cluster']);
@@ -323,15 +320,15 @@ function lookRoutes(deps: ApiDeps): readonly Route[] {
       ...base,
       path: '/api/v1/maintenance/switch',
       id: 'readMaintenanceSwitch',
-      summary: 'Whether new grants are switched off, since when and by whom',
-      answers: { 200: { description: 'As it is' } },
+      summary: 'Get the maintenance switch',
+      answers: { 200: { description: 'The setting, and who changed it when' } },
       handle: () => switchJson(deps.maintenance),
     },
     {
       ...base,
       path: '/api/v1/maintenance/hosts',
       id: 'listMaintenanceHosts',
-      summary: 'Hosts with everything on them, holders, waiting tasks and warnings',
+      summary: 'List hosts with their nodes, locks, pending tasks and warnings',
       answers: { 200: { description: 'Hosts' } },
       handle: async () => {
         const hosts = await deps.maintenance.hosts();
@@ -343,21 +340,21 @@ function lookRoutes(deps: ApiDeps): readonly Route[] {
 
 // ── topologies ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Health that somebody observes is pushed here; what is not named stays as it was told last. */
+/** Accepts health reports from an external monitor. */
 function healthRoute(deps: ApiDeps): Route {
-  // One after the other: pushes that come at once need not get into each other's way.
+  // Serialize reports to avoid write conflicts.
   let turn: Promise<unknown> = Promise.resolve();
   return {
     method: 'POST',
     path: '/api/v1/topologies/{name}/health',
     id: 'pushTopologyHealth',
     tag: 'Topology',
-    summary: 'Tell the health of nodes, disks and virtual disks of a topology',
+    summary: 'Report the health of a topology’s nodes, disks and virtual disks',
     role: 'operator',
     body: body(topologyHealthSchema),
-    answers: { 200: { description: 'When it was noted, and of how many nodes something is told' } },
+    answers: { 200: { description: 'The report time and the number of nodes with health data' } },
     handle: (call) => {
-      const noted = turn.then(() => noteHealth(deps, call.param('name'), call.body as TopologyHealth));
+      const noted = turn.then(() => recordHealth(deps, call.param('name'), call.body as TopologyHealth));
       turn = noted.catch(() => undefined);
       return noted;
     },
@@ -368,11 +365,11 @@ function healthRoute(deps: ApiDeps): Route {
 
 async function answer(maintenance: MaintenanceService, reply: TaskReply): Promise<Json> {
   throwUnlessDone(reply.status, reply.issues);
-  return told(maintenance, reply);
+  return taskResponse(maintenance, reply);
 }
 
-/** A task with what is on its hosts. */
-async function told(
+/** A task with the members on its hosts. */
+async function taskResponse(
   maintenance: MaintenanceService,
   reply: TaskReply,
   topology?: string,
@@ -380,7 +377,7 @@ async function told(
 ): Promise<Json> {
   const of = topology ?? maintenance.topologyOf(reply);
   const scopes = reply.groups.flat().map(({ action }) => action.scope);
-  // Of a topology's nodes nobody leads anything.
+  // Topology nodes have no primaries.
   const asksHosts = scopes.some(({ kind }) => kind === 'host' || (kind === 'node' && of === undefined));
-  return taskJson(reply, of, carriedBy(asksHosts ? await hosts() : []));
+  return taskJson(reply, of, affectedMembers(asksHosts ? await hosts() : []));
 }

@@ -1,4 +1,4 @@
-/** What the routes of objects do. Thin: admission and the store decide, this file speaks HTTP. */
+/** HTTP handlers for objects. */
 import { BelayError } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../model/index.ts';
@@ -17,13 +17,12 @@ import { presentEvent, presentHost, presentList, presentObject, presentTopology 
 import { type Call, dryRunOf, flag, type Json, limitOf } from './routes.ts';
 import { streamEvents, streamWatch } from './stream.ts';
 
-/** Key of the object in a request's path. */
 export function keyOfCall(call: Call, info: KindInfo): ObjectKey {
   const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns');
   return { kind: info.kind, namespace, name: call.param('name') };
 }
 
-/** An object as the API gives it; a host with what its agent says now, a topology with how old its health is now. */
+/** Adds live status to Hosts and Topologies. */
 export function view(deps: ApiDeps, object: StoredObject): Json {
   const { name } = object.metadata;
   if (object.kind === 'Host') {
@@ -48,7 +47,7 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
       labelSelector,
       since: sinceOf(call),
       present: (object) => view(deps, object),
-      ...(kind === 'Host' ? { nudges: (look) => hostNudges(deps, look) } : {}),
+      ...(kind === 'Host' ? { liveUpdates: (look) => hostUpdates(deps, look) } : {}),
     });
     return call.reply;
   }
@@ -58,7 +57,7 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
     ...(namespace === undefined ? {} : { namespace }),
     ...(labelSelector === undefined ? {} : { labelSelector }),
     ...(next === undefined ? {} : { continue: next }),
-    // One object of many: the page's limit must not cut it off.
+    // The page limit must not hide an object selected by name.
     ...(name === undefined ? { limit } : {}),
   });
   const items = name === undefined ? page.items : page.items.filter((o) => o.metadata.name === name);
@@ -70,12 +69,12 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
   );
 }
 
-const hostNudges = (deps: ApiDeps, look: (name: string) => void): (() => void) =>
+const hostUpdates = (deps: ApiDeps, look: (name: string) => void): (() => void) =>
   both(
     deps.agents.onChange((change) => {
       if (change.kind === 'host') look(change.host);
     }),
-    heldNudges(deps, look),
+    lockUpdates(deps, look),
   );
 
 const both = (one: () => void, other: () => void) => (): void => {
@@ -83,8 +82,8 @@ const both = (one: () => void, other: () => void) => (): void => {
   other();
 };
 
-/** Hosts that a task has taken or given back. */
-function heldNudges({ maintenance }: ApiDeps, look: (name: string) => void): () => void {
+/** Notifies when a host is locked or released. */
+function lockUpdates({ maintenance }: ApiDeps, look: (name: string) => void): () => void {
   const heldNow = (): ReadonlyMap<string, string> =>
     new Map([...maintenance.heldHosts()].map(([host, { task, until }]) => [host, `${task} ${until}`]));
   let before = heldNow();
@@ -103,7 +102,7 @@ function nameSelector(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   const name = /^metadata\.name==?([^,=!]+)$/.exec(text)?.[1];
   if (name !== undefined) return name;
-  throw new BelayError('InvalidSelector', `field selector '${text}' is not understood`, {
+  throw new BelayError('InvalidSelector', `unsupported field selector '${text}'`, {
     retry: 'never',
     fix: 'only metadata.name=NAME can be selected',
   });
@@ -114,7 +113,7 @@ export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
   const object = await getObject(deps, keyOfCall(call, info));
   const tag = object.metadata.resourceVersion;
   call.reply.header('etag', `"${tag}"`);
-  // What a host reports is not part of its version, so it cannot be called unchanged.
+  // A Host's live status is not covered by its resourceVersion.
   if (info.kind !== 'Host' && etag(call.header('if-none-match')) === tag)
     return call.reply.status(304).send();
   return view(deps, object);
@@ -124,7 +123,6 @@ export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
 export const etag = (text: string | undefined): string | undefined =>
   text?.trim().replace(/^(W\/)?"|"$/g, '');
 
-/** Create or replace. */
 export async function store(
   deps: ApiDeps,
   call: Call,
@@ -145,7 +143,6 @@ export async function store(
   return answer(call, applied, mode !== null);
 }
 
-/** Merge patch. */
 export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
   const mode = dryRunOf(call);
   const key = keyOfCall(call, info);
@@ -163,18 +160,18 @@ export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<
 function answer(call: Call, applied: Applied, dry: boolean): unknown {
   const { object, outcome, warnings } = applied;
   if (object === null)
-    throw new BelayError('Malformed', 'the document is of another kind', { retry: 'never' });
+    throw new BelayError('Malformed', 'the document’s kind does not match the path', { retry: 'never' });
   if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   for (const { path, message } of warnings)
     call.reply.header('warning', warningHeader(`${path}: ${message}`));
   return call.reply.status(outcome === 'created' && !dry ? 201 : 200).send(presentObject(object));
 }
 
-/** RFC 7234's form, as kubectl prints it; headers hold no other characters than these. */
+/** An RFC 7234 warning, restricted to characters valid in headers. */
 const warningHeader = (text: string): string =>
   `299 belay "${text.replace(/[^\x20-\x7e]/g, '?').replace(/["\\]/g, '\\$&')}"`;
 
-/** The document of a request body must be about the object of its path. */
+/** The body must match the object in the path. */
 function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
   const document = withNamespace(call.body, namespace);
   const kind = (document as { readonly kind?: unknown } | null)?.kind;
@@ -187,7 +184,7 @@ function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
   const about = otherKind ? kind : `${info.kind} ${key?.namespace}/${key?.name}`;
   throw new BelayError(
     'Malformed',
-    `the document is about ${about}, the path about ${path.kind} ${path.namespace}/${path.name || '…'}`,
+    `the document (${about}) does not match the path (${path.kind} ${path.namespace}/${path.name || '…'})`,
     { retry: 'never', fix: 'send it to its own path, or to /api/v1/apply' },
   );
 }
@@ -223,7 +220,7 @@ export async function listEvents(
   return presentList('Event', items.map(presentEvent), String(newest), null);
 }
 
-/** A document of any kind: what became of it, or the plan. */
+/** Applies or previews a document of any kind. */
 export async function apply(deps: ApiDeps, call: Call): Promise<unknown> {
   const namespace = call.query['namespace'] ?? DEFAULT_NAMESPACE;
   const mode = dryRunOf(call);

@@ -1,4 +1,4 @@
-/** Routes of objects: the same for every kind of the language, one row per kind and verb. */
+/** The routes that all kinds share. */
 import { MIB } from '../../base/units.ts';
 import { KINDS, type KindInfo } from '../../model/index.ts';
 import { getObject } from '../admission/objects.ts';
@@ -16,7 +16,7 @@ import {
   view,
 } from './objectHandlers.ts';
 import { ref } from './openapi.ts';
-import { askForOperation, cancelOperation } from './operationHandlers.ts';
+import { cancelOperation, createOperation } from './operationHandlers.ts';
 import { type Json, limitOf, PAGE_LIMIT, type Parameter, type Route } from './routes.ts';
 
 const query = (name: string, description: string, schema: Json = { type: 'string' }): Parameter => ({
@@ -32,33 +32,28 @@ const header = (name: string, description: string): Parameter => ({
   schema: { type: 'string' },
 });
 
-const LIMIT = query('limit', 'Most items of a page', { type: 'integer', minimum: 1, maximum: PAGE_LIMIT });
+const LIMIT = query('limit', 'Maximum items per page', { type: 'integer', minimum: 1, maximum: PAGE_LIMIT });
 const WATCH = [
-  query('watch', 'true: changes as server-sent events instead of a list', { type: 'boolean' }),
-  query('resourceVersion', 'Watch from here on; the header Last-Event-ID does the same'),
+  query('watch', 'Stream changes as server-sent events', { type: 'boolean' }),
+  query('resourceVersion', 'Version to resume a watch from, like the Last-Event-ID header'),
 ];
 const LIST = [
   LIMIT,
-  query('continue', 'Where the next page begins, as the last one said'),
-  query('labelSelector', 'Equality and set selectors as Kubernetes has them'),
+  query('continue', 'Continuation token from the previous page'),
+  query('labelSelector', 'Kubernetes label selector'),
   query('fieldSelector', 'metadata.name=NAME: only this object'),
   ...WATCH,
 ];
-const DRY_RUN = query('dryRun', 'validate: check only; plan: every step it would take; nothing is written', {
+const DRY_RUN = query('dryRun', 'Write nothing. validate: check the request; plan: also list the steps', {
   type: 'string',
   enum: ['validate', 'plan'],
 });
-const IF_MATCH = header(
-  'If-Match',
-  'resourceVersion the change is based on, or * for any object that is there',
-);
-/** Types documents may be sent in. */
+const IF_MATCH = header('If-Match', 'Required resourceVersion, or * for any existing object');
 export const DOCUMENT_TYPES = ['application/json', 'application/yaml'];
 
-/** A thousand nodes with ninety virtual disks each are two megabytes; no stored value is larger than four. */
+/** 1,000 nodes with 90 virtual disks each take 2 MB; the store accepts 4 MB. */
 const TOPOLOGY_LIMIT = 5 * MIB;
 
-/** Routes of all kinds. */
 export const objectRoutes = (deps: ApiDeps): readonly Route[] => [
   applyRoute(deps),
   ...KINDS.flatMap((info) => (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info))),
@@ -71,11 +66,11 @@ const applyRoute = (deps: ApiDeps): Route => ({
   path: '/api/v1/apply',
   id: 'apply',
   tag: 'documents',
-  summary: 'Create or change what a document of any accepted API version asks for',
+  summary: 'Create or update an object of any supported API version',
   role: 'operator',
-  parameters: [query('namespace', 'Namespace of documents that name none'), DRY_RUN],
+  parameters: [query('namespace', 'Default namespace'), DRY_RUN],
   body: { schema: { type: 'object' }, types: DOCUMENT_TYPES, required: true },
-  answers: { 200: { description: 'What became of it: created, configured or unchanged; or the plan' } },
+  answers: { 200: { description: 'The outcome (created, configured or unchanged), or the plan' } },
   handle: (call) => apply(deps, call),
 });
 
@@ -89,7 +84,7 @@ function kindRoutes(deps: ApiDeps, info: KindInfo): readonly Route[] {
     listRoute(deps, info, all, 'All'),
     listRoute(deps, info, collection, ''),
     ...oneRoutes(deps, info, `${collection}/{name}`, ''),
-    // Cluster-wide kinds have no namespace; the path with one is served too, so that all kinds can be asked for alike.
+    // Cluster-scoped kinds are also served under a namespace, for uniform clients.
     ...(info.scope === 'cluster' ? oneRoutes(deps, info, `${all}/{name}`, 'ByName') : []),
   ];
   if (info.kind === 'Operation') return [...routes, ...operationRoutes(deps, info)];
@@ -99,13 +94,13 @@ function kindRoutes(deps: ApiDeps, info: KindInfo): readonly Route[] {
     path: collection,
     id: `create${kind}`,
     tag: kind,
-    summary: `Create a ${kind}; one that exists already is refused`,
+    summary: `Create a ${kind}`,
     role: 'operator',
     parameters: [DRY_RUN],
     body: { schema: ref(kind), types: DOCUMENT_TYPES, required: true },
     answers: {
       201: { description: 'Created', schema: ref(kind) },
-      200: { description: 'What a dry run found' },
+      200: { description: 'Dry-run result' },
     },
     handle: (call) => store(deps, call, info, { absent: 'create' }),
   };
@@ -134,8 +129,8 @@ function oneRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string):
     method: 'GET',
     path,
     id: `read${kind}${suffix}`,
-    summary: `One ${kind}; its resourceVersion is the ETag`,
-    parameters: [header('If-None-Match', 'ETag that is known already: answers 304 when it still holds')],
+    summary: `Get a ${kind}; its resourceVersion is the ETag`,
+    parameters: [header('If-None-Match', 'Return 304 if this ETag is current')],
     answers: { 200: { description: kind, schema: ref(kind) }, 304: { description: 'Unchanged' } },
     handle: (call) => read(deps, call, info),
   };
@@ -144,7 +139,7 @@ function oneRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string):
     method: 'GET',
     path: `${path}/status`,
     id: `read${kind}Status${suffix}`,
-    summary: `Status of one ${kind}`,
+    summary: `Get the status of a ${kind}`,
     answers: { 200: { description: 'Status' } },
     handle: async (call) => view(deps, await getObject(deps, keyOfCall(call, info)))['status'] ?? {},
   };
@@ -153,7 +148,7 @@ function oneRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string):
     method: 'GET',
     path: `${path}/events`,
     id: `list${kind}Events${suffix}`,
-    summary: `What happened to one ${kind}, the newest last; or a stream`,
+    summary: `List or watch the events of a ${kind}, oldest first`,
     parameters: [LIMIT, ...WATCH],
     answers: { 200: { description: 'Events', schema: ref('EventList') } },
     handle: async (call) => {
@@ -166,7 +161,7 @@ function oneRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string):
     method: 'GET',
     path: `${path}/operations`,
     id: `list${kind}Operations${suffix}`,
-    summary: `Journal of the steps done for one ${kind}, the newest last`,
+    summary: `List the journalled steps of a ${kind}, oldest first`,
     parameters: [LIMIT],
     answers: { 200: { description: 'Steps with intent, reason and outcome' } },
     handle: async (call) => {
@@ -182,14 +177,14 @@ function oneRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string):
 function changeRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: string): readonly Route[] {
   const { kind } = info;
   const base = { tag: kind, role: 'operator' as const, path };
-  const done = { 200: { description: 'Changed, or as it was', schema: ref(kind) } };
+  const done = { 200: { description: 'Updated or unchanged', schema: ref(kind) } };
   return [
     {
       ...base,
       method: 'PUT',
       ...(kind === 'Topology' ? { bodyLimit: TOPOLOGY_LIMIT } : {}),
       id: `replace${kind}${suffix}`,
-      summary: `Create or replace a ${kind}; a resourceVersion in the document must be the current one`,
+      summary: `Create or replace a ${kind}; a given resourceVersion must be current`,
       parameters: [DRY_RUN, IF_MATCH, header('If-None-Match', '*: only create')],
       body: { schema: ref(kind), types: DOCUMENT_TYPES, required: true },
       answers: { ...done, 201: { description: 'Created', schema: ref(kind) } },
@@ -203,7 +198,7 @@ function changeRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: strin
       ...base,
       method: 'PATCH',
       id: `patch${kind}${suffix}`,
-      summary: `Change fields of a ${kind} by a JSON merge patch (RFC 7386)`,
+      summary: `Update a ${kind} with a JSON merge patch (RFC 7386)`,
       parameters: [DRY_RUN, IF_MATCH],
       body: { schema: { type: 'object' }, types: ['application/merge-patch+json'], required: true },
       answers: done,
@@ -214,8 +209,8 @@ function changeRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: strin
 }
 
 const DELETES: Readonly<Record<string, string>> = {
-  MongoDB: ' with its data, unless volumes are to be kept',
-  Operation: '; one that has not ended is cancelled by it and goes when it has',
+  MongoDB: ' and its data, unless keepVolumes is set',
+  Operation: '; an unfinished one is cancelled first',
 };
 
 const deleteRoute = (deps: ApiDeps, info: KindInfo, path: string, suffix: string): Route => ({
@@ -227,9 +222,9 @@ const deleteRoute = (deps: ApiDeps, info: KindInfo, path: string, suffix: string
   summary: `Delete a ${info.kind}${DELETES[info.kind] ?? ''}`,
   parameters:
     info.kind === 'MongoDB'
-      ? [IF_MATCH, query('keepVolumes', 'true: only remove runtimes', { type: 'boolean' })]
+      ? [IF_MATCH, query('keepVolumes', 'Remove only the runtimes', { type: 'boolean' })]
       : [IF_MATCH],
-  answers: { 202: { description: 'Under way', schema: ref(info.kind) }, 204: { description: 'Gone' } },
+  answers: { 202: { description: 'In progress', schema: ref(info.kind) }, 204: { description: 'Gone' } },
   handle: (call) => remove(deps, call, info),
 });
 
@@ -243,24 +238,24 @@ function operationRoutes(deps: ApiDeps, { kind, plural }: KindInfo): readonly Ro
       path: collection,
       id: `create${kind}`,
       tag: kind,
-      summary: 'Ask for an operation; without a name it gets one, such as orders-restart-x7k2',
+      summary: 'Create an operation; the name is generated if omitted',
       role: 'operator',
       parameters: [DRY_RUN],
       body: { schema: ref(kind), types: DOCUMENT_TYPES, required: true },
       answers: {
-        201: { description: 'Asked for', schema: ref(kind) },
-        200: { description: 'What a dry run found' },
+        201: { description: 'Created', schema: ref(kind) },
+        200: { description: 'Dry-run result' },
       },
-      handle: (call) => askForOperation(deps, call),
+      handle: (call) => createOperation(deps, call),
     },
     {
       method: 'POST',
       path: `${collection}/{name}/cancel`,
       id: `cancel${kind}`,
       tag: kind,
-      summary: 'Stop an operation where it can be left safely; one that has ended is refused',
+      summary: 'Cancel an unfinished operation at the next safe point',
       role: 'operator',
-      answers: { 202: { description: 'It will stop', schema: ref(kind) } },
+      answers: { 202: { description: 'Cancellation requested', schema: ref(kind) } },
       handle: (call) => cancelOperation(deps, call),
     },
   ];
@@ -274,7 +269,7 @@ const eventRoutes = (deps: ApiDeps, info: KindInfo): readonly Route[] =>
     path,
     id: index === 0 ? 'listAllEvent' : 'listEvent',
     tag: info.kind,
-    summary: 'What happened, the newest last; or a stream',
+    summary: 'List or watch events, oldest first',
     role: 'viewer',
     parameters: [LIMIT, ...WATCH],
     answers: { 200: { description: 'Events', schema: ref('EventList') } },

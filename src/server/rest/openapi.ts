@@ -9,7 +9,6 @@ const FAILURE: Json = {
   content: { 'application/problem+json': { schema: ref('Problem') } },
 };
 
-/** The whole document. */
 export function openApiDocument(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
   for (const route of routes) {

@@ -1,4 +1,3 @@
-/** What the routes of operations do: ask for one, cancel one. */
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type Operation } from '../../model/index.ts';
@@ -15,35 +14,35 @@ import {
   type AdmittedOperation,
   admitOperation,
   completed,
-  makeRoom,
+  pruneOperations,
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { planOperation } from '../preview/planning.ts';
 import { presentObject } from './present.ts';
 import { type Call, dryRunOf } from './routes.ts';
 
-/** Stores what is asked for; the cluster takes it up. A dry run says whether it would, or every step of it. */
-export async function askForOperation(deps: ApiDeps, call: Call): Promise<unknown> {
+/** Creates an Operation, or validates or previews it in a dry run. */
+export async function createOperation(deps: ApiDeps, call: Call): Promise<unknown> {
   const mode = dryRunOf(call);
   const document = completed(call.body, call.param('ns') || DEFAULT_NAMESPACE);
-  refuseOtherPlace(document, call.param('ns'));
+  refuseKeyChange(document, call.param('ns'));
   const admitted = await admitOperation(deps, document);
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;
-  await makeRoom(deps, admitted.cluster);
+  await pruneOperations(deps, admitted.cluster);
   const object = await deps.store.create(input);
   call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   return call.reply.status(201).send(presentObject(object));
 }
 
-function refuseOtherPlace(document: unknown, namespace: string): void {
+function refuseKeyChange(document: unknown, namespace: string): void {
   const { kind, metadata } = (document ?? {}) as { kind?: unknown; metadata?: { namespace?: unknown } };
   if (typeof document !== 'object' || document === null) return;
   if (kind === 'Operation' && metadata?.namespace === namespace) return;
-  throw new BelayError('Malformed', `the document is about another kind or namespace than the path`, {
+  throw new BelayError('Malformed', 'the document’s kind or namespace does not match the path', {
     retry: 'never',
-    fix: `send an Operation of namespace ${namespace}, or leave kind and namespace out`,
+    fix: `send an Operation of namespace ${namespace}, or omit kind and namespace`,
   });
 }
 
@@ -55,7 +54,7 @@ function newOperation({ operation, cluster }: AdmittedOperation, who: string) {
     conditions: [],
     warnings: [],
     state: 'Waiting',
-    message: 'taken up with the next look at the cluster',
+    message: 'starts at the next reconcile',
     completedMembers: [],
     cancellable: true,
     cancelRequested: false,
@@ -73,7 +72,7 @@ function newOperation({ operation, cluster }: AdmittedOperation, who: string) {
   };
 }
 
-/** Asks that an operation be stopped; asking twice is asking once. `Refused` when it has ended. */
+/** Idempotent. Throws `Refused` if the operation has finished. */
 export async function cancelOperation(deps: ApiDeps, call: Call): Promise<unknown> {
   const key = { kind: 'Operation', namespace: call.param('ns'), name: call.param('name') };
   const who = call.identity?.name ?? 'somebody';
@@ -94,8 +93,8 @@ function endedAlready({ metadata, spec, status }: StoredObject): BelayError {
   });
 }
 
-/** An override ends as an operation at once, and what it lets happen goes on. */
+/** A window override stays in effect after its operation finishes. */
 const nextOf = (spec: Operation['spec']): string =>
   spec.type === 'OverrideWindows' && spec.end !== true
-    ? `let changes wait for the windows again: belay override-windows ${spec.mongodbResourceRef.name} --end`
-    : 'nothing is left to cancel; ask for another operation if something is to be done again';
+    ? `to end the override: belay override-windows ${spec.mongodbResourceRef.name} --end`
+    : 'create a new operation to run it again';

@@ -64,7 +64,7 @@ test('A13.1 what cannot be done is refused before anything is stored, with what 
       errors: [
         {
           path: 'spec.mongodbResourceRef.name',
-          message: 'there is no MongoDB default/ordres; there are: orders',
+          message: 'MongoDB default/ordres does not exist; available: orders',
         },
       ],
     },
@@ -75,7 +75,7 @@ test('A13.1 what cannot be done is refused before anything is stored, with what 
   });
   expect((await ask({ type: 'Reboot' })).body.errors[0].path).toBe('spec.type');
   expect((await ask({ type: 'Move', member: 'orders-0', host: 'db77' })).body.errors).toEqual([
-    { path: 'spec.host', message: 'there is no host db77' },
+    { path: 'spec.host', message: 'host db77 does not exist' },
   ]);
   expect((await call('GET', OPERATIONS)).body.items).toEqual([]);
 });
@@ -281,7 +281,7 @@ test('history is bounded, waiting ones are bounded, and records go with the clus
     expect((await call('POST', OPERATIONS, { body: restart() })).status).toBe(201);
   expect(await call('POST', OPERATIONS, { body: restart() })).toMatchObject({
     status: 409,
-    body: { code: 'Refused', detail: `orders has ${OPERATIONS_OPEN} operations that have not ended` },
+    body: { code: 'Refused', detail: `orders has ${OPERATIONS_OPEN} unfinished operations` },
   });
   for (const { metadata } of (await call('GET', OPERATIONS)).body.items)
     await call('POST', `${OPERATIONS}/${metadata.name}/cancel`);

@@ -1,4 +1,4 @@
-/** Objects on the wire: Kubernetes' shape, with nothing in it that is null. */
+/** Serializes objects in Kubernetes form, omitting nulls. */
 
 import type { Millis } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
@@ -10,10 +10,9 @@ import { agentKeysOf } from '../auth/hostKeys.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** An object as the API gives it. */
 export function presentObject(object: StoredObject): Json {
   const { deletionTimestamp, labels, annotations, finalizers, ...rest } = object.metadata;
-  // Of an object that was only tried out, identity and time are empty.
+  // A dry-run object has no uid or timestamp.
   const known = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== ''));
   return {
     apiVersion: API_VERSION,
@@ -30,7 +29,6 @@ export function presentObject(object: StoredObject): Json {
   };
 }
 
-/** A list of one kind. */
 export function presentList(
   kind: string,
   items: readonly Json[],
@@ -45,7 +43,7 @@ export function presentList(
   };
 }
 
-/** An event as a read-only object; its resourceVersion is its time, from which a watch of events goes on. */
+/** An event's resourceVersion is its time, from which a watch resumes. */
 export function presentEvent(event: StoredEvent): Json {
   return {
     apiVersion: API_VERSION,
@@ -70,7 +68,7 @@ export function presentEvent(event: StoredEvent): Json {
   };
 }
 
-/** A host with what its agent says now; the stored object holds only what people asked for. */
+/** Adds the agent's live report to a stored Host. */
 export function presentHost(
   object: StoredObject,
   report: HostReport | null,
@@ -116,7 +114,7 @@ export function presentHost(
   };
 }
 
-/** A topology with its conditions at this moment: what was pushed gets old without anybody writing it. */
+/** Conditions are computed on read, because reported health expires. */
 export function presentTopology(object: StoredObject, now: Millis): Json {
   const { name, generation, creationTimestamp: createdAt } = object.metadata;
   const spec = object.spec as Topology['spec'];

@@ -3,7 +3,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { MIB } from '../../base/units.ts';
 
-/** HTTP status of each code; codes not named here are 503 when they may pass and 400 when not. */
+/** Other codes map to 503 if retryable, otherwise 400. */
 const STATUS: Readonly<Record<string, number>> = {
   Internal: 500,
   InvariantBroken: 500,
@@ -29,7 +29,7 @@ const STATUS: Readonly<Record<string, number>> = {
   StoreFull: 507,
 };
 
-/** What a client should wait before it asks again, when waiting helps. */
+/** Sent with 503. */
 const RETRY_AFTER_SECONDS = 5;
 
 /** An error as problem+json (RFC 9457): code, detail, fix and every problem with its field path. */
@@ -43,7 +43,7 @@ export interface ProblemDocument {
   readonly errors?: readonly { readonly path: string; readonly message: string }[];
 }
 
-/** The document for a failure. An unexpected one says only that, with an id to find in the log: its text could hold anything (S8). */
+/** An unexpected error may contain secrets, so the response has only its log id. */
 export function problemDocument(failure: unknown, log: Log, id: string): ProblemDocument {
   const error = asBelayError(failure);
   const status = STATUS[error.code] ?? (error.retry === 'never' ? 400 : 503);
@@ -69,7 +69,7 @@ export function problemDocument(failure: unknown, log: Log, id: string): Problem
   };
 }
 
-/** Fastify's own failures (bad JSON, too large a body) in our words. */
+/** Converts Fastify's request errors to BelayErrors. */
 export function fromFastify(failure: unknown, bodyLimit: number): unknown {
   const code = (failure as { code?: string }).code;
   const status = (failure as { statusCode?: number }).statusCode;
@@ -79,18 +79,17 @@ export function fromFastify(failure: unknown, bodyLimit: number): unknown {
       retry: 'never',
     });
   if (status === 415)
-    return new BelayError('UnsupportedMediaType', 'a body of this content type is not understood here', {
+    return new BelayError('UnsupportedMediaType', 'unsupported content type', {
       retry: 'never',
       fix: 'send application/json or application/yaml; a patch as application/merge-patch+json',
     });
-  // The parser's own words may repeat what was sent, so they stay here (S8).
-  return new BelayError('Malformed', 'the request is not well-formed: its body is not one JSON document', {
+  // The parser's message may quote secrets from the body.
+  return new BelayError('Malformed', 'the request body is not valid JSON', {
     retry: 'never',
     fix: 'send one JSON document, or YAML as application/yaml',
   });
 }
 
-/** Sends a failure. */
 export function sendProblem(reply: FastifyReply, request: FastifyRequest, failure: unknown, log: Log): void {
   const document = problemDocument(fromFastify(failure, request.routeOptions.bodyLimit), log, request.id);
   if (document.status === 401) void reply.header('www-authenticate', 'Bearer realm="belay"');

@@ -50,7 +50,7 @@ test('unknown paths and kinds are problems with a way on', async () => {
   const missing = await call('GET', ORDERS);
   expect(missing.body).toMatchObject({ code: 'NotFound', detail: 'mongodb default/orders does not exist' });
   await call('PUT', ORDERS, { body: orders() });
-  expect((await call('GET', `${ORDERS}x`)).body.fix).toBe('there are: orders');
+  expect((await call('GET', `${ORDERS}x`)).body.fix).toBe('available: orders');
 });
 
 test('S8 an unexpected failure says only an id, which the log has with the story', async () => {

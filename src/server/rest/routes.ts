@@ -1,7 +1,4 @@
-/**
- * The table of routes: what the API has, who may use it and how it is described. Registration, the check of roles and
- * query parameters, and /openapi.json all come from it, so that none of them can say something else.
- */
+/** Route definitions, which drive registration, authorization, query validation and /openapi.json. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
@@ -12,7 +9,7 @@ import type { ApiDeps, Identity } from '../deps.ts';
 
 export type Json = Readonly<Record<string, unknown>>;
 
-/** A query parameter or header. Parameters a route does not name are refused: a misspelt `dryRun` must not become real. */
+/** Undeclared query parameters are refused, so that a misspelt `dryRun` cannot cause a write. */
 export interface Parameter {
   readonly name: string;
   readonly in: 'query' | 'header';
@@ -20,7 +17,7 @@ export interface Parameter {
   readonly schema: Json;
 }
 
-/** What a request may carry. With `check` a body of the wrong form is refused before the handler sees it. */
+/** `check` validates the body before the handler runs. */
 export interface Body {
   readonly schema: Json;
   readonly types: readonly string[];
@@ -35,23 +32,22 @@ export interface Route {
   readonly id: string;
   readonly tag: string;
   readonly summary: string;
-  /** The weakest role that may use it; `anyone` needs no token. A dry run needs `viewer` only. */
+  /** Minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
   readonly role: Role | 'anyone';
   readonly parameters?: readonly Parameter[];
   readonly body?: Body;
-  /** Largest body in bytes, where it is not that of all. */
+  /** Overrides the default limit, in bytes. */
   readonly bodyLimit?: number;
-  /** Successful answers; failures are problem+json everywhere. */
+  /** Success responses. Errors are always problem+json. */
   readonly answers: Readonly<Record<number, { readonly description: string; readonly schema?: Json }>>;
-  /** Gives the body of the answer, or the reply when it was sent already. */
+  /** Returns the response body, or the reply if already sent. */
   readonly handle: (call: Call) => unknown;
 }
 
-/** One request as handlers see it. */
 export interface Call {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
-  /** Null on routes for anyone. */
+  /** Null on public routes. */
   readonly identity: Identity | null;
   readonly query: Readonly<Record<string, string>>;
   readonly body: unknown;
@@ -62,10 +58,9 @@ export interface Call {
 
 const identities = new WeakMap<FastifyRequest, Identity>();
 
-/** Who sent a request, as far as it is known yet. */
+/** Null before authentication. */
 export const identityOf = (request: FastifyRequest): Identity | null => identities.get(request) ?? null;
 
-/** Adds one route to the app. */
 export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): void {
   app.route({
     method: route.method,
@@ -90,16 +85,16 @@ export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): voi
   });
 }
 
-// ── who may do what ────────────────────────────────────────────────────────────────────────────────────────────────
+// ── authorization ────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Viewers read and try out, operators change, admins also see passwords and let hosts and people in. */
+/** Viewers read and dry-run, operators write, admins also read passwords and manage tokens. */
 async function authorise(deps: ApiDeps, request: FastifyRequest, route: Route): Promise<void> {
   if (route.role === 'anyone') return;
   const token = /^Bearer (\S+)\s*$/i.exec(request.headers.authorization ?? '')?.[1];
   if (token === undefined) {
     throw new BelayError('Unauthorized', 'no token was sent', {
       retry: 'never',
-      fix: 'give one with --token, BELAY_TOKEN, or the profile that belay up writes',
+      fix: 'use --token, BELAY_TOKEN, or the profile that belay up writes',
     });
   }
   const identity = await deps.authenticate(token);
@@ -111,7 +106,7 @@ async function authorise(deps: ApiDeps, request: FastifyRequest, route: Route): 
     `token ${identity.name} has role ${identity.role}, but ${needed} is needed: ${route.summary}`,
     {
       retry: 'never',
-      fix: `use a token with role ${needed}; an admin makes one with: belay token create NAME --role ${needed}`,
+      fix: `use a token with role ${needed}; an admin can create one: belay token create NAME --role ${needed}`,
     },
   );
 }
@@ -121,15 +116,15 @@ function isDryRun(request: FastifyRequest, route: Route): boolean {
   return asked !== undefined && route.parameters?.some((p) => p.name === 'dryRun') === true;
 }
 
-// ── what may be sent ───────────────────────────────────────────────────────────────────────────────────────────────
+// ── validation ───────────────────────────────────────────────────────────────────────────────────────────────
 
 function checkQuery(request: FastifyRequest, route: Route): void {
   const known = (route.parameters ?? []).filter((p) => p.in === 'query').map((p) => p.name);
   for (const [name, value] of Object.entries(request.query as Readonly<Record<string, unknown>>)) {
     if (!known.includes(name)) {
-      throw new BelayError('Malformed', `there is no query parameter ${name} here`, {
+      throw new BelayError('Malformed', `unknown query parameter ${name}`, {
         retry: 'never',
-        fix: known.length === 0 ? 'leave it out' : `there are: ${known.join(', ')}`,
+        fix: known.length === 0 ? 'remove it' : `available: ${known.join(', ')}`,
       });
     }
     if (typeof value !== 'string')
@@ -150,31 +145,27 @@ function checkBody(body: unknown, route: Route): unknown {
 
 // ── helpers for handlers ───────────────────────────────────────────────────────────────────────────────────────────
 
-/** A yes-or-no parameter. `Malformed` for anything else. */
 export function flag(call: Call, name: string): boolean {
   const value = call.query[name];
   if (value === undefined || value === 'false') return false;
   if (value === 'true') return true;
-  throw new BelayError('Malformed', `${name} is true or false`, { retry: 'never' });
+  throw new BelayError('Malformed', `${name} must be true or false`, { retry: 'never' });
 }
 
-/** Most items of one page of a list. */
 export const PAGE_LIMIT = 1000;
 const PAGE_DEFAULT = 100;
 
-/** `limit`, from 1 to 1000. */
 export function limitOf(call: Call): number {
   const text = call.query['limit'];
   const limit = text === undefined ? PAGE_DEFAULT : Number(text);
   if (Number.isInteger(limit) && limit >= 1 && limit <= PAGE_LIMIT) return limit;
-  throw new BelayError('Malformed', `limit must be a whole number from 1 to ${PAGE_LIMIT}`, {
+  throw new BelayError('Malformed', `limit must be an integer from 1 to ${PAGE_LIMIT}`, {
     retry: 'never',
   });
 }
 
-/** `dryRun`, or null when it is real. */
 export function dryRunOf(call: Call): 'validate' | 'plan' | null {
   const value = call.query['dryRun'];
   if (value === undefined || value === 'validate' || value === 'plan') return value ?? null;
-  throw new BelayError('Malformed', 'dryRun is validate or plan', { retry: 'never' });
+  throw new BelayError('Malformed', 'dryRun must be validate or plan', { retry: 'never' });
 }

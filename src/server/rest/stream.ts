@@ -1,7 +1,6 @@
 /**
  * Watches as server-sent events: `event` is the type, `id` the resourceVersion to resume from, `data` the object.
- * Without a version what exists comes first as ADDED, and a BOOKMARK says that this was all. A watch that cannot go on
- * is answered with a problem, or once it runs ends with an event ERROR whose data is the problem (`Gone`).
+ * Without a version, existing objects are sent as ADDED, then a BOOKMARK. A running watch fails with an ERROR event.
  */
 import { setTimeout as after } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -14,13 +13,13 @@ import { presentEvent } from './present.ts';
 import { problemDocument } from './problem.ts';
 import type { Json } from './routes.ts';
 
-/** A comment this often keeps proxies from closing a quiet stream. */
+/** Keeps proxies from closing an idle stream. */
 const KEEP_ALIVE_MILLIS = 20 * SECOND;
-/** How long a resumed watch is held back to see whether its version is still kept. */
+/** Time allowed for detecting an expired resourceVersion before the stream starts. */
 const REFUSAL_WITHIN_MILLIS = 50;
 /** Streams at a time; each holds a connection and a cursor. */
 export const MAX_STREAMS = 1000;
-/** Events have no feed of their own: they are looked for this often, this many at a time. */
+/** Events have no change feed, so they are polled. */
 const EVENTS_EVERY_MILLIS = SECOND;
 const EVENTS_LIMIT = 200;
 
@@ -31,8 +30,8 @@ export interface WatchQuery {
   readonly since: string | undefined;
   readonly labelSelector: string | undefined;
   readonly present: (object: StoredObject) => Json;
-  /** Tells of changes of a status that is not stored: the name of the object to look at again. */
-  readonly nudges?: (look: (name: string) => void) => () => void;
+  /** Notifies with an object's name when its live status changes. */
+  readonly liveUpdates?: (look: (name: string) => void) => () => void;
 }
 
 type Message =
@@ -41,7 +40,7 @@ type Message =
 
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Streams changes of one kind until the client goes. */
+/** Streams changes of one kind until the client disconnects. */
 export async function streamWatch(
   deps: ApiDeps,
   request: FastifyRequest,
@@ -49,7 +48,7 @@ export async function streamWatch(
   query: WatchQuery,
 ): Promise<void> {
   const stop = stopOf(reply);
-  const chosen = chooser(query);
+  const chosen = eventFilter(query);
   const start = query.since === undefined ? await existing(deps, query) : { events: [], since: query.since };
   const changes = deps.store
     .watch({
@@ -63,16 +62,16 @@ export async function streamWatch(
   first.catch(() => undefined);
   if (query.since !== undefined) await refusedAtOnce(first);
   const stream = openStream(deps, request, reply, stop);
-  const seen = new Seen(query.nudges !== undefined);
+  const seen = new Seen(query.liveUpdates !== undefined);
   const send = (event: ObjectEvent): Promise<void> | undefined => {
     const change = chosen(event);
     if (change === null) return undefined;
-    // Somebody who resumes may know an object we have not sent; from the start on only what was sent can vanish.
+    // A resuming client may know objects that this stream has not sent.
     const vanished = change.type === 'DELETED' && event.type !== 'DELETED';
     if (vanished && query.since === undefined && !seen.has(event.object)) return undefined;
     return stream.send(seen.changed(change, query.present(event.object)));
   };
-  const unsubscribe = query.nudges?.((name) => void look(deps, query, seen, stream, name));
+  const unsubscribe = query.liveUpdates?.((name) => void look(deps, query, seen, stream, name));
   await stream.run(async () => {
     for (const event of start.events) await send(event);
     if (query.since === undefined) await stream.send(bookmark(start.since));
@@ -87,7 +86,7 @@ const bookmark = (id: string): Message => ({
   data: { metadata: { resourceVersion: id } },
 });
 
-/** A `since` that is not kept any more must be a proper answer, not a stream that breaks. */
+/** An expired `since` must produce an HTTP error, not a broken stream. */
 async function refusedAtOnce(first: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const held = new Promise<void>((resolve) => {
@@ -100,8 +99,8 @@ async function refusedAtOnce(first: Promise<unknown>): Promise<void> {
   }
 }
 
-/** Which events a watcher gets. One whose labels do not match any more looks deleted to it. */
-function chooser(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | null {
+/** Filters events. An object whose labels stop matching appears deleted. */
+function eventFilter(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | null {
   const matches = query.labelSelector === undefined ? null : parseSelector(query.labelSelector);
   return (event) => {
     if (query.name !== undefined && event.object.metadata.name !== query.name) return null;
@@ -110,12 +109,12 @@ function chooser(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | null 
   };
 }
 
-/** What was sent of each object, so that a second look sends only what is new. */
+/** Tracks sent objects to suppress duplicates. */
 class Seen {
   readonly #sent = new Map<string, string>();
   readonly #withContent: boolean;
 
-  /** Without content only names are kept: a fleet's worth of objects is too much for every watcher to hold. */
+  /** Can keep names only, to bound memory per watcher. */
   constructor(withContent: boolean) {
     this.#withContent = withContent;
   }
@@ -126,13 +125,13 @@ class Seen {
 
   changed({ type, object }: ObjectEvent, data: Json): Message {
     if (type === 'DELETED') this.#sent.delete(keyText(object));
-    else this.#sent.set(keyText(object), this.#withContent ? essence(data) : '');
+    else this.#sent.set(keyText(object), this.#withContent ? significantStatus(data) : '');
     return { type, id: object.metadata.resourceVersion, data };
   }
 
   again(object: StoredObject, data: Json): Message | null {
     const before = this.#sent.get(keyText(object));
-    const now = essence(data);
+    const now = significantStatus(data);
     if (before === undefined || before === now) return null;
     this.#sent.set(keyText(object), now);
     return { type: 'MODIFIED', id: object.metadata.resourceVersion, data };
@@ -141,8 +140,8 @@ class Seen {
 
 const keyText = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
 
-/** What counts as a change of a status that is not stored: not the time it was last heard of, nor free space. */
-function essence(data: Json): string {
+/** Heartbeat time and free space do not count as changes. */
+function significantStatus(data: Json): string {
   const { lastSeen: _, diskFreeBytes: __, ...status } = (data['status'] ?? {}) as Json;
   return JSON.stringify({ ...data, status });
 }
@@ -181,7 +180,7 @@ async function existing(
     if (!one) page.items.forEach(add);
     next = one ? null : page.continue;
   } while (next !== null);
-  // One object is read after the version was taken: what changes in between comes again, and nothing is missed.
+  // Read after taking the version, so a concurrent change is repeated and not lost.
   const object = one ? await store.get({ kind, namespace, name }) : null;
   if (object !== null) add(object);
   return { events, since };
@@ -189,7 +188,7 @@ async function existing(
 
 // ── events ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Streams events (the kind), oldest first; an event that happened again comes again with its new count. */
+/** Streams Event objects, oldest first. A repeated event is resent with its new count. */
 export async function streamEvents(
   deps: ApiDeps,
   request: FastifyRequest,
@@ -238,18 +237,17 @@ const pause = (millis: Millis, signal: AbortSignal): Promise<void> =>
 // ── the stream itself ──────────────────────────────────────────────────────────────────────────────────────────────
 
 interface Stream {
-  /** Resolves when the client can take more: a slow one slows its own watch down and nobody else. */
+  /** Applies backpressure per client. */
   send(message: Message): Promise<void>;
-  /** Runs to the end of the watch, and ends the stream with the failure if there was one. */
+  /** Runs the watch and reports a failure as the last event. */
   run(watch: () => Promise<void>): Promise<void>;
 }
 
 let open = 0;
 
-/** Streams open in this process. */
 export const openStreams = (): number => open;
 
-/** Aborted when the client went away. The response's `close` is asked, since a request closes once it was read. */
+/** Aborts on disconnect. Uses the response's `close`, since the request closes once read. */
 function stopOf(reply: FastifyReply): AbortController {
   const stop = new AbortController();
   reply.raw.once('close', () => stop.abort());
@@ -264,9 +262,9 @@ function openStream(
 ): Stream {
   if (open >= MAX_STREAMS) {
     stop.abort();
-    throw new BelayError('TooManyWatches', `${MAX_STREAMS} watches are open already`, {
+    throw new BelayError('TooManyWatches', `the limit of ${MAX_STREAMS} open watches is reached`, {
       retry: 'later',
-      fix: 'close some, or ask another control plane',
+      fix: 'close some, or use another control plane',
     });
   }
   open += 1;

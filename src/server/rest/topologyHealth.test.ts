@@ -5,7 +5,7 @@ import { topologyFleet } from '../../maintenance/availability/index.ts';
 import type { Topology, TopologyHealth } from '../../model/index.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { memoryDisk } from '../../store/memory-tables.ts';
-import { noteHealth } from './topologyHealth.ts';
+import { recordHealth } from './topologyHealth.ts';
 
 const node = (id: number) => ({ id, host: `y${id}`, location: {}, disks: [] });
 const SPEC = { nodes: Array.from({ length: 30 }, (_, i) => node(i)), storageGroups: [] };
@@ -39,15 +39,15 @@ test('C6.3 C1.6 two control planes that note health at the same time both keep w
       const value = Reflect.get(target, name, target) as unknown;
       if (name !== 'commit') return typeof value === 'function' ? value.bind(target) : value;
       return async (batch: Parameters<Store['commit']>[0]) => {
-        if (between++ === 0) await noteHealth({ store: other, clock }, 'ydb', push(2, 'Down'));
+        if (between++ === 0) await recordHealth({ store: other, clock }, 'ydb', push(2, 'Down'));
         return target.commit(batch);
       };
     },
   });
-  await noteHealth({ store: late, clock }, 'ydb', push(1, 'Down'));
+  await recordHealth({ store: late, clock }, 'ydb', push(1, 'Down'));
   expect(await told()).toEqual(['1 Down', '2 Down']);
   const many = Array.from({ length: 12 }, (_, i) =>
-    noteHealth({ store: i % 2 === 0 ? store : other, clock }, 'ydb', push(10 + i, 'Up')),
+    recordHealth({ store: i % 2 === 0 ? store : other, clock }, 'ydb', push(10 + i, 'Up')),
   );
   await Promise.all(many);
   expect(await told()).toHaveLength(14);
@@ -55,7 +55,7 @@ test('C6.3 C1.6 two control planes that note health at the same time both keep w
 
 test('C6.3 health of a topology that is not there is refused, and nothing is noted', async () => {
   const { clock, store } = stage();
-  await expect(noteHealth({ store, clock }, 'ydb', push(1, 'Up'))).rejects.toMatchObject({
+  await expect(recordHealth({ store, clock }, 'ydb', push(1, 'Up'))).rejects.toMatchObject({
     code: 'NotFound',
   });
   expect(await store.loadState('health of topology ydb')).toBeNull();
@@ -70,7 +70,7 @@ test('C6.3 C2.2 of several virtual disks of a group on one node each is told by 
   const limits = { cluster: { nodes: 0, percent: 0 }, tenant: { nodes: 0, percent: 0 } };
   await store.create({ ...KEY, spec: { ...spec, limits, systemTabletNodes: [] } });
   const tell = (vdisks: TopologyHealth['vdisks']) =>
-    noteHealth({ store, clock }, 'ydb', { nodes: [], disks: [], vdisks });
+    recordHealth({ store, clock }, 'ydb', { nodes: [], disks: [], vdisks });
   const well = async (): Promise<readonly boolean[] | undefined> => {
     const object = await store.get(KEY);
     const { spec: is, status } = object as unknown as Pick<Topology, 'spec' | 'status'>;

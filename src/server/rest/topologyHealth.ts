@@ -1,6 +1,6 @@
 /**
- * Health of a topology that somebody observes: what a push does not name stays as it was told last, and as old (C5.3). Several
- * control planes on one store take pushes; a counter beside the status lets none of them write over what another one noted.
+ * Merges health reports into a Topology's status. Omitted nodes keep their state and timestamp.
+ * A counter detects concurrent writes by other control planes.
  */
 import { BelayError } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
@@ -8,37 +8,37 @@ import { DEFAULT_NAMESPACE, healthProblems, type Topology, type TopologyHealth }
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 
-/** Each time somebody else was faster one of us got through, so this is more than enough. */
+/** Every conflict means that another writer succeeded. */
 const ATTEMPTS = 20;
 
-export interface Noted {
+export interface HealthReceipt {
   readonly observedAt: string;
-  /** Of how many nodes something is told now. */
+  /** Number of nodes with health data. */
   readonly nodes: number;
 }
 
-/** Notes it. `NotFound`: there is no such topology; `Invalid`: with everything that is not in it, and nothing is noted. */
-export async function noteHealth(
+/** Throws `NotFound`, or `Invalid` for unknown nodes or disks; nothing is stored then. */
+export async function recordHealth(
   deps: Pick<ApiDeps, 'store' | 'clock'>,
   name: string,
   news: TopologyHealth,
-): Promise<Noted> {
+): Promise<HealthReceipt> {
   for (let left = ATTEMPTS; ; left--) {
     try {
-      return await noteOnce(deps, name, news);
+      return await tryRecord(deps, name, news);
     } catch (failure) {
       if (!(failure instanceof BelayError) || failure.code !== 'StateConflict' || left <= 1) throw failure;
     }
   }
 }
 
-async function noteOnce(
+async function tryRecord(
   { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
   name: string,
   news: TopologyHealth,
-): Promise<Noted> {
+): Promise<HealthReceipt> {
   const uid = `health of topology ${name}`;
-  // The counter first: whatever comes in after it makes the write fail.
+  // Read the counter first, so any later update fails this write.
   const counter = await store.loadState(uid);
   const key = { kind: 'Topology', namespace: DEFAULT_NAMESPACE, name };
   const object = await getObject({ store }, key);
@@ -62,12 +62,12 @@ async function noteOnce(
 
 type Health = NonNullable<NonNullable<Topology['status']>['health']>;
 
-/** What was told before and is still there, with the time it was told at, and the news. */
+/** Merges a report with earlier entries that are still in the topology. */
 function mergedHealth(known: Health | undefined, news: TopologyHealth, spec: Topology['spec'], now: Millis) {
   const observedAt = new Date(now).toISOString();
   const before = known?.observedAt;
   const states = new Map(known?.nodes.map((n) => [n.id, n]));
-  // A push that tells other things of a node makes what is known of its state no younger.
+  // A report without a node's state does not refresh that state's timestamp.
   const nodes = news.nodes.map((n) => {
     const told = states.get(n.id);
     const at = told?.observedAt ?? before;
@@ -82,7 +82,7 @@ function mergedHealth(known: Health | undefined, news: TopologyHealth, spec: Top
       : news.nodes.some((n) => n.state !== undefined)
         ? observedAt
         : undefined);
-  const there = thingsIn(spec);
+  const there = healthKeys(spec);
   const eachOf = <V extends VDisk>(told: readonly V[]): readonly V[] => each(told, spec);
   return {
     nodes: merged(known?.nodes ?? [], nodes, before, (n) => `${n.id}`, there.nodes),
@@ -93,8 +93,8 @@ function mergedHealth(known: Health | undefined, news: TopologyHealth, spec: Top
   };
 }
 
-/** What a document names, by the keys health has: what is gone from it is told no more. */
-function thingsIn({ nodes, storageGroups }: Topology['spec']) {
+/** The health keys of the topology's nodes and disks. */
+function healthKeys({ nodes, storageGroups }: Topology['spec']) {
   return {
     nodes: new Set(nodes.map((n) => `${n.id}`)),
     disks: new Set(nodes.flatMap((n) => n.disks.map((d) => `${n.id}/${d.id}`))),
@@ -106,7 +106,7 @@ type VDisk = TopologyHealth['vdisks'][number];
 const vdiskKey = ({ group, node, disk }: Pick<VDisk, 'group' | 'node' | 'disk'>): string =>
   `${group}/${node}/${disk}`;
 
-/** Each virtual disk by itself, also where all of a group on one node were told together. */
+/** Expands group entries to single virtual disks. */
 function each<V extends VDisk>(told: readonly V[], { storageGroups }: Topology['spec']): readonly V[] {
   const named = new Set(told.map(vdiskKey));
   const groups = new Map(storageGroups.map((g) => [g.id, g.vdisks]));

@@ -1,4 +1,4 @@
-/** What the maintenance routes take and give: one shape for tasks over REST, command line and explanations. */
+/** Request schemas and response bodies of the maintenance routes. */
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
@@ -23,14 +23,14 @@ import {
   lockDuration,
   maintenanceTaskSchema,
 } from '../../model/index.ts';
-import type { Carried } from './carried.ts';
+import type { AffectedMembers } from './affectedMembers.ts';
 import type { Json } from './routes.ts';
 
-/** Most hosts or nodes one request may name in the short form. */
+/** Maximum number of hosts or nodes in the short form. */
 const NAMES_LIMIT = 10_000;
 
 const names = (what: string) =>
-  z.array(z.string().min(1)).max(NAMES_LIMIT).optional().describe(`${what}, each an action of its own.`);
+  z.array(z.string().min(1)).max(NAMES_LIMIT).optional().describe(`${what}, one action each.`);
 
 /** A task in the short form (hosts, nodes) or in groups as a MaintenanceTask document has them. */
 export const TASK = z.strictObject({
@@ -38,44 +38,39 @@ export const TASK = z.strictObject({
     .string()
     .refine(isDnsName, { error: 'must be a DNS name' })
     .optional()
-    .describe('Identity; made up when it is not given.'),
+    .describe('Task id; generated if omitted.'),
   hosts: names('Hosts'),
   nodes: names('Members or nodes'),
-  together: z.boolean().default(false).describe('All of them or none, in one group.'),
-  duration: lockDuration().default('5m').describe('How long each is needed, from 1s to 30d.'),
+  together: z.boolean().default(false).describe('Grant all actions together.'),
+  duration: lockDuration().default('5m').describe('Lock duration, from 1s to 30d.'),
   mode: z.enum(AVAILABILITY_MODES).default('strong').describe('How much unavailability is allowed.'),
   priority: z.int().min(-100).max(100).default(0).describe('A smaller number is more urgent.'),
-  reason: lineText().max(128).default('').describe('Why, for people.'),
-  owner: lineText()
-    .optional()
-    .describe('Whose task it is; by default the token’s, and only admins may name another.'),
-  maxInFlight: z.int().min(0).default(0).describe('Most actions held at a time; 0: no limit.'),
-  stepDown: z
-    .boolean()
-    .default(false)
-    .describe('Primaries among what is taken hand over before it is granted.'),
+  reason: lineText().max(128).default('').describe('Free-text reason.'),
+  owner: lineText().optional().describe('Defaults to the token’s name. Only admins can set another owner.'),
+  maxInFlight: z.int().min(0).default(0).describe('Maximum concurrent locks; 0 is unlimited.'),
+  stepDown: z.boolean().default(false).describe('Step down primaries before granting their locks.'),
   topology: z.string().optional().describe('Topology the nodes belong to.'),
-  compat: z.boolean().optional().describe('Judge it as YDB’s own service does.'),
+  compat: z.boolean().optional().describe('Match YDB CMS behaviour.'),
   groups: z.array(z.unknown()).optional().describe('Groups of actions, as in a MaintenanceTask.'),
 });
 export type TaskRequest = z.infer<typeof TASK>;
 
 export const COMPLETE = z.strictObject({
-  ids: z.array(z.string()).optional().describe('Identities of granted actions.'),
-  hosts: z.array(z.string()).optional().describe('Hosts whose actions are meant.'),
-  all: z.boolean().default(false).describe('Everything the task holds.'),
+  ids: z.array(z.string()).optional().describe('Ids of granted actions.'),
+  hosts: z.array(z.string()).optional().describe('Select actions by host.'),
+  all: z.boolean().default(false).describe('Select all granted actions.'),
 });
 export const EXTEND = z.strictObject({
   ...COMPLETE.shape,
-  duration: lockDuration().describe('How long they are needed from now on, from 1s to 30d.'),
+  duration: lockDuration().describe('New duration from now, from 1s to 30d.'),
 });
 export const PROGRESS = z.strictObject({
-  id: z.string().describe('Identity of the drain.'),
-  percent: z.number().min(0).max(100).nullable().describe('How far it is; null: it has ended.'),
+  id: z.string().describe('Drain id.'),
+  percent: z.number().min(0).max(100).nullable().describe('Drain progress; null when finished.'),
 });
 export const SWITCH = z.strictObject({ disabled: z.boolean().describe('Whether new grants are off.') });
 
-/** A request as the maintenance service takes it. `Invalid` with the fields that are wrong. */
+/** Converts a request body for the maintenance service. Throws `Invalid`. */
 export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean): TaskSpec {
   const { hosts = [], nodes = [], duration, together } = request;
   const actions = [
@@ -96,7 +91,7 @@ export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean):
   };
   const parsed = maintenanceTaskSchema.shape.spec.safeParse(spec);
   if (!parsed.success) {
-    throw new BelayError('Invalid', 'the task has problems', {
+    throw new BelayError('Invalid', 'the task is invalid', {
       retry: 'never',
       problems: parsed.error.issues.map(({ path, message }) => ({ path: path.join('.'), message })),
     });
@@ -106,11 +101,10 @@ export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean):
 
 const iso = (at: Millis | null): string | null => (at === null ? null : new Date(at).toISOString());
 
-/** A task as the API tells it. */
 export function taskJson(
   reply: TaskReply,
   topology: string | undefined,
-  carried: (scope: Scope) => Carried,
+  carried: (scope: Scope) => AffectedMembers,
 ): Json {
   const { entry } = reply;
   const hold = entry === null ? null : holdOf(entry);
@@ -136,7 +130,7 @@ function actionJson(
   view: ActionView,
   task: string,
   topology: string | undefined,
-  carried: (scope: Scope) => Carried,
+  carried: (scope: Scope) => AffectedMembers,
 ): Json {
   const { scope, type, duration } = actionDocument(view.action, topology);
   const { members, primaries } = carried(view.action.scope);
@@ -159,7 +153,7 @@ function actionJson(
   };
 }
 
-/** What the same task takes or holds is no reason to go without the rules: it waits for its turn. */
+/** Waiting for the task's own locks is no reason to force it. */
 const waitsForOthers = (message: string, task: string): boolean =>
   !message.includes('taken by this request too') && !message.includes(`of task ${task} (owner `);
 
@@ -178,7 +172,7 @@ export const nodeJson = ({ node, state, holders }: NodeView): Json => ({
   holders: holders.map((h) => ({ ...h, until: iso(h.until) })),
 });
 
-/** `held`: whose task holds the host as a whole. */
+/** `held` is the lock on the whole host. */
 export const hostJson = (view: HostView, held: Held | null): Json => ({
   host: view.host,
   state: view.state,
@@ -189,23 +183,23 @@ export const hostJson = (view: HostView, held: Held | null): Json => ({
   warnings: view.warnings,
 });
 
-/** An answer that is no success, as an error with its code. */
+/** Converts an unsuccessful result to a BelayError. */
 export function throwUnlessDone(status: TaskReply['status'], issues: readonly string[]): void {
   if (status === 'SUCCESS') return;
   const message = issues.join('; ') || status;
   if (status === 'UNAVAILABLE')
     throw new BelayError('MaintenanceDisabled', message, {
-      fix: 'ask again later, or have an admin switch them on: belay maintenance switch on',
+      fix: 'retry later, or have an admin run: belay maintenance switch on',
     });
   if (/not found|Unknown permission/.test(message))
     throw new BelayError('NotFound', message, {
       retry: 'never',
-      fix: 'see what there is: belay maintenance list',
+      fix: 'list tasks: belay maintenance list',
     });
   if (/already exists/.test(message))
     throw new BelayError('AlreadyExists', message, {
       retry: 'never',
-      fix: 'choose another name, or drop the task that has it',
+      fix: 'choose another name, or drop the existing task',
     });
   const code = status === 'UNSUPPORTED' ? 'UnsupportedFeature' : 'Invalid';
   throw new BelayError(code, message, { retry: 'never' });

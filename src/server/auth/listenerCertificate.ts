@@ -1,4 +1,4 @@
-/** The certificate a listener of this process shows: issued by the installation's CA, renewed while the process runs. */
+/** Issues and renews listener certificates. */
 import type { Server } from 'node:https';
 import { hostname } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
@@ -6,28 +6,28 @@ import type { Log } from '../../base/log.ts';
 import { DAY, type Millis } from '../../base/units.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 
-/** Made anew at every start. */
+/** The certificate is also reissued at every start. */
 const LIFE: Millis = 365 * DAY;
-/** A process that runs longer than this gets another one long before the first ends. */
+/** Well before expiry. */
 const RENEW_AFTER: Millis = LIFE / 3;
 
-export interface OwnCertificate {
+export interface ListenerCertificate {
   /** Key and certificate. */
   readonly pem: string;
-  /** Renews it on this server from now on; connections that are open stay. Gives a canceller. */
+  /** Keeps the server's certificate renewed without closing connections. Returns a cancel function. */
   keep(server: Pick<Server, 'setSecureContext'>): () => void;
 }
 
-/** Issues a certificate for these names and every name this machine has. Addresses that stand for all are left out. */
-export async function ownCertificate(
+/** Issues a certificate for these names and the machine's own, except wildcard addresses. */
+export async function listenerCertificate(
   parts: { readonly ca: ReplaceableAuthority; readonly clock: Clock; readonly log: Log },
   options: {
     readonly commonName: string;
     readonly names: readonly string[];
-    /** Ask clients for certificates of the CA too. */
+    /** Also request client certificates. */
     readonly clients: boolean;
   },
-): Promise<OwnCertificate> {
+): Promise<ListenerCertificate> {
   const { ca, clock, log } = parts;
   const names = ['localhost', '127.0.0.1', '::1', hostname(), ...options.names].filter(
     (name) => !isWildcard(name),
@@ -43,7 +43,7 @@ export async function ownCertificate(
     return (await ca.issue(request)).combinedPem.reveal();
   };
   const pem = await issue();
-  const keep: OwnCertificate['keep'] = (server) => {
+  const keep: ListenerCertificate['keep'] = (server) => {
     let cancel = (): void => {};
     const renew = async (): Promise<void> => {
       try {
@@ -58,7 +58,7 @@ export async function ownCertificate(
         arm(RENEW_AFTER);
       } catch (failure) {
         cancel();
-        log.warn('a listener keeps its certificate, renewing failed', { failure });
+        log.warn('listener certificate renewal failed', { failure });
         arm(DAY);
       }
     };
@@ -66,7 +66,7 @@ export async function ownCertificate(
       cancel = clock.at(clock.now() + wait, () => void renew());
     };
     arm(RENEW_AFTER);
-    // Another authority issues or is trusted (S12): at once, connections that are open stay.
+    // Renew immediately when the issuer or trust bundle changes.
     const leave = ca.onChange(() => void renew());
     return () => {
       leave();
@@ -76,5 +76,4 @@ export async function ownCertificate(
   return { pem, keep };
 }
 
-/** Addresses that stand for all. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';

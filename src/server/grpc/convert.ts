@@ -1,4 +1,4 @@
-/** YDB's words for ours, and ours for YDB's. */
+/** Converts between YDB's protobuf messages and Belay's maintenance types. */
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { durationFromMs, durationMs, timestampFromMs } from '@bufbuild/protobuf/wkt';
 import {
@@ -33,9 +33,9 @@ import {
 } from './gen/maintenance_pb.js';
 import { StatusCode } from './gen/operation_pb.js';
 
-/** Which nodes an endpoint speaks of, and their numbers. */
-export interface Numbers {
-  /** Topology the numbers belong to; undefined: the managed databases. */
+/** Maps the nodes of a scope to numeric ids. */
+export interface NodeIds {
+  /** Undefined for managed databases. */
   readonly topology: string | undefined;
   idOf(key: string): number | undefined;
   keyOf(id: number): string;
@@ -63,12 +63,12 @@ const MODE_NUMBERS: Readonly<Record<Mode, AvailabilityMode>> = {
   smart: AvailabilityMode.SMART,
 };
 
-// ── what is asked for ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A scope or an action that has no meaning, in YDB's words. */
+/** An invalid scope or action. */
 export class BadAction extends Error {}
 
-export function taskOf(request: CreateMaintenanceTaskRequest, owner: string, numbers: Numbers): TaskSpec {
+export function taskOf(request: CreateMaintenanceTaskRequest, owner: string, numbers: NodeIds): TaskSpec {
   const { taskOptions: options, actionGroups } = request;
   return {
     uid: options?.taskUid ?? '',
@@ -82,8 +82,8 @@ export function taskOf(request: CreateMaintenanceTaskRequest, owner: string, num
   };
 }
 
-function actionOf({ action }: ActionMessage, numbers: Numbers): Action {
-  // Nothing, or something of a newer version.
+function actionOf({ action }: ActionMessage, numbers: NodeIds): Action {
+  // Unset, or from a newer protocol version.
   if (action.case === undefined) throw new BadAction('Unknown action');
   const scope = scopeOf(action.value.scope, numbers);
   switch (action.case) {
@@ -100,13 +100,13 @@ function actionOf({ action }: ActionMessage, numbers: Numbers): Action {
   }
 }
 
-function scopeOf(message: ActionScope | undefined, numbers: Numbers): Scope {
+function scopeOf(message: ActionScope | undefined, numbers: NodeIds): Scope {
   const scope = message?.scope;
   switch (scope?.case) {
     case 'nodeId':
       return { kind: 'node', node: numbers.keyOf(scope.value) };
     case 'host':
-      // Made only of digits it is the number of a node, as in the original.
+      // As in YDB, a numeric host is a node id.
       return /^\d+$/.test(scope.value)
         ? { kind: 'node', node: numbers.keyOf(Number(scope.value)) }
         : { kind: 'host', host: scope.value };
@@ -131,7 +131,7 @@ function scopeOf(message: ActionScope | undefined, numbers: Numbers): Scope {
 
 const locationOf = ({ host, path }: { readonly host: string; readonly path: string }) => ({ host, path });
 
-// ── how it stands ──────────────────────────────────────────────────────────────────────────────────────────────────
+// ── responses ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 const STATUSES: Readonly<Record<ActionView['status'], ActionState_ActionStatus>> = {
   PENDING: ActionState_ActionStatus.PENDING,
@@ -142,14 +142,14 @@ const STATUSES: Readonly<Record<ActionView['status'], ActionState_ActionStatus>>
 const reasonNumber = (reason: ReasonCode | 'OK' | null): ActionState_ActionReason =>
   ActionState_ActionReason[ydbReason(reason) as keyof typeof ActionState_ActionReason];
 
-/** The groups of an answer. Performed actions carry their identity; which group they were in is never told, as in the original. */
-export const groupsOf = (reply: TaskReply, numbers: Numbers) =>
+/** As in YDB, performed actions have an id but lose their original grouping. */
+export const groupsOf = (reply: TaskReply, numbers: NodeIds) =>
   reply.groups.map((group) => ({ actionStates: group.map((view) => stateOf(reply.uid, view, numbers)) }));
 
 function stateOf(
   taskUid: string,
   view: ActionView,
-  numbers: Numbers,
+  numbers: NodeIds,
 ): MessageInitShape<typeof ActionStateSchema> {
   return {
     action: actionMessage(view.action, numbers),
@@ -161,7 +161,7 @@ function stateOf(
   };
 }
 
-function actionMessage(action: Action, numbers: Numbers): ActionMessage {
+function actionMessage(action: Action, numbers: NodeIds): ActionMessage {
   const scope = create(ActionScopeSchema, scopeMessage(action.scope, numbers));
   if (action.type === 'drain')
     return create(ActionSchema, { action: { case: 'drainAction', value: { scope } } });
@@ -171,7 +171,7 @@ function actionMessage(action: Action, numbers: Numbers): ActionMessage {
   return create(ActionSchema, { action: { case: 'lockAction', value: { scope, ...duration } } });
 }
 
-function scopeMessage(scope: Scope, numbers: Numbers): MessageInitShape<typeof ActionScopeSchema> {
+function scopeMessage(scope: Scope, numbers: NodeIds): MessageInitShape<typeof ActionScopeSchema> {
   if (scope.kind === 'host') return { scope: { case: 'host', value: scope.address ?? scope.host } };
   if (scope.kind === 'node') return { scope: { case: 'nodeId', value: numbers.idOf(scope.node) ?? 0 } };
   const [disk] = scope.disks;
@@ -188,7 +188,7 @@ export const timesOf = (reply: TaskReply) => ({
   ...(reply.lastRefreshTime === null ? {} : { lastRefreshTime: timestampFromMs(reply.lastRefreshTime) }),
 });
 
-/** What a task was asked for with; `forget`: as the original tells it when nothing waits any more. */
+/** A task's options. `forget` imitates YDB's response for a task with no pending actions. */
 export function optionsOf(
   reply: TaskReply,
   forget: boolean,
@@ -200,7 +200,7 @@ export function optionsOf(
     description: entry.description,
     availabilityMode: MODE_NUMBERS[entry.mode],
     priority: entry.priority,
-    // Not how many at a time: the number of that field is a guess, and may mean something else to who reads it.
+    // The in-flight limit is omitted: its protobuf field number is unconfirmed.
   };
 }
 
@@ -239,18 +239,17 @@ export function nodeMessage(
   };
 }
 
-/** Whether a node's key is one of this topology's. */
 export const isNodeOf = (key: string, topology: string): boolean =>
   key.startsWith(`${topology}/`) && /^\d+$/.test(key.slice(topology.length + 1));
 
-/** Numbers of a topology's nodes are its own. */
-export const topologyNumbers = (topology: string): Numbers => ({
+/** Topology nodes use their declared ids. */
+export const topologyNumbers = (topology: string): NodeIds => ({
   topology,
   idOf: (key) => (isNodeOf(key, topology) ? Number(key.slice(topology.length + 1)) : undefined),
   keyOf: (id) => nodeKeyOf(String(id), topology),
 });
 
-export function managedNumbers(members: readonly NodeSpec[]): Numbers {
+export function managedNumbers(members: readonly NodeSpec[]): NodeIds {
   const ids = memberIds(members);
   const keys = new Map([...ids].map(([key, id]) => [id, key]));
   return { topology: undefined, idOf: (key) => ids.get(key), keyOf: (id) => keys.get(id) ?? `default/${id}` };

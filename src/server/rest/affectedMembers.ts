@@ -1,17 +1,16 @@
-/** What the hosts and members of a maintenance task carry: people think in members, not in locks. */
+/** Lists the members that a maintenance task affects. */
 
 import type { Scope } from '../../maintenance/availability/index.ts';
 import type { HostView, NodeView } from '../../maintenance/service/index.ts';
 
-export interface Carried {
+export interface AffectedMembers {
   /** With their roles: `orders-0 (PRIMARY)`. */
   readonly members: readonly string[];
-  /** Those of them that could hand over before they go down. */
+  /** Primaries that can step down. */
   readonly primaries: readonly string[];
 }
 
-/** What is there by these hosts. */
-export function carriedBy(hosts: readonly HostView[]): (scope: Scope) => Carried {
+export function affectedMembers(hosts: readonly HostView[]): (scope: Scope) => AffectedMembers {
   const byHost = new Map(hosts.map(({ host, nodes }) => [host, nodes]));
   const byKey = new Map(hosts.flatMap(({ nodes }) => nodes.map((view) => [view.node.key, view] as const)));
   return (scope) => {

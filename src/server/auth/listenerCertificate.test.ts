@@ -6,7 +6,7 @@ import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';
-import { ownCertificate } from './ownCertificate.ts';
+import { listenerCertificate } from './listenerCertificate.ts';
 
 const certificateIn = (pem: string): X509Certificate =>
   new X509Certificate(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/.exec(pem)?.[0] ?? '');
@@ -16,7 +16,10 @@ async function listener(clients: boolean) {
   const secrets = await openSecrets(openMemoryStore({ clock }), masterKeyFrom(new Uint8Array(32).fill(1)));
   const ca = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-  const own = await ownCertificate({ ca, clock, log }, { commonName: 'belay', names: ['control'], clients });
+  const own = await listenerCertificate(
+    { ca, clock, log },
+    { commonName: 'belay', names: ['control'], clients },
+  );
   const contexts: { readonly cert?: string; readonly ca?: string }[] = [];
   const stop = own.keep({ setSecureContext: (context) => void contexts.push(context as never) });
   return { clock, ca, own, contexts, stop };

@@ -1,4 +1,4 @@
-/** Routes about the certificate authority: the bundle to trust, and its replacement. */
+/** Routes for trust bundles and CA rotation. */
 import { z } from 'zod';
 import type { ObjectMetadata } from '../../engine/store.ts';
 import { getObject } from '../admission/objects.ts';
@@ -9,12 +9,11 @@ const STEP = z.strictObject({
   step: z
     .enum(['introduce', 'switch'])
     .describe(
-      'introduce: make a new authority that is trusted besides · switch: it issues from now on; clients have the bundle',
+      'introduce: add a new CA to the trust bundle. switch: make it the issuer, once clients have the bundle.',
     ),
 });
 
-/** Routes of this file. */
-export function authorityRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
+export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
   const tag = 'access';
   return [
     {

@@ -8,7 +8,7 @@ import { openCertificateAuthority, type ReplaceableAuthority } from '../../secur
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';
-import { AUTHORITY_SETTLES, AuthorityRotation } from './authorityRotation.ts';
+import { CA_PHASE_MINIMUM, CaRotation } from './caRotation.ts';
 import { StoredDatabaseCas } from './databaseCas.ts';
 
 const key = masterKeyFrom(new Uint8Array(32).fill(1));
@@ -65,8 +65,8 @@ async function installation() {
   };
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   let changes = 0;
-  const start = (authority = ca, databaseCas = openCas(authority)): AuthorityRotation =>
-    new AuthorityRotation({
+  const start = (authority = ca, databaseCas = openCas(authority)): CaRotation =>
+    new CaRotation({
       ca: authority,
       databaseCas,
       store,
@@ -107,14 +107,14 @@ test('S12 TLS-02 a new authority is introduced, issues when a person says that c
   expect(told.sort()).toEqual(['db1', 'db2']);
   await follow();
   await expect(rotation.switchOver()).rejects.toMatchObject({ code: 'NotReady' });
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   expect(await rotation.status()).toMatchObject({ phase: 'introduced', ready: true, waiting: 0 });
   expect(await rotation.switchOver()).toMatchObject({
     phase: 'switched',
     waitsFor: ['default/orders-0', 'default/orders-1'],
   });
   await follow(['orders-1']);
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await rotation.look();
   expect(await rotation.status()).toMatchObject({ phase: 'switched', waitsFor: ['default/orders-0'] });
   await follow();
@@ -141,7 +141,7 @@ test('S12 A2.7 the phase survives the control plane; another one goes on, and as
   expect([other.phase, other.caPem]).toEqual(['introduced', all.ca.caPem]);
   await follow();
   const second = all.start(other);
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await second.switchOver();
   expect(await second.switchOver()).toMatchObject({ phase: 'switched' });
   await all.ca.refresh();
@@ -161,12 +161,12 @@ test('a database moves from the control-plane CA to its own, and later rotations
     fingerprint: `sha256:${ca.authority.issuer}`,
   });
   await expect(rotation.introduce()).rejects.toThrow(/orders is moving/);
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await expect(rotation.switchOver(orders)).rejects.toThrow(/orders-0/);
   await follow();
   await rotation.switchOver(orders);
   await follow(['orders-1']);
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await rotation.look();
   expect((await databaseCa()).caPem).toContain(shared);
   await follow();
@@ -184,7 +184,7 @@ test('a database cannot leave or advance a rotation of the control-plane CA', as
   const rotation = start();
   await rotation.introduce();
   await follow();
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await expect(rotation.introduce(orders)).rejects.toThrow(/being rotated/);
   await expect(rotation.switchOver(orders)).rejects.toMatchObject({ code: 'Refused' });
   rotation.close();
@@ -196,7 +196,7 @@ test('a control plane notices a database rotation that another control plane sta
   const [first, second] = [start(), start(ca, cas)];
   expect(await cas.read(orders.uid)).toBe(ca);
   await first.introduce(orders);
-  clock.advance(AUTHORITY_SETTLES);
+  clock.advance(CA_PHASE_MINIMUM);
   await second.look();
   expect(cas.cached(orders.uid)?.phase).toBe('introduced');
   first.close();

@@ -25,11 +25,11 @@ import type { StoredDatabaseCas } from './databaseCas.ts';
 
 const POLL_INTERVAL: Millis = 5 * SECOND;
 /** Minimum length of a phase: every control plane has read it by then, and effects that started before it have ended. */
-export const AUTHORITY_SETTLES: Millis = 40 * SECOND;
+export const CA_PHASE_MINIMUM: Millis = 40 * SECOND;
 /** Maximum number of names in a list of the status. */
 const LISTED = 20;
 
-export interface AuthorityStatus {
+export interface CaStatus {
   readonly phase: AuthorityPhase;
   /** Members and hosts that have not reached this phase. */
   readonly waitsFor: readonly string[];
@@ -43,7 +43,7 @@ export interface AuthorityStatus {
   readonly sharedWith: readonly string[];
 }
 
-export interface AuthorityRotationDeps {
+export interface CaRotationDeps {
   /** The control-plane CA. */
   readonly ca: ReplaceableAuthority;
   readonly databaseCas: StoredDatabaseCas;
@@ -58,8 +58,8 @@ export interface AuthorityRotationDeps {
 type Database = Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'>;
 
 /** Methods with an optional database act on the control-plane CA without one. */
-export class AuthorityRotation {
-  readonly #deps: AuthorityRotationDeps;
+export class CaRotation {
+  readonly #deps: CaRotationDeps;
   readonly #renewing = new Set<string>();
   /** Databases whose CA another control plane may have changed. */
   readonly #stale = new Set<string>();
@@ -68,7 +68,7 @@ export class AuthorityRotation {
   #closed = false;
   #warnedAt: Millis = 0;
 
-  constructor(deps: AuthorityRotationDeps) {
+  constructor(deps: CaRotationDeps) {
     this.#deps = deps;
     this.#subscriptions = [
       deps.ca.onChange(() => {
@@ -131,7 +131,7 @@ export class AuthorityRotation {
   }
 
   #settled(ca: ReplaceableAuthority): boolean {
-    return this.#deps.clock.now() - ca.changedAt >= AUTHORITY_SETTLES;
+    return this.#deps.clock.now() - ca.changedAt >= CA_PHASE_MINIMUM;
   }
 
   /** Renews the certificate of each agent whose issuer or trust bundle is out of date. */
@@ -145,7 +145,7 @@ export class AuthorityRotation {
       agents
         .renewIdentity(name)
         .catch((failure) => {
-          log.warn('agent keeps its certificate', { host: name, error: asBelayError(failure).message });
+          log.warn('agent certificate renewal failed', { host: name, error: asBelayError(failure).message });
         })
         .finally(() => this.#renewing.delete(name));
     }
@@ -199,7 +199,7 @@ export class AuthorityRotation {
     );
   }
 
-  async status(database?: Database): Promise<AuthorityStatus> {
+  async status(database?: Database): Promise<CaStatus> {
     const ca = await this.#caOf(database);
     const databases = database === undefined ? await this.#databases((used) => used === ca) : [database];
     const holders: AuthorityHolder[] = [];
@@ -221,10 +221,10 @@ export class AuthorityRotation {
   }
 
   /** Starts a rotation unless one is in progress. `NotReady` (later). */
-  async introduce(database?: Database): Promise<AuthorityStatus> {
+  async introduce(database?: Database): Promise<CaStatus> {
     const before = await this.status(database);
     if (before.phase !== 'stable') return before;
-    if (!before.ready) throw waitingFor('the last replacement has not reached', before, database);
+    if (!before.ready) throw waitingFor('the last rotation has not reached', before, database);
     const ca = await this.#caOf(database);
     if (database === undefined) await this.#refuseDuringSeparation();
     if (database === undefined || ca !== this.#deps.ca) await ca.introduce();
@@ -253,16 +253,16 @@ export class AuthorityRotation {
   }
 
   /** Makes the new CA the issuer. `NotReady` (later), `Refused` (never) if no rotation was started. */
-  async switchOver(database?: Database): Promise<AuthorityStatus> {
+  async switchOver(database?: Database): Promise<CaStatus> {
     const before = await this.status(database);
     if (before.phase === 'switched') return before;
     if (before.phase === 'stable') {
-      throw new BelayError('Refused', 'no replacement of the certificate authority is under way', {
+      throw new BelayError('Refused', 'no CA rotation is in progress', {
         retry: 'never',
-        fix: `begin it: ${commandFor(database)}`,
+        fix: `start one: ${commandFor(database)}`,
       });
     }
-    if (!before.ready) throw waitingFor('the new authority is not trusted yet by', before, database);
+    if (!before.ready) throw waitingFor('the new CA is not yet trusted by', before, database);
     await (await this.#caOf(database)).switchOver();
     await this.look();
     return this.status(database);
@@ -280,7 +280,7 @@ const notReady = (message: string, fix: string): BelayError =>
 
 function waitingFor(
   what: string,
-  { waitsFor, waiting }: AuthorityStatus,
+  { waitsFor, waiting }: CaStatus,
   database: Database | undefined,
 ): BelayError {
   const names = waiting === 0 ? 'all control planes' : waitsFor.slice(0, 5).join(', ');

@@ -1,17 +1,17 @@
-/** What a call is about: one topology, one managed database or all of those. A guess would show, or take, nodes of another cluster. */
+/** Resolves a call's scope: a topology, one managed database or all of them. An ambiguous scope is an error. */
 import type { Message } from '@bufbuild/protobuf';
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { Action } from '../../maintenance/availability/index.ts';
 import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
-import { BadAction, isNodeOf, managedNumbers, type Numbers, topologyNumbers } from './words.ts';
+import { BadAction, isNodeOf, managedNumbers, type NodeIds, topologyNumbers } from './convert.ts';
 
 const DATABASE = 'x-ydb-database';
 
-export interface PlaceDeps {
+export interface ScopeDeps {
   readonly maintenance: MaintenanceService;
   /** Names of all topologies, in order. */
   readonly topologies: () => readonly string[];
-  /** Topology this endpoint speaks of, when a call names none; by default the only one, else the managed databases. */
+  /** Default topology. If unset: the only topology, otherwise the managed databases. */
   readonly topology?: string;
   readonly scopes?: readonly DefaultScope[];
 }
@@ -19,35 +19,35 @@ export interface PlaceDeps {
 /** The scope of calls that name no database: those with the token of this name or, without `token`, all others. */
 export type DefaultScope = Named & { readonly token?: string };
 
-/** `views` are the nodes as they are now, of which most calls need no more than their numbers. */
-export interface Place {
-  readonly numbers: Numbers;
-  /** For sentences. */
+/** `views` has the current node states; most calls need only node ids. */
+export interface CallScope {
+  readonly numbers: NodeIds;
+  /** For messages. */
   readonly name: string;
   readonly views: () => Promise<readonly NodeView[]>;
-  /** The first of these that is about something of another place, in words; null: all of them can be told here. */
+  /** Describes the first action outside this scope, or returns null. */
   readonly foreign: (actions: readonly Action[]) => Promise<string | null>;
 }
 
 export const databaseOf = (call: ServerUnaryCall<Message, unknown>): string =>
   String(call.metadata.get(DATABASE)[0] ?? '');
 
-/** The place named by the call's database, else by its token's scope, else by the endpoint. Throws `BadAction` if there is none. */
-export async function placeOf(
-  deps: PlaceDeps,
+/** Uses the call's database, then the token's scope, then the endpoint's. Throws `BadAction` if none applies. */
+export async function resolveScope(
+  deps: ScopeDeps,
   call: ServerUnaryCall<Message, unknown>,
   caller: { readonly name: string },
-): Promise<Place> {
+): Promise<CallScope> {
   const database = databaseOf(call);
   const scope =
     deps.scopes?.find(({ token }) => token === caller.name) ??
     deps.scopes?.find(({ token }) => token === undefined);
-  if (scope !== undefined && 'managed' in scope && database === '') return managedPlace(deps, scope.managed);
+  if (scope !== undefined && 'managed' in scope && database === '') return managedScope(deps, scope.managed);
   const named = await namedBy(
     scope !== undefined && 'topology' in scope ? { ...deps, topology: scope.topology } : deps,
     database,
   );
-  if ('managed' in named) return managedPlace(deps, named.managed);
+  if ('managed' in named) return managedScope(deps, named.managed);
   const { topology } = named;
   return {
     numbers: topologyNumbers(topology),
@@ -57,8 +57,8 @@ export async function placeOf(
   };
 }
 
-/** Members keep their numbers whichever database a call names, of which it sees the members only. */
-async function managedPlace(deps: PlaceDeps, database: string | null): Promise<Place> {
+/** Node ids do not depend on the selected database. */
+async function managedScope(deps: ScopeDeps, database: string | null): Promise<CallScope> {
   const all = (await deps.maintenance.nodes()).filter(({ node }) => node.id === undefined);
   const views = all.filter(({ node }) => database === null || node.cluster === database);
   if (database !== null && views.length === 0)
@@ -74,14 +74,14 @@ async function managedPlace(deps: PlaceDeps, database: string | null): Promise<P
   };
 }
 
-/** `managed`: that database, or null for all there are. */
+/** `managed` is one database, or null for all. */
 type Named = { readonly topology: string } | { readonly managed: string | null };
 
-async function namedBy(deps: PlaceDeps, database: string): Promise<Named> {
+async function namedBy(deps: ScopeDeps, database: string): Promise<Named> {
   const names = deps.topologies();
   const usual = deps.topology ?? (names.length === 1 ? names[0] : undefined);
   if (deps.topology !== undefined && !names.includes(deps.topology))
-    throw new BadAction(`there is no topology ${deps.topology}, of which this endpoint is to speak`);
+    throw new BadAction(`the default topology ${deps.topology} does not exist`);
   const path = database.replace(/^\/+|\/+$/g, '');
   if (path === '' && usual === undefined && names.length === 0) return { managed: null };
   if (path === '') return { topology: usual ?? which('', names) };
@@ -95,7 +95,9 @@ async function namedBy(deps: PlaceDeps, database: string): Promise<Named> {
   const [first, ...more] = found;
   if (first !== undefined) {
     const own = usual !== undefined && have.has(usual) ? usual : null;
-    return { topology: more.length === 0 ? first : (own ?? which(`${database} is in several. `, found)) };
+    return {
+      topology: more.length === 0 ? first : (own ?? which(`${database} is in several topologies. `, found)),
+    };
   }
   if (nodes.some((node) => node.id === undefined && node.cluster === path)) return { managed: path };
   // The root of its databases (`/Root` of `/Root/db1`) is the cluster itself.
@@ -103,19 +105,19 @@ async function namedBy(deps: PlaceDeps, database: string): Promise<Named> {
     ({ cluster, tenant }) => cluster === usual && tenant?.replace(/^\/+/, '').startsWith(`${path}/`),
   );
   if (usual !== undefined && isRoot) return { topology: usual };
-  if (usual === undefined && names.length === 0) throw new BadAction(`there is no database ${database}`);
-  return which(`there is no database ${database}. `, names);
+  if (usual === undefined && names.length === 0) throw new BadAction(`database ${database} does not exist`);
+  return which(`database ${database} does not exist. `, names);
 }
 
 function which(why: string, names: readonly string[]): never {
   throw new BadAction(
-    `which topology? ${why}There are ${names.join(', ')}: name one, or a database of it, in ${DATABASE}, or start the server with --maintenance-scope`,
+    `cannot select a topology: ${why}Specify one of ${names.join(', ')}, or one of its databases, in ${DATABASE}, or start the server with --maintenance-scope`,
   );
 }
 
-/** A host belongs to every place that has something on it, and one with nothing on it to all. */
+/** A host is in every scope that has a node on it; an empty host is in all. */
 function foreignTo(
-  { maintenance }: PlaceDeps,
+  { maintenance }: ScopeDeps,
   isOurs: (key: string) => boolean,
 ): (actions: readonly Action[]) => Promise<string | null> {
   return async (actions) => {
