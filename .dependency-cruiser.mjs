@@ -1,42 +1,35 @@
-// Layer rules, made from the one table in scripts/layers.ts.
+// Import rules, derived from the table in scripts/layers.ts.
 import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 
 const source = stripTypeScriptTypes(readFileSync(new URL('./scripts/layers.ts', import.meta.url), 'utf8'));
-const { MODULES } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+const { MODULES, PURE_FOLDERS } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
 
-const tests = '(\\.test\\.ts$|/testing/|/(fixtures|play)\\.ts$|conformance\\.ts$)';
-const forbidden = MODULES.map((module) => ({
-  name: `module:${module.name}`,
-  comment: `${module.name} may import ${module.imports.join(', ') || 'nothing of ours'}`,
-  severity: 'error',
-  from: { path: `^src/${module.name}/`, pathNot: tests },
-  to: { path: '^src/', pathNot: [module.name, ...module.imports].map((name) => `^src/${name}/`) },
-}));
-forbidden.push({
-  name: 'no-circular',
-  severity: 'error',
-  from: { path: '^src/' },
-  to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
-});
-forbidden.push({
-  name: 'pure',
-  comment: 'pure modules use no Node modules; zod, yaml and croner (given a moment) are pure themselves',
-  severity: 'error',
-  from: {
-    path: `^src/(${MODULES.filter((r) => r.pure)
-      .map((r) => r.name)
-      .join('|')})/`,
-    pathNot: tests,
+const product = (path) => ({ path, pathNot: '\\.test\\.ts$' });
+const pure = `^(${PURE_FOLDERS.join('|')})/`;
+const forbidden = [
+  ...MODULES.map(({ name, imports, interfaces = [] }) => ({
+    name: `module:${name}`,
+    from: product(`^src/${name}/`),
+    to: {
+      path: '^src/',
+      pathNot: [
+        ...[name, ...imports].map((module) => `^src/${module}/`),
+        ...interfaces.map((file) => `^src/${file}$`),
+      ],
+    },
+  })),
+  // Includes type-only imports, because of tsPreCompilationDeps.
+  { name: 'no-cycles', from: { path: '^src/' }, to: { circular: true } },
+  {
+    name: 'engine-without-mongodb',
+    from: product('^src/engine/'),
+    to: { path: '^src/mongodb/', reachable: true },
   },
-  to: { dependencyTypes: ['core', 'npm', 'npm-dev'], pathNot: 'node_modules/(zod|yaml|croner)/' },
-});
-forbidden.push({
-  name: 'resolves',
-  severity: 'error',
-  from: { path: '^src/' },
-  to: { couldNotResolve: true },
-});
+  { name: 'no-test-code', from: product('^src/'), to: { path: '^(test|simulator|bench)/|\\.test\\.ts$' } },
+  { name: 'pure', from: product(pure), to: { pathNot: [pure, 'node_modules/(zod|yaml|croner)/'] } },
+  { name: 'resolves', from: { path: '^src/' }, to: { couldNotResolve: true } },
+].map((rule) => ({ ...rule, severity: 'error' }));
 
 export default {
   forbidden,

@@ -1,4 +1,4 @@
-/** `npm run check`: types, pure modules, format and lint, layers, unused code, generated files. All findings, not the first. */
+/** `npm run check`: runs every static check and reports all failures. */
 import { spawnSync } from 'node:child_process';
 
 const tsc = 'node_modules/typescript7/bin/tsc';
@@ -18,7 +18,7 @@ const CHECKS: readonly (readonly [string, readonly string[]])[] = [
       'src',
     ],
   ],
-  ['clock and chance', [node, 'scripts/purity.ts']],
+  ['time and randomness', [node, 'scripts/purity.ts']],
   ['unused code', ['node_modules/.bin/knip']],
   ['generated files', [node, 'scripts/generate.ts', '--check']],
 ];

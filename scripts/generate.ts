@@ -1,6 +1,6 @@
 /**
- * Generated files: reference pages, JSON Schemas for editors, the OpenAPI document, and the picture of the modules in
- * ARCHITECTURE.md. `--check` changes nothing and fails when a file is not what would be written.
+ * Generated files: reference pages, JSON Schemas for editors, the OpenAPI document, and the diagram of the modules in
+ * ARCHITECTURE.md. `--check` changes nothing and fails when a file is out of date.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -13,17 +13,18 @@ import { MODULES } from './layers.ts';
 const BEGIN = '<!-- generated: modules -->';
 const END = '<!-- /generated -->';
 
-/** The modules as a table and a picture; arrows are imports. */
+/** The modules as a table and a diagram; arrows are imports. */
 function modulesMarkdown(): string {
   const rows = MODULES.map(
-    (r) => `| \`src/${r.name}/\` | ${r.purpose} | ${r.pure ? 'pure' : ''} | ${r.imports.join(', ') || '–'} |`,
+    (r) =>
+      `| \`src/${r.name}/\` | ${r.purpose} | ${r.pure ? 'pure' : ''} | ${[...r.imports, ...(r.interfaces ?? [])].join(', ') || '–'} |`,
   );
   const direct = MODULES.flatMap((module) => {
     const through = new Set(module.imports.flatMap((i) => MODULES.find((r) => r.name === i)?.imports ?? []));
     return module.imports.filter((i) => !through.has(i)).map((i) => `  ${module.name} --> ${i}`);
   });
   return [
-    '| module | what for | | may import |',
+    '| module | purpose | | may import |',
     '|---|---|---|---|',
     ...rows,
     '',
@@ -37,7 +38,7 @@ function modulesMarkdown(): string {
 function architecture(): string {
   const text = readFileSync('ARCHITECTURE.md', 'utf8');
   const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
-  if (begin < 0 || end < begin) throw new Error(`ARCHITECTURE.md has lost its marks ${BEGIN} and ${END}`);
+  if (begin < 0 || end < begin) throw new Error(`ARCHITECTURE.md is missing the markers ${BEGIN} and ${END}`);
   return `${text.slice(0, begin + BEGIN.length)}\n${modulesMarkdown()}\n${text.slice(end)}`;
 }
 

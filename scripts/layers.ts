@@ -1,84 +1,68 @@
-/**
- * The modules and what each may import: the one table behind the layer check and the picture in ARCHITECTURE.md.
- * Arrows point up only: a module may import the modules it names, never one that names it.
- */
-export interface Module {
+/** The modules of src/, lowest first. The dependency check and the diagram in ARCHITECTURE.md use this table. */
+interface Module {
   readonly name: string;
-  readonly imports: readonly string[];
-  /** No I/O, no clock, no randomness, no Node types. */
-  readonly pure: boolean;
   readonly purpose: string;
+  readonly imports: readonly string[];
+  /** Interface files of adapters that it may use without importing their implementations. */
+  readonly interfaces?: readonly string[];
+  /** No I/O, clock, randomness or Node types. */
+  readonly pure?: true;
 }
 
 const PURE = ['base', 'model', 'mongodb/plan', 'maintenance/availability'];
+const CORE = [...PURE, 'engine'];
 
 export const MODULES: readonly Module[] = [
-  { name: 'base', imports: [], pure: true, purpose: 'units, results, secrets, errors, seeded randomness' },
-  {
-    name: 'model',
-    imports: ['base'],
-    pure: true,
-    purpose: 'the language: kinds, schemas, validation, converters',
-  },
+  { name: 'base', purpose: 'units, results, secrets, errors, Clock and Log', imports: [], pure: true },
+  { name: 'model', purpose: 'API schemas, validation, converters', imports: ['base'], pure: true },
   {
     name: 'mongodb/plan',
+    purpose: 'planners, guards, preview, status',
     imports: ['base', 'model'],
     pure: true,
-    purpose: 'the brain: planners, guard, preview, status',
   },
   {
     name: 'maintenance/availability',
+    purpose: 'availability rules for maintenance locks',
     imports: ['base', 'model', 'mongodb/plan'],
     pure: true,
-    purpose: 'may this go down now: fleet, availability rules, limits, tasks',
   },
-  { name: 'engine', imports: PURE, pure: false, purpose: 'ports, queue, leases, journal, executor' },
+  { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
+  { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: CORE },
+  { name: 'security', purpose: 'certificate authorities, encrypted secrets, tokens', imports: CORE },
+  { name: 'channel', purpose: 'both ends of the agent channel', imports: CORE },
+  {
+    name: 'platforms',
+    purpose: 'placement, runtimes and volumes of members',
+    imports: CORE,
+    interfaces: ['channel/agents.ts'],
+  },
   {
     name: 'maintenance/service',
-    imports: [...PURE, 'engine'],
-    pure: false,
-    purpose: 'maintenance tasks and locks kept in the store, granted by one control plane at a time',
+    purpose: 'persistent maintenance tasks and locks',
+    imports: CORE,
+    interfaces: ['channel/agents.ts'],
   },
   {
     name: 'mongodb/effects',
-    imports: [...PURE, 'engine', 'maintenance/service'],
-    pure: false,
-    purpose: 'readings and effects of one cluster through the ports',
+    purpose: 'observations and effects',
+    imports: [...CORE, 'maintenance/service'],
+    interfaces: ['channel/agents.ts', 'platforms/platform.ts', 'security/types.ts'],
   },
-  {
-    name: 'store',
-    imports: [...PURE, 'engine'],
-    pure: false,
-    purpose: 'SQLite, PostgreSQL and memory behind one port',
-  },
-  { name: 'security', imports: [...PURE, 'engine'], pure: false, purpose: 'CA, sealed secrets, tokens' },
-  { name: 'platforms', imports: [...PURE, 'engine'], pure: false, purpose: 'where services run: hosts' },
-  { name: 'channel', imports: [...PURE, 'engine'], pure: false, purpose: 'the agent channel, both ends' },
   {
     name: 'server',
-    imports: [
-      ...PURE,
-      'engine',
-      'maintenance/service',
-      'mongodb/effects',
-      'store',
-      'security',
-      'platforms',
-      'channel',
-    ],
-    pure: false,
-    purpose: 'REST and the control plane’s composition',
+    purpose: 'REST and gRPC APIs, and the composition root',
+    imports: [...CORE, 'store', 'security', 'channel', 'platforms', 'maintenance/service', 'mongodb/effects'],
   },
-  {
-    name: 'agent',
-    imports: [...PURE, 'engine', 'channel'],
-    pure: false,
-    purpose: 'supervisor and MongoDB commands on a host',
-  },
+  { name: 'agent', purpose: 'process supervision and MongoDB commands', imports: [...CORE, 'channel'] },
   {
     name: 'cli',
-    imports: [...PURE, 'engine', 'store', 'security', 'channel', 'server', 'agent'],
-    pure: false,
-    purpose: 'verbs, tables, progress; up and demo',
+    purpose: 'the belay command',
+    imports: [...CORE, 'store', 'security', 'channel', 'server', 'agent'],
   },
+];
+
+/** Folders that must stay pure. Keep tsconfig.pure.json in step. */
+export const PURE_FOLDERS: readonly string[] = [
+  ...MODULES.filter((module) => module.pure).map((module) => `src/${module.name}`),
 ];

@@ -1,7 +1,7 @@
-/** Pure modules ask nobody for the time or for chance: both come in as arguments (house rule behind the deterministic world). */
+/** Checks that pure modules take time and randomness as arguments. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { MODULES } from './layers.ts';
+import { PURE_FOLDERS } from './layers.ts';
 
 const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   [/\bDate\.now\(/, 'Date.now()'],
@@ -14,7 +14,7 @@ const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** What in a source text breaks the rule, with line numbers. */
+/** Violations in a source text, with line numbers. */
 export function impurities(text: string): readonly string[] {
   return text.split('\n').flatMap((line, i) => {
     const code = line.replace(/^\s*(\/\/|\*|\/\*).*$/, '');
@@ -31,7 +31,7 @@ function* sources(dir: string): Generator<string> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const dirs = [...MODULES.filter((r) => r.pure).map((r) => `src/${r.name}`), 'simulator/src/member'];
+  const dirs = [...PURE_FOLDERS, 'simulator/src/member'];
   const found = dirs.flatMap((dir) =>
     [...sources(dir)].flatMap((file) => impurities(readFileSync(file, 'utf8')).map((x) => `${file}:${x}`)),
   );

@@ -9,13 +9,13 @@ test('ids are found in titles only', () => {
   expect([...idsInTitles(text)].sort()).toEqual(['A4.1', 'INI-06', 'S6']);
 });
 
-test('a clock or chance in a pure module is found, one given as an argument is not', () => {
+test('the purity check finds global time and randomness', () => {
   expect(
     impurities('const a = Date.now();\nconst b = new Date(now);\n// Math.random()\nconst c = Math.random();'),
   ).toEqual(['1: Date.now()', '4: Math.random()']);
 });
 
-test('arrows point up only: no module imports one that comes later', () => {
+test('no module imports one that comes later', () => {
   const order = MODULES.map((r) => r.name);
   for (const module of MODULES)
     for (const up of module.imports)

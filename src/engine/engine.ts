@@ -1,11 +1,9 @@
-/** Puts leases, feed of objects, queue and reconcilers together: the thing with a life that a control plane opens. */
-
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
-import { askedForMore, Informer } from './informer.ts';
+import { Informer, needsReconcile } from './informer.ts';
 import { LeaseKeeper } from './leases.ts';
-import { CLOSE_PATIENCE } from './limits.ts';
+import { CLOSE_TIMEOUT } from './limits.ts';
 import { type EngineMetrics, newMetrics } from './metrics.ts';
 import type { Reconciler } from './provider.ts';
 import { WorkQueue } from './queue.ts';
@@ -17,22 +15,21 @@ export interface EngineOptions {
   readonly log: Log;
   /** Unique per process and start. */
   readonly holder: string;
-  /** Kinds kept in memory, those of the reconcilers among them. */
+  /** Kinds to cache, including every reconciled kind. */
   readonly kinds: readonly string[];
-  /** Passes at once. */
+  /** Concurrent reconciles. */
   readonly parallelism?: number;
 }
 
-/** What a reconciler is made with. */
 export interface EngineParts {
   readonly informer: Informer;
   readonly leases: LeaseKeeper;
   readonly metrics: EngineMetrics;
-  /** Looks at an object as soon as there is room. */
+  /** Queues a reconcile. */
   readonly wake: (kind: string, uid: string) => void;
 }
 
-/** One engine per process. `open` starts acting, `close` ends what runs and hands the leases over. */
+/** Connects the informer, leases, work queue and reconcilers. One per process. */
 export class Engine {
   readonly informer: Informer;
   readonly leases: LeaseKeeper;
@@ -57,7 +54,7 @@ export class Engine {
       clock,
       ...(options.parallelism === undefined ? {} : { parallelism: options.parallelism }),
       work: (key) => this.#work(key),
-      onPass: (_, duration) => {
+      onReconcile: (_, duration) => {
         this.metrics.passes++;
         this.metrics.passMillis += duration;
       },
@@ -65,7 +62,7 @@ export class Engine {
     });
   }
 
-  /** Adds a reconciler; before `open`. */
+  /** Call before `open`. */
   add(reconciler: Reconciler): void {
     this.#reconcilers.set(reconciler.kind, reconciler);
   }
@@ -73,7 +70,7 @@ export class Engine {
   async open(): Promise<void> {
     this.informer.onChange((change) => {
       const object = change.after ?? change.before;
-      if (object !== null && this.#reconcilers.has(object.kind) && askedForMore(change)) {
+      if (object !== null && this.#reconcilers.has(object.kind) && needsReconcile(change)) {
         this.wake(object.kind, object.metadata.uid);
       }
     });
@@ -81,28 +78,28 @@ export class Engine {
     await this.leases.open();
   }
 
-  /** Looks at an object as soon as there is room; nothing happens when another process holds its lease. */
+  /** Queues a reconcile, unless another process holds the object's lease. */
   wake(kind: string, uid: string): void {
     if (this.leases.fence(uid) !== null) this.#queue.add(`${kind}/${uid}`);
   }
 
-  /** Resolves when nothing runs or is ready to run. */
+  /** Resolves when no reconcile is running or queued. */
   idle(): Promise<void> {
     return this.#queue.idle();
   }
 
-  /** Nothing new starts; what is under way is waited for, not longer than CLOSE_PATIENCE. */
+  /** Waits up to CLOSE_TIMEOUT for running reconciles, then releases the leases. */
   async close(): Promise<void> {
     this.leases.stop();
-    await this.#patiently(this.#queue.close());
+    await this.#withCloseTimeout(this.#queue.close());
     await this.leases.close();
     await this.informer.close();
   }
 
-  #patiently(work: Promise<void>): Promise<void> {
+  #withCloseTimeout(work: Promise<void>): Promise<void> {
     const { clock } = this.#options;
     return new Promise((resolve) => {
-      const cancel = clock.at(clock.now() + CLOSE_PATIENCE, resolve);
+      const cancel = clock.at(clock.now() + CLOSE_TIMEOUT, resolve);
       void work.then(() => {
         cancel();
         resolve();
@@ -113,7 +110,7 @@ export class Engine {
   async #work(key: string): Promise<number | null> {
     const slash = key.indexOf('/');
     const reconciler = this.#reconcilers.get(key.slice(0, slash));
-    return reconciler === undefined ? null : reconciler.pass(key.slice(slash + 1));
+    return reconciler === undefined ? null : reconciler.reconcile(key.slice(slash + 1));
   }
 
   #gained(partitions: ReadonlySet<number>): void {
@@ -136,7 +133,7 @@ export class Engine {
     this.metrics.passFailures++;
     const error = asBelayError(failure);
     const wait = nextTryAt - this.#options.clock.now();
-    this.#options.log.error('a pass failed', {
+    this.#options.log.error('reconcile failed', {
       key,
       code: error.code,
       error: error.message,

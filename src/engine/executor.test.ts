@@ -83,9 +83,12 @@ test('A7.2 a converged object is looked at every 30 s, and looking makes no writ
 
 test('a converged object is not read again while all its reading was made of is the same, for five minutes at most', async () => {
   const part = { of: ['the world'] };
-  let basis: readonly unknown[] | null = [part, 'x'];
+  let cachedInputs: readonly unknown[] | null = [part, 'x'];
   let readings = 0;
-  const { clock, store, world, start } = scene({ basis: () => basis, observe: () => void readings++ });
+  const { clock, store, world, start } = scene({
+    cachedInputs: () => cachedInputs,
+    observe: () => void readings++,
+  });
   await createToy(store, 'a', ['x']);
   const engine = await start('one');
   await settle();
@@ -94,13 +97,13 @@ test('a converged object is not read again while all its reading was made of is 
   const before = readings;
   await clock.advance(120 * SECOND);
   expect(readings).toBe(before);
-  basis = [{ ...part }, 'x'];
+  cachedInputs = [{ ...part }, 'x'];
   await clock.advance(30 * SECOND);
   expect(readings).toBe(before + 1);
-  basis = null;
+  cachedInputs = null;
   await clock.advance(30 * SECOND);
   expect(readings).toBe(before + 2);
-  basis = [part];
+  cachedInputs = [part];
   await clock.advance(60 * SECOND);
   const rested = readings;
   await clock.advance(200 * SECOND);
@@ -117,7 +120,7 @@ test('a converged object is not read again while all its reading was made of is 
 test('while the world is still expected to report after a start, nothing is judged and nothing written', async () => {
   let until = 0;
   let readings = 0;
-  const { clock, store, world, start } = scene({ expecting: () => until, observe: () => void readings++ });
+  const { clock, store, world, start } = scene({ deferUntil: () => until, observe: () => void readings++ });
   until = clock.now() + 7 * SECOND;
   await createToy(store, 'a', ['x']);
   const engine = await start('one');

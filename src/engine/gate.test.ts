@@ -7,7 +7,7 @@ import {
   Fleet,
   releaseMember,
 } from '../maintenance/availability/index.ts';
-import { passGate } from './gate.ts';
+import { acquireLocks } from './gate.ts';
 
 /** Three members of one set on three hosts, and the real desk. */
 function desk(): Desk {
@@ -55,10 +55,10 @@ const asks = ({ member }: { readonly member: string }): readonly LockRequest[] =
 
 test('C3.2 S2 S13 a second member waits at the gate with the words of the maintenance service; asking again for the first is asking once', async () => {
   const gate = gateOf(desk());
-  const first = await passGate(gate, [step('orders-0')], asks, 5_000, 1_000);
+  const first = await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
   expect([first.steps.length, first.waits]).toEqual([1, []]);
   expect(first.grants.get(JSON.stringify(step('orders-0')))?.[0]?.node).toBe('default/orders-0');
-  const both = await passGate(gate, [step('orders-0'), step('orders-1')], asks, 5_000, 1_000);
+  const both = await acquireLocks(gate, [step('orders-0'), step('orders-1')], asks, 5_000, 1_000);
   expect(both.steps).toEqual([step('orders-0')]);
   expect(both.waits).toMatchObject([{ on: 'MaintenanceGrant' }]);
   expect(both.waits[0]?.detail).toMatch(/^orders-1: restart with configuration 2 waits: .*orders-0/);
@@ -67,27 +67,27 @@ test('C3.2 S2 S13 a second member waits at the gate with the words of the mainte
 test('C1.2 the wait ends when the lock does, as far as that is known, and else after the usual time', async () => {
   const at = desk();
   const gate = gateOf(at);
-  await passGate(gate, [step('orders-0')], asks, 5_000, 1_000);
+  await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
   const until = async (now: number): Promise<number | undefined> =>
-    (await passGate(gate, [step('orders-1')], asks, 5_000, now)).waits[0]?.until;
+    (await acquireLocks(gate, [step('orders-1')], asks, 5_000, now)).waits[0]?.until;
   // Sixty seconds of the lock, and five in which its member settles.
   expect(await until(1_000)).toBe(66_000);
   // A lock that is told of late: it should be over by now.
   expect(await until(67_000)).toBe(72_000);
   await gate.release('uid/orders-0');
-  expect((await passGate(gate, [step('orders-1')], asks, 5_000, 1_000)).steps).toHaveLength(1);
+  expect((await acquireLocks(gate, [step('orders-1')], asks, 5_000, 1_000)).steps).toHaveLength(1);
 });
 
 test('a step that takes nothing down passes without a question', async () => {
   const gate = { ...gateOf(desk()), acquire: () => Promise.reject(new Error('asked')) };
-  const passed = await passGate(gate, [step('x')], () => [], 5_000, 1_000);
+  const passed = await acquireLocks(gate, [step('x')], () => [], 5_000, 1_000);
   expect(passed.steps).toHaveLength(1);
 });
 
 test('S2 S13 a step that takes two members down passes with both grants or not at all', async () => {
   const at = desk();
   const both = () => [ask('orders-0'), ask('orders-1')];
-  const passed = await passGate(gateOf(at), [step('orders-0')], both, 5_000, 1_000);
+  const passed = await acquireLocks(gateOf(at), [step('orders-0')], both, 5_000, 1_000);
   expect(passed.steps).toEqual([]);
   expect(passed.grants.size).toBe(0);
   expect(passed.waits[0]?.detail).toMatch(/^orders-1: /);
@@ -108,7 +108,7 @@ test('S13 A14.2 of several that are needed nothing is locked in vain, each is as
   };
   const all = () => ['orders-0', 'orders-1', 'orders-2'].map(force);
   const steps = ['orders-0', 'orders-1', 'orders-2'].map(step);
-  const passed = await passGate(counting, steps, all, 5_000, 1_000);
+  const passed = await acquireLocks(counting, steps, all, 5_000, 1_000);
   expect(passed.steps).toEqual([]);
   expect(passed.waits).toHaveLength(1);
   expect(passed.waits[0]?.detail).toMatch(/^orders-2: /);
@@ -116,6 +116,6 @@ test('S13 A14.2 of several that are needed nothing is locked in vain, each is as
   expect([...at.entries()].flatMap((entry) => entry.held.map((held) => held.action.scope))).toHaveLength(1);
   releaseMember(at, 'someone');
   asked.length = 0;
-  expect((await passGate(counting, steps, all, 5_000, 1_000)).steps).toHaveLength(3);
+  expect((await acquireLocks(counting, steps, all, 5_000, 1_000)).steps).toHaveLength(3);
   expect([...asked].sort()).toEqual(['uid/orders-0', 'uid/orders-1', 'uid/orders-2']);
 });

@@ -77,7 +77,7 @@ async function scene(
     },
     disruptions: (step: { kind: string; box: string }) =>
       step.kind === 'open' ? takes(step.box).map(ask) : [],
-    underWay: () => [...down].map((box) => `uid-1/${box}`),
+    locksInUse: () => [...down].map((box) => `uid-1/${box}`),
   };
   const engine = new Engine({ store, clock, log: silentLog, holder: 'one', kinds: ['Toy'] });
   const { informer, leases, metrics } = engine;
@@ -96,7 +96,7 @@ test('S2 C3.2 a grant is kept while its work is under way; the next member waits
   await clock.advance(20 * SECOND);
   expect(opened()).toEqual(['x']);
   expect([...held].sort()).toEqual(['uid-1/x', 'uid-1/y']);
-  expect(executor.waitingAtGate()).toEqual(['uid-1']);
+  expect(executor.waitingForLocks()).toEqual(['uid-1']);
   // Who waits keeps its place: it does not ask anew at every look.
   expect(released).toEqual([]);
   down.delete('x');
@@ -104,7 +104,7 @@ test('S2 C3.2 a grant is kept while its work is under way; the next member waits
   expect(opened()).toEqual(['x', 'y']);
   await clock.advance(60 * SECOND);
   expect([...held]).toEqual([]);
-  expect(executor.waitingAtGate()).toEqual([]);
+  expect(executor.waitingForLocks()).toEqual([]);
   await engine.close();
 });
 
@@ -151,7 +151,7 @@ test('S13 a step that takes another member down on the fresh reading than it was
 });
 
 test('S14 what a process before was granted is given back by the next look, also of a cluster at rest', async () => {
-  const { clock, store, engine, held, opened } = await scene({ basis: () => [] });
+  const { clock, store, engine, held, opened } = await scene({ cachedInputs: () => [] });
   await createToy(store, 'a', ['x']);
   await clock.advance(70 * SECOND);
   expect([opened(), [...held]]).toEqual([['x'], []]);

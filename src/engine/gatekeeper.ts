@@ -1,18 +1,17 @@
 import type { Clock } from '../base/clock.ts';
+import type { CacheEntry } from './cache.ts';
 import type { Grant } from './gate.ts';
-import { type Gate, type Passed, passGate } from './gate.ts';
+import { type Admitted, acquireLocks, type Gate } from './gate.ts';
 import { REQUEUE_PENDING } from './limits.ts';
-import type { Memory } from './memory.ts';
 import type { AnyStep, Provider, Subject } from './provider.ts';
 
 export interface GatekeeperOptions<Desired, State, Observed, Step extends AnyStep> {
-  readonly provider: Pick<Provider<Desired, State, Observed, Step, unknown>, 'disruptions' | 'underWay'>;
+  readonly provider: Pick<Provider<Desired, State, Observed, Step, unknown>, 'disruptions' | 'locksInUse'>;
   readonly clock: Clock;
-  /** Absent only where nothing is taken down. */
   readonly gate?: Gate;
 }
 
-/** What one object's work asks of the gate, holds and gives back. */
+/** Acquires, checks and releases an object's maintenance locks. */
 export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
   readonly #options: GatekeeperOptions<Desired, State, Observed, Step>;
 
@@ -20,45 +19,54 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
     this.#options = options;
   }
 
-  /** Ids of what is held or asked for an object. */
+  /** Ids of the object's held or requested locks. */
   holds(uid: string): readonly string[] {
     return this.#options.gate?.holds(`${uid}/`) ?? [];
   }
 
-  async pass(
-    memory: Memory<State, Step>,
+  async acquire(
+    cache: CacheEntry<State, Step>,
     subject: Subject<Desired, State>,
     observed: Observed,
     ready: readonly Step[],
-  ): Promise<Passed<Step>> {
+  ): Promise<Admitted<Step>> {
     const { gate, clock } = this.#options;
-    memory.atTheGate = false;
-    const asks = new Map(ready.map((step) => [step, this.#asksOf(step, observed, subject)]));
-    const asked = [...asks.values()].flat();
-    if (gate === undefined || asked.length === 0) return { steps: ready, waits: [], grants: new Map() };
-    const passed = await passGate(gate, ready, (step) => asks.get(step) ?? [], REQUEUE_PENDING, clock.now());
-    memory.atTheGate = passed.waits.length > 0;
-    return passed;
+    cache.waitingForLock = false;
+    const requests = new Map(ready.map((step) => [step, this.#requestsOf(step, observed, subject)]));
+    const requested = [...requests.values()].flat();
+    if (gate === undefined || requested.length === 0) return { steps: ready, waits: [], grants: new Map() };
+    const admitted = await acquireLocks(
+      gate,
+      ready,
+      (step) => requests.get(step) ?? [],
+      REQUEUE_PENDING,
+      clock.now(),
+    );
+    cache.waitingForLock = admitted.waits.length > 0;
+    return admitted;
   }
 
-  /** Grants of work that is over, and wishes for work that is not wanted any more. */
-  async giveBack(
+  /** Releases locks that no running or ready step needs. */
+  async releaseUnused(
     uid: string,
     subject: Subject<Desired, State>,
     observed: Observed,
     ready: readonly Step[],
   ): Promise<void> {
     const { gate, provider } = this.#options;
-    // Also what a process before us was granted, whenever its grant comes to be known here (S14).
+    // Includes locks acquired by a previous lease holder.
     const held = this.holds(uid);
     if (gate === undefined || held.length === 0) return;
-    const asked = ready.flatMap((step) => this.#asksOf(step, observed, subject));
-    const kept = new Set([...(provider.underWay?.(subject) ?? []), ...asked.map((ask) => ask.id)]);
+    const requested = ready.flatMap((step) => this.#requestsOf(step, observed, subject));
+    const kept = new Set([
+      ...(provider.locksInUse?.(subject) ?? []),
+      ...requested.map((request) => request.id),
+    ]);
     for (const id of held) if (!kept.has(id)) await gate.release(id);
   }
 
-  /** S2, S13: nothing is taken down without a grant that holds now, for every member it takes. */
-  ungranted(
+  /** Refuses a step unless every member it disrupts has an unexpired lock. */
+  checkLocks(
     step: Step,
     fresh: Observed,
     subject: Subject<Desired, State>,
@@ -66,14 +74,17 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
   ): { readonly reason: string; readonly detail: string } | null {
     const { gate, clock } = this.#options;
     if (gate === undefined) return null;
-    const lacking = this.#asksOf(step, fresh, subject).filter(
+    const lacking = this.#requestsOf(step, fresh, subject).filter(
       ({ node }) => !grants.some((grant) => grant.node === node && grant.holdsAt(clock.now())),
     );
     if (lacking.length === 0) return null;
-    return { reason: 'NoGrant', detail: `no grant holds for ${lacking.map(({ node }) => node).join(', ')}` };
+    return {
+      reason: 'NoGrant',
+      detail: `no maintenance lock is held for ${lacking.map(({ node }) => node).join(', ')}`,
+    };
   }
 
-  #asksOf(step: Step, observed: Observed, subject: Subject<Desired, State>) {
+  #requestsOf(step: Step, observed: Observed, subject: Subject<Desired, State>) {
     return this.#options.provider.disruptions?.(step, observed, subject) ?? [];
   }
 }

@@ -4,7 +4,7 @@ import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
-import { askedForMore, Informer, type ObjectChanged } from './informer.ts';
+import { Informer, needsReconcile, type ObjectChanged } from './informer.ts';
 import type { Store } from './store.ts';
 
 async function scene(over: (store: Store) => Store = (store) => store) {
@@ -93,7 +93,7 @@ test('an older version than the one known is ignored', async () => {
   const old = await store.get(key('early'));
   await store.update(key('early'), { spec: { n: 2 } });
   await settle();
-  if (old !== null) informer.learn(old);
+  if (old !== null) informer.upsert(old);
   expect(informer.get(key('early'))?.spec).toEqual({ n: 2 });
   await informer.close();
 });
@@ -108,7 +108,7 @@ test('a status written is no request; a spec, an annotation, a label or a deleti
   await store.update(key('early'), { spec: { n: 2 }, finalizers: ['f'] });
   await store.update(key('early'), { delete: true });
   await settle();
-  expect(changes.slice(1).map(askedForMore)).toEqual([false, true, true, true, true]);
+  expect(changes.slice(1).map(needsReconcile)).toEqual([false, true, true, true, true]);
   await informer.close();
 });
 
@@ -130,8 +130,8 @@ test('an object made anew under its name stays known when the end of the one bef
   const old = await store.get(key('early'));
   await store.update(key('early'), { delete: true });
   const next = await create('early');
-  informer.learn(next);
-  if (old !== null) informer.forget(old);
+  informer.upsert(next);
+  if (old !== null) informer.evict(old);
   expect(informer.get(key('early'))?.metadata.uid).toBe(next.metadata.uid);
   await informer.close();
 });

@@ -1,8 +1,3 @@
-/**
- * The objects of a few kinds, kept in memory and kept current by the store's feed: reading one costs nothing. It may be
- * behind by moments, so whoever acts reads the one object again from the store first.
- */
-
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -21,7 +16,7 @@ export interface InformerOptions {
   readonly kinds: readonly string[];
 }
 
-/** See the head of this file. */
+/** A list-and-watch cache. It can lag, so read an object from the store before acting on it. */
 export class Informer {
   readonly #options: InformerOptions;
   readonly #byUid = new Map<string, StoredObject>();
@@ -34,10 +29,9 @@ export class Informer {
     this.#options = options;
   }
 
-  /** Lists everything, then follows the feed until closed. */
   async open(): Promise<void> {
     const since = await this.#load();
-    this.#running = this.#follow(since);
+    this.#running = this.#watch(since);
   }
 
   async close(): Promise<void> {
@@ -57,23 +51,22 @@ export class Informer {
     return [...this.#byUid.values()].filter((o) => o.kind === kind);
   }
 
-  /** Told of every difference, also those found after the feed broke. */
+  /** Also reports changes found by relisting after a watch failure. */
   onChange(listener: (change: ObjectChanged) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Takes over an object read or written elsewhere, so that one's own write is seen at once. Older ones are ignored. */
-  learn(object: StoredObject): void {
+  /** Caches an object ahead of the watch. Older versions are ignored. */
+  upsert(object: StoredObject): void {
     this.#put(object);
   }
 
-  /** Takes out an object that the store no longer has. */
-  forget(object: StoredObject): void {
+  evict(object: StoredObject): void {
     this.#remove(object);
   }
 
-  /** Everything of the store; gives the version to follow from: the oldest, so that nothing is missed between lists. */
+  /** Lists every kind and returns the oldest list version, so that the watch misses nothing. */
   async #load(): Promise<string> {
     const seen = new Set<string>();
     let since: bigint | null = null;
@@ -98,7 +91,7 @@ export class Informer {
     return String(since ?? 0n);
   }
 
-  async #follow(from: string): Promise<void> {
+  async #watch(from: string): Promise<void> {
     const { store, kinds, log } = this.#options;
     const { signal } = this.#abort;
     let since: string | null = from;
@@ -113,7 +106,7 @@ export class Informer {
       } catch (failure) {
         if (signal.aborted) return;
         const error = asBelayError(failure);
-        log.warn('the feed of objects broke', { code: error.code, error: error.message });
+        log.warn('watch failed', { code: error.code, error: error.message });
         since = null;
         await this.#pause();
       }
@@ -142,7 +135,7 @@ export class Informer {
     if (before !== null && BigInt(before.metadata.resourceVersion) >= BigInt(resourceVersion)) return;
     this.#byUid.set(uid, object);
     this.#uids.set(keyText(keyOf(object)), uid);
-    this.#tell({ before, after: object });
+    this.#notify({ before, after: object });
   }
 
   #remove(object: StoredObject): void {
@@ -152,15 +145,14 @@ export class Informer {
     this.#byUid.delete(uid);
     const text = keyText(keyOf(object));
     if (this.#uids.get(text) === uid) this.#uids.delete(text);
-    this.#tell({ before, after: null });
+    this.#notify({ before, after: null });
   }
 
-  #tell(change: ObjectChanged): void {
+  #notify(change: ObjectChanged): void {
     for (const listener of this.#listeners) listener(change);
   }
 }
 
-/** An object's key. */
 export const keyOf = (object: StoredObject): ObjectKey => ({
   kind: object.kind,
   namespace: object.metadata.namespace,
@@ -169,8 +161,8 @@ export const keyOf = (object: StoredObject): ObjectKey => ({
 
 const keyText = (key: ObjectKey): string => `${key.kind}/${key.namespace}/${key.name}`;
 
-/** What somebody else asked for changed; a status the engine wrote itself is no reason to look again. */
-export function askedForMore({ before, after }: ObjectChanged): boolean {
+/** False for changes to status or finalizers only. */
+export function needsReconcile({ before, after }: ObjectChanged): boolean {
   if (before === null || after === null) return true;
   const was = before.metadata;
   const is = after.metadata;

@@ -7,8 +7,8 @@ interface Deploy {
   readonly version: string;
 }
 const deploy = (member: string, version: string): Deploy => ({ kind: 'deploy', member, version });
-let efforts = 0;
-const effort = (): string => String(++efforts);
+let intentMatching = 0;
+const effort = (): string => String(++intentMatching);
 
 function opened(...steps: readonly Deploy[]) {
   const open = new OpenIntents<Deploy>((step) => step.member, []);

@@ -1,17 +1,11 @@
-/**
- * Intents without an outcome: what was about to be done when an answer, or this process, was lost. Such a step is done
- * again under its old id, so that whoever carries it out recognises it (S10), or closed when the world no longer asks
- * for it. A step is recognised by kind, target and equal content. Kinds that undo one another count as one kind here: done
- * under its old id after its opposite, a step would be answered from memory by whoever did it before. So would one that
- * somebody else may have undone meanwhile: kinds that are done anew get a new id for every try.
- */
+/** An intent is open until it has an outcome. An equal step reuses its id so that the receiver can deduplicate it. */
 
 import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
-import type { AnyStep, KindsOfEffort } from './provider.ts';
+import type { AnyStep, IntentMatching } from './provider.ts';
 import type { JournalEntry, JournalOutcome } from './store.ts';
 
-/** After an unknown outcome the same step waits this long, doubling, before it is sent again; the reading comes first. */
+/** Exponential backoff after an unknown outcome. */
 const RESEND_FIRST: Millis = 1_000;
 const RESEND_CAP: Millis = 30_000;
 
@@ -22,7 +16,6 @@ interface Open<Step> {
   readonly notBefore: Millis;
 }
 
-/** A step with the id it is done under. */
 export interface Identified<Step> {
   readonly id: string;
   readonly step: Step;
@@ -30,18 +23,18 @@ export interface Identified<Step> {
   readonly isNew: boolean;
 }
 
-const EACH_ITS_OWN: KindsOfEffort = { of: (kind) => kind, anew: () => false };
+const DEFAULT_MATCHING: IntentMatching = { of: (kind) => kind, anew: () => false };
 
 /** The open intents of one object. */
 export class OpenIntents<Step extends AnyStep> {
   readonly #open = new Map<string, Open<Step>>();
   readonly #target: (step: Step) => string;
-  readonly #kinds: KindsOfEffort;
+  readonly #kinds: IntentMatching;
 
   constructor(
     target: (step: Step) => string,
     entries: readonly JournalEntry[],
-    kinds: KindsOfEffort = EACH_ITS_OWN,
+    kinds: IntentMatching = DEFAULT_MATCHING,
   ) {
     this.#target = target;
     this.#kinds = kinds;
@@ -55,17 +48,14 @@ export class OpenIntents<Step extends AnyStep> {
     }
   }
 
-  /**
-   * The id a step is done under: that of its open intent, or a new one. New ids end with the lease's epoch, which grows
-   * with every holder, and the holder's count of efforts: no id is ever used for two different efforts.
-   */
-  identify(uid: string, step: Step, effort: () => string): Identified<Step> {
+  /** Reuses the id of a matching open intent, or creates one ending in the unique value of `attempt`. */
+  identify(uid: string, step: Step, attempt: () => string): Identified<Step> {
     const open = this.#same(step);
     if (open !== undefined && !this.#kinds.anew(step.kind)) return { id: open.id, step, isNew: false };
-    return { id: `${uid}/${step.kind}/${this.#target(step)}/${effort()}`, step, isNew: true };
+    return { id: `${uid}/${step.kind}/${this.#target(step)}/${attempt()}`, step, isNew: true };
   }
 
-  /** When the step may be sent again after an unknown outcome, on the clock `unknown` was told; 0 when it was not sent yet. */
+  /** The earliest monotonic time to resend the step, or 0. */
   notBefore(step: Step): Millis {
     return this.#same(step)?.notBefore ?? 0;
   }
@@ -75,7 +65,7 @@ export class OpenIntents<Step extends AnyStep> {
     return open !== undefined && equalValues(open.step, plain(step)) ? open : undefined;
   }
 
-  /** Ids of open intents that a new effort on the same kind and target replaces. */
+  /** Ids of open intents superseded by new steps with the same kind and target. */
   replacedBy(items: readonly Identified<Step>[]): readonly string[] {
     return items
       .filter((item) => item.isNew)
@@ -83,11 +73,11 @@ export class OpenIntents<Step extends AnyStep> {
       .filter((id) => id !== undefined);
   }
 
-  /** Takes out what is over though its outcome never came, so that its id is not used for a later effort; gives the ids. */
-  takeOver(isOver: (step: Step, id: string) => boolean): readonly string[] {
-    const over = [...this.#open].filter(([, { id, step }]) => isOver(step, id));
-    for (const [key] of over) this.#open.delete(key);
-    return over.map(([, { id }]) => id);
+  /** Removes finished intents and returns their ids. */
+  removeFinished(isFinished: (step: Step, id: string) => boolean): readonly string[] {
+    const finished = [...this.#open].filter(([, { id, step }]) => isFinished(step, id));
+    for (const [key] of finished) this.#open.delete(key);
+    return finished.map(([, { id }]) => id);
   }
 
   opened(item: Identified<Step>): void {
@@ -100,7 +90,7 @@ export class OpenIntents<Step extends AnyStep> {
     this.#open.delete(this.#key(item.step));
   }
 
-  /** The effect was sent and nothing is known: observe first, send again later. */
+  /** Records an unknown outcome and delays the next attempt. */
   unknown(item: Identified<Step>, now: Millis): void {
     const open = this.#open.get(this.#key(item.step));
     if (open === undefined) return;
@@ -108,7 +98,7 @@ export class OpenIntents<Step extends AnyStep> {
     this.#open.set(this.#key(item.step), { ...open, tries: open.tries + 1, notBefore: now + wait });
   }
 
-  /** Outcomes for all that is still open: the goal was reached without them. */
+  /** Outcomes for intents still open at convergence. */
   supersedeAll(at: Millis): readonly JournalOutcome[] {
     return [...this.#open.values()].map((open) =>
       superseded(open.id, at, 'the goal was observed without it'),
@@ -131,5 +121,5 @@ export const superseded = (id: string, at: Millis, message: string): JournalOutc
   message,
 });
 
-/** The step as the journal gives it back. */
+/** The step after a round trip through the journal. */
 const plain = <Step>(step: Step): Step => JSON.parse(JSON.stringify(step)) as Step;

@@ -1,10 +1,8 @@
 /**
- * Who may act. Clusters are spread over a few leases; the holder renews them all with one write. Properties:
- *   1. we stop acting LEASE_MARGIN before a lease ends that could not be renewed, measured on a clock that never jumps,
- *      from before the renewal was sent: another holder can not start earlier than that;
- *   2. every write and every command carries the epoch, so what still comes late is refused (S9);
- *   3. a lease gained announces its partition, so that all its clusters are looked at (hand-over); so does one that had
- *      lapsed for a moment, since what came meanwhile was turned away.
+ * Objects are partitioned over a few leases, all renewed in one write.
+ * - The holder stops LEASE_MARGIN before expiry, counted on the monotonic clock from before the renewal was sent.
+ * - Writes and commands carry the epoch, so late ones are rejected.
+ * - Acquiring a lease, or renewing a lapsed one, requeues its partition.
  */
 
 import type { Clock } from '../base/clock.ts';
@@ -28,17 +26,16 @@ export interface LeaseOptions {
 
 interface Held {
   readonly fence: Fence;
-  /** On the monotonic clock: no acting from here on. */
+  /** Monotonic deadline for starting effects. */
   readonly until: Millis;
 }
 
-/** See the head of this file. */
 export class LeaseKeeper {
-  /** Renewals written since start: the only writes of a process whose clusters are at rest. */
+  /** Renewals since startup: an idle process's only writes. */
   renewals = 0;
   readonly #options: LeaseOptions;
   readonly #names: readonly string[];
-  #held = new Map<number, Held>();
+  #ensureFinalizer = new Map<number, Held>();
   #cancel: () => void = () => {};
   #stopped = false;
   #closed = false;
@@ -50,7 +47,7 @@ export class LeaseKeeper {
     this.#names = Array.from({ length: count }, (_, index) => `clusters/${index}`);
   }
 
-  /** Takes what is free and starts renewing. A store that is down is tried again in the background. */
+  /** Acquires free leases and starts renewing. Store errors are retried in the background. */
   async open(): Promise<void> {
     await this.#renew();
   }
@@ -59,29 +56,29 @@ export class LeaseKeeper {
     return hash(uid) % this.#names.length;
   }
 
-  /** Ends acting: no new effect starts. The leases stay until `close`, so that what is under way can be written down. */
+  /** Prevents new effects. Leases stay held until `close` so that outcomes can be committed. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** The right to act on this uid now, or null. Ask again before every effect. */
+  /** Null unless the object's lease is held. Check before every effect. */
   fence(uid: string): Fence | null {
-    const held = this.#held.get(this.partitionOf(uid));
+    const held = this.#ensureFinalizer.get(this.partitionOf(uid));
     const good = held !== undefined && !this.#stopped && this.#monotonic() < held.until;
     return good ? held.fence : null;
   }
 
   /** Partitions held now. */
   get held(): number {
-    return [...this.#held.values()].filter((h) => this.#monotonic() < h.until).length;
+    return [...this.#ensureFinalizer.values()].filter((h) => this.#monotonic() < h.until).length;
   }
 
-  /** Gives the leases back, so that another can take over at once. Call when nothing acts any more. */
+  /** Releases the leases for immediate failover. Call after effects have ended. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#cancel();
     await this.#renewing;
-    this.#held.clear();
+    this.#ensureFinalizer.clear();
     await this.#options.store.releaseLeases(this.#options.holder).catch(() => undefined);
   }
 
@@ -109,14 +106,14 @@ export class LeaseKeeper {
   }
 
   #take(leases: readonly Lease[], until: Millis): void {
-    const before = this.#held;
+    const before = this.#ensureFinalizer;
     const after = new Map<number, Held>();
     for (const lease of leases) {
       if (lease.holder !== this.#options.holder) continue;
       const partition = this.#names.indexOf(lease.name);
       if (partition >= 0) after.set(partition, { fence: { lease: lease.name, epoch: lease.epoch }, until });
     }
-    this.#held = after;
+    this.#ensureFinalizer = after;
     const now = this.#monotonic();
     const same = (p: number): boolean => before.get(p)?.fence.epoch === after.get(p)?.fence.epoch;
     const lapsed = (p: number): boolean => (before.get(p)?.until ?? 0) <= now;
@@ -130,15 +127,17 @@ export class LeaseKeeper {
     );
   }
 
-  /** Drops what can no longer be relied on; called when a renewal failed. */
+  /** Drops expired leases after a failed renewal. */
   #expire(): void {
     const now = this.#monotonic();
-    const lost = [...this.#held].filter(([, held]) => held.until <= now).map(([partition]) => partition);
-    for (const partition of lost) this.#held.delete(partition);
+    const lost = [...this.#ensureFinalizer]
+      .filter(([, held]) => held.until <= now)
+      .map(([partition]) => partition);
+    for (const partition of lost) this.#ensureFinalizer.delete(partition);
     this.#announce(lost, this.#options.onLost);
   }
 
-  #announce(partitions: readonly number[], tell: (partitions: ReadonlySet<number>) => void): void {
-    if (partitions.length > 0) tell(new Set(partitions));
+  #announce(partitions: readonly number[], notify: (partitions: ReadonlySet<number>) => void): void {
+    if (partitions.length > 0) notify(new Set(partitions));
   }
 }

@@ -1,21 +1,21 @@
-/** What the engine counts; the server renders it. Plain numbers, so that counting costs nothing. */
+/** Counters exported by the server. A pass, as in the metric names, is one reconcile. */
 import type { Millis } from '../base/units.ts';
 
 export interface EngineMetrics {
   passes: number;
   passFailures: number;
   passMillis: number;
-  /** Writes of passes to the store: an unchanged world makes none. */
+  /** Store writes made by reconciles. */
   passWrites: number;
-  /** Objects whose last pass found nothing to do; after a start it grows as they are looked at. */
+  /** Objects whose last reconcile converged. */
   converged: number;
   /** Effects by outcome. */
   readonly effects: { done: number; failed: number; unknown: number };
   /** Guard refusals by reason. */
   readonly refusals: Map<string, number>;
-  /** Passes that ended in a wait or block, by reason. */
+  /** Waits and blocks by reason. */
   readonly waits: Map<string, number>;
-  /** Effects by kind of step: how long they took together and how many there were. */
+  /** Count and total duration by step kind. */
   readonly steps: Map<string, { count: number; millis: Millis }>;
 }
 
@@ -31,7 +31,6 @@ export const newMetrics = (): EngineMetrics => ({
   steps: new Map(),
 });
 
-/** Adds one to a counter by name. */
 export function count(counters: Map<string, number>, name: string): void {
   counters.set(name, (counters.get(name) ?? 0) + 1);
 }

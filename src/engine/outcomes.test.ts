@@ -84,7 +84,7 @@ test('A2.7 S16 a step that the record shows to be over is closed, though its ans
         if (step.kind === 'make') throw lost;
       },
     },
-    () => ({ isOver: (step) => step.kind === 'make' && world.made.has(step.box) }),
+    () => ({ isFinished: (step) => step.kind === 'make' && world.made.has(step.box) }),
   );
   // Not at convergence only: work goes on for as long as the box does not open.
   await steady.advance(2 * SECOND);
@@ -145,20 +145,20 @@ test('an object that was being deleted before we knew it gets no finalizer of ou
 });
 
 test('what changes while a reading is taken shows at the next look, not after five minutes', async () => {
-  let basis = [{}];
+  let cachedInputs = [{}];
   let readings = 0;
   let meanwhile = false;
   const { steady, engine } = await scene({
-    basis: () => basis,
+    cachedInputs: () => cachedInputs,
     observe: () => {
       readings++;
-      if (meanwhile) basis = [{}];
+      if (meanwhile) cachedInputs = [{}];
       meanwhile = false;
     },
   });
   await steady.advance(60 * SECOND);
   meanwhile = true;
-  basis = [{}];
+  cachedInputs = [{}];
   await steady.advance(30 * SECOND);
   const before = readings;
   await steady.advance(30 * SECOND);

@@ -1,4 +1,4 @@
-/** Runs `work` for every item, at most `limit` at once. All end before it does; the first failure is thrown then. */
+/** Runs up to `limit` items at once. After a failure, waits for running items and throws the first error. */
 export async function runPool<T>(
   items: readonly T[],
   limit: number,

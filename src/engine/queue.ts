@@ -1,17 +1,9 @@
-/**
- * Work by key: one pass per key at a time, wake-ups that come together are one pass, and a key that is slow delays no
- * other (L4). Three properties, kept by construction:
- *   1. a key added while its pass runs gets another pass after it: no wake-up is lost;
- *   2. a pass longer than SLOW_AFTER gives its slot back and its key queues with the slow ones from then on;
- *   3. one timer for all keys that wait for a time, so ten thousand idle clusters cost one timer.
- */
-
 import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
 import {
-  PASS_PARALLELISM,
-  PASS_RETRY_CAP,
-  PASS_RETRY_FIRST,
+  RECONCILE_PARALLELISM,
+  RECONCILE_RETRY_CAP,
+  RECONCILE_RETRY_FIRST,
   SLOW_AFTER,
   SLOW_PARALLELISM,
 } from './limits.ts';
@@ -19,11 +11,11 @@ import { Schedule } from './schedule.ts';
 
 export interface QueueOptions {
   readonly clock: Clock;
-  /** One pass; gives the latest time to look again, null for never. */
+  /** Returns the requeue time, or null for none. */
   readonly work: (key: string) => Promise<Millis | null>;
-  /** Told of every failed pass; the queue tries again with growing waits. */
+  /** Failures are retried with exponential backoff. */
   readonly onFailure?: (key: string, failure: unknown, nextTryAt: Millis) => void;
-  readonly onPass?: (key: string, duration: Millis) => void;
+  readonly onReconcile?: (key: string, duration: Millis) => void;
   readonly parallelism?: number;
   readonly slowParallelism?: number;
   readonly slowAfter?: Millis;
@@ -31,17 +23,20 @@ export interface QueueOptions {
 
 interface Entry {
   readonly key: string;
-  /** `parked`: running, but its slot was given back. */
+  /** `parked`: running without a fast-lane slot. */
   phase: 'idle' | 'ready' | 'running' | 'parked';
-  /** Asked for again while running. */
+  /** Added while running. */
   again: boolean;
   slow: boolean;
   failures: number;
 }
 
-/** See the head of this file. */
+/**
+ * Runs one reconcile per key at a time. Repeated adds coalesce, and a key added while running runs again. Slow keys
+ * use a separate lane so that they do not delay others.
+ */
 export class WorkQueue {
-  readonly #options: Required<Omit<QueueOptions, 'onFailure' | 'onPass'>> & QueueOptions;
+  readonly #options: Required<Omit<QueueOptions, 'onFailure' | 'onReconcile'>> & QueueOptions;
   readonly #entries = new Map<string, Entry>();
   readonly #lanes: { readonly fast: Entry[]; readonly slow: Entry[] } = { fast: [], slow: [] };
   readonly #schedule: Schedule;
@@ -53,7 +48,7 @@ export class WorkQueue {
 
   constructor(options: QueueOptions) {
     this.#options = {
-      parallelism: PASS_PARALLELISM,
+      parallelism: RECONCILE_PARALLELISM,
       slowParallelism: SLOW_PARALLELISM,
       slowAfter: SLOW_AFTER,
       ...options,
@@ -61,7 +56,6 @@ export class WorkQueue {
     this.#schedule = new Schedule(options.clock, (key) => this.add(key));
   }
 
-  /** Wakes a key: its next pass starts as soon as there is room. */
   add(key: string): void {
     if (this.#closed) return;
     this.#schedule.cancel(key);
@@ -73,12 +67,12 @@ export class WorkQueue {
     this.#dispatch();
   }
 
-  /** Wakes a key at a time; an earlier time already set stays. */
+  /** Schedules a key, unless it is already scheduled earlier. */
   addAt(key: string, at: Millis): void {
     if (!this.#closed) this.#schedule.set(key, at);
   }
 
-  /** Forgets a key: no further pass, unless it is added again. A pass under way ends. */
+  /** Dequeues a key. A running reconcile continues. */
   remove(key: string): void {
     this.#schedule.cancel(key);
     const entry = this.#entries.get(key);
@@ -89,18 +83,18 @@ export class WorkQueue {
     this.#noticeIdle();
   }
 
-  /** Passes running or ready to run. */
+  /** The number of running or queued keys. */
   get busy(): number {
     return this.#running + this.#parked + this.#lanes.fast.length + this.#lanes.slow.length;
   }
 
-  /** Resolves when nothing runs and nothing is ready; keys that wait for a time do not count. */
+  /** Resolves when `busy` is 0. Scheduled keys do not count. */
   idle(): Promise<void> {
     if (this.busy === 0) return Promise.resolve();
     return new Promise((resolve) => this.#idle.add(resolve));
   }
 
-  /** Starts nothing more and waits for the passes under way. */
+  /** Drops queued keys and waits for running ones. */
   close(): Promise<void> {
     this.#closed = true;
     this.#schedule.close();
@@ -136,7 +130,7 @@ export class WorkQueue {
     }
   }
 
-  /** Lanes take turns; the slow one only while few of its kind are under way. */
+  /** Alternates between lanes, subject to the slow lane's limit. */
   #next(): Entry | undefined {
     const { fast, slow } = this.#lanes;
     const slowAllowed = slow.length > 0 && this.#parked < this.#options.slowParallelism;
@@ -174,25 +168,25 @@ export class WorkQueue {
 
   #failed(entry: Entry, cancel: () => void, startedAt: Millis, failure: unknown): void {
     entry.failures++;
-    const wait = Math.min(PASS_RETRY_CAP, PASS_RETRY_FIRST * 2 ** Math.min(entry.failures - 1, 16));
+    const wait = Math.min(RECONCILE_RETRY_CAP, RECONCILE_RETRY_FIRST * 2 ** Math.min(entry.failures - 1, 16));
     const at = this.#options.clock.now() + wait;
     this.#options.onFailure?.(entry.key, failure, at);
-    this.#rest(entry, cancel, startedAt, at);
+    this.#requeue(entry, cancel, startedAt, at);
   }
 
   #ended(entry: Entry, cancel: () => void, startedAt: Millis, at: Millis | null): void {
     entry.failures = 0;
-    this.#rest(entry, cancel, startedAt, at);
+    this.#requeue(entry, cancel, startedAt, at);
   }
 
-  #rest(entry: Entry, cancel: () => void, startedAt: Millis, at: Millis | null): void {
+  #requeue(entry: Entry, cancel: () => void, startedAt: Millis, at: Millis | null): void {
     cancel();
     if (entry.phase === 'parked') this.#parked--;
     else this.#running--;
     const duration = this.#options.clock.now() - startedAt;
     entry.slow = duration >= this.#options.slowAfter;
     entry.phase = 'idle';
-    this.#options.onPass?.(entry.key, duration);
+    this.#options.onReconcile?.(entry.key, duration);
     if (entry.again || (at !== null && at <= this.#options.clock.now())) this.add(entry.key);
     else if (at !== null) this.addAt(entry.key, at);
     else if (!this.#schedule.has(entry.key)) this.#entries.delete(entry.key);

@@ -1,4 +1,4 @@
-/** Wake-up times of many keys on one timer: a heap, with stale rows skipped when they surface. */
+/** One timer for many keys: a heap with lazy deletion. */
 
 import type { Clock } from '../base/clock.ts';
 import { Heap } from '../base/heap.ts';
@@ -9,9 +9,9 @@ interface Row {
   readonly at: Millis;
 }
 
-/** Calls `due(key)` at the key's time; a key has one time, the earliest asked for. */
+/** Calls `due(key)` at the earliest time set for the key. */
 export class Schedule {
-  // Kept on a clock that never jumps: one set back by an hour must not hold up work for an hour.
+  // Times are stored as monotonic, so that setting the clock back delays nothing.
   readonly #clock: Clock;
   readonly #due: (key: string) => void;
   readonly #times = new Map<string, Millis>();
@@ -27,9 +27,8 @@ export class Schedule {
     return this.#times.has(key);
   }
 
-  /** `at` is on the wall clock. */
   set(key: string, wallTime: Millis): void {
-    const at = this.#steady() + wallTime - this.#clock.now();
+    const at = this.#monotonic() + wallTime - this.#clock.now();
     const known = this.#times.get(key);
     if (known !== undefined && known <= at) return;
     this.#times.set(key, at);
@@ -48,7 +47,7 @@ export class Schedule {
     this.#heap.clear();
   }
 
-  #steady(): Millis {
+  #monotonic(): Millis {
     return this.#clock.monotonic?.() ?? this.#clock.now();
   }
 
@@ -56,13 +55,13 @@ export class Schedule {
     const { first } = this.#heap;
     if (first === undefined || (this.#timer !== null && this.#timer.at <= first.at)) return;
     this.#timer?.cancel();
-    const wait = Math.max(0, first.at - this.#steady());
-    this.#timer = { at: first.at, cancel: this.#clock.at(this.#clock.now() + wait, () => this.#ring()) };
+    const wait = Math.max(0, first.at - this.#monotonic());
+    this.#timer = { at: first.at, cancel: this.#clock.at(this.#clock.now() + wait, () => this.#fire()) };
   }
 
-  #ring(): void {
+  #fire(): void {
     this.#timer = null;
-    const now = this.#steady();
+    const now = this.#monotonic();
     for (let { first } = this.#heap; first !== undefined && first.at <= now; first = this.#heap.first) {
       this.#heap.shift();
       if (this.#times.get(first.key) !== first.at) continue;

@@ -1,4 +1,3 @@
-/** Keeping times of conditions, so that a status is equal when nothing happened. */
 import type { Millis } from '../base/units.ts';
 
 interface ConditionLike {
@@ -7,10 +6,7 @@ interface ConditionLike {
   readonly [other: string]: unknown;
 }
 
-/**
- * The status with `lastTransitionTime` on every condition: the time its `status` last changed, kept from the status
- * before while it is the same.
- */
+/** Sets each condition's `lastTransitionTime`, keeping the previous one if its `status` is unchanged. */
 export function withTransitionTimes(
   status: Readonly<Record<string, unknown>>,
   before: unknown,
@@ -27,7 +23,7 @@ export function withTransitionTimes(
   return { ...status, conditions };
 }
 
-/** The conditions of a status as it may be stored, also by another version; null: there are none in the form of a list. */
+/** Null if the stored status has no list of conditions. */
 export function conditionsOf(status: unknown): readonly ConditionLike[] | null {
   const conditions = (status as { conditions?: unknown } | null)?.conditions;
   return Array.isArray(conditions) ? (conditions as readonly ConditionLike[]) : null;

@@ -1,12 +1,12 @@
 /** The storage interface, implemented in src/store. Methods throw BelayError. */
 import type { Millis } from '../base/units.ts';
 
-/** Kubernetes' object shape. Times are ISO 8601 in UTC. `resourceVersion` is a decimal number that grows with every write in the store. */
+/** As in Kubernetes. Times are ISO 8601 in UTC; `resourceVersion` is a store-wide decimal counter. */
 export interface ObjectMetadata {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  /** +1 with every change of spec. */
+  /** Incremented when the spec changes. */
   readonly generation: number;
   readonly resourceVersion: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -37,13 +37,13 @@ export interface NewObject {
   readonly spec: unknown;
   readonly status?: unknown;
 }
-/** Fields left out stay as they are. */
+/** Omitted fields are unchanged. */
 export interface ObjectChange {
   readonly spec?: unknown;
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly finalizers?: readonly string[];
-  /** Marks for deletion (never taken back); an object without finalizers then goes at once. */
+  /** Irreversible. An object without finalizers is removed immediately. */
   readonly delete?: true;
 }
 export interface ListQuery {
@@ -65,21 +65,21 @@ export interface ObjectEvent {
   readonly object: StoredObject;
 }
 
-/** A right to act on one partition of the clusters; `epoch` grows with every change of holder (S9). */
+/** Ownership of one partition. `epoch` increases with each new holder. */
 export interface Lease {
   readonly name: string;
   readonly holder: string;
   readonly epoch: number;
   readonly expiresAt: Millis;
 }
-/** Put on every write of the engine: refused with `LeaseLost` (never) when the lease has moved on. */
+/** A fencing token. A write with an old epoch fails with `LeaseLost`. */
 export interface Fence {
   readonly lease: string;
   readonly epoch: number;
 }
 
 export interface JournalIntent {
-  /** Step id: unique, made by the engine. */
+  /** The step id. */
   readonly id: string;
   readonly clusterUid: string;
   readonly step: string;
@@ -88,10 +88,7 @@ export interface JournalIntent {
   readonly epoch: number;
   readonly at: Millis;
   readonly detail: unknown;
-  /**
-   * How long, right before it, nothing was worked on because what comes next waited for leave: for a window, or for what
-   * somebody else holds. Absent: it did not. More than the time since the step before: it is not known since when.
-   */
+  /** Preceding wait for a lock or window. Exceeds the time since the previous step if its start is unknown. */
   readonly heldBack?: Millis;
 }
 export interface JournalOutcome {
@@ -106,10 +103,8 @@ export interface JournalEntry extends JournalIntent {
 
 export interface NewEvent {
   readonly namespace: string;
-  /** What it is about. */
   readonly regarding: { readonly kind: string; readonly name: string; readonly uid: string };
   readonly type: 'Normal' | 'Warning';
-  /** One of the named reasons. */
   readonly reason: string;
   readonly message: string;
   readonly at: Millis;
@@ -121,17 +116,17 @@ export interface StoredEvent extends NewEvent {
   readonly firstAt: Millis;
 }
 
-/** All writes of one moment, in one transaction: all or nothing. */
+/** One transaction. */
 export interface Batch {
   readonly fence?: Fence;
-  /** `version` is what was loaded (0: not there yet). Conflict → StateConflict. `value: null` removes. */
+  /** `version` is the loaded version, or 0 to create; a mismatch is `StateConflict`. A null value deletes. */
   readonly state?: { readonly uid: string; readonly version: number; readonly value: unknown };
   readonly intents?: readonly JournalIntent[];
   readonly outcomes?: readonly JournalOutcome[];
-  /** Equal to the stored status: no write. An object that is gone or has another uid: ignored. */
+  /** Skipped if unchanged, or if no object has this key and uid. */
   readonly status?: readonly { readonly key: ObjectKey; readonly uid: string; readonly value: unknown }[];
   readonly events?: readonly NewEvent[];
-  /** Finalizers to take off; an object marked for deletion whose last one goes is removed with its events kept. */
+  /** Finalizers to remove. Removing a deleted object's last one removes the object, but not its events. */
   readonly releases?: readonly {
     readonly key: ObjectKey;
     readonly uid: string;
@@ -159,16 +154,16 @@ export interface TokenRow {
   readonly usedAt: Millis | null;
 }
 
-/** Durable memory. An acknowledged write survives kill -9 of this process at any moment. */
+/** An acknowledged write survives a crash of this process. */
 export interface Store {
   // objects
   get(key: ObjectKey): Promise<StoredObject | null>;
   list(query: ListQuery): Promise<ObjectList>;
-  /** AlreadyExists (never). */
+  /** Throws `AlreadyExists`. */
   create(object: NewObject): Promise<StoredObject>;
-  /** NotFound, Conflict when `expect` is not the current resourceVersion. An equal change writes nothing. Null when the object went (delete without finalizers). */
+  /** Throws `NotFound`, or `Conflict` if `expect` is stale. Skips no-op writes. Null if the object was removed. */
   update(key: ObjectKey, change: ObjectChange, expect?: string): Promise<StoredObject | null>;
-  /** Changes after `since` in order, then new ones as they come, until the signal. `Gone` (never) when `since` is older than what is kept. */
+  /** Streams changes after `since` in order. Throws `Gone` if that version has been compacted. */
   watch(query: {
     readonly kinds?: readonly string[];
     readonly namespace?: string;
@@ -179,7 +174,7 @@ export interface Store {
   // engine
   commit(batch: Batch): Promise<{ readonly stateVersion: number | null; readonly wrote: boolean }>;
   loadState(uid: string): Promise<{ readonly version: number; readonly value: unknown } | null>;
-  /** Takes or renews leases in one write; gives those held now. Expired ones of others are taken with epoch + 1. */
+  /** Acquires or renews leases in one write and returns those held. */
   acquireLeases(
     names: readonly string[],
     holder: string,
@@ -196,12 +191,12 @@ export interface Store {
   }): Promise<readonly StoredEvent[]>;
   recordEvents(events: readonly NewEvent[]): Promise<void>;
 
-  // secrets and tokens (rows only: sealing and hashing are the security adapter's)
+  // secrets and tokens, already encrypted or hashed by src/security
   getSealed(name: string): Promise<SealedRow | null>;
   listSealed(prefix: string): Promise<readonly SealedRow[]>;
-  /** By name a mark that differs after every write, also when a row was removed and made anew. Far cheaper than the rows. */
+  /** A cheap marker per row that changes on every write, including recreation. */
   sealedMarks(prefix: string): Promise<ReadonlyMap<string, string>>;
-  /** `expect` 0: must not exist. Conflict otherwise. Null: unconditional. */
+  /** Throws `Conflict` unless `expect` is the current version (0 for a new row) or null. */
   putSealed(name: string, sealed: Uint8Array, expect: number | null): Promise<number>;
   /** All rows in one transaction, each with the version it was read at (master-key rotation). */
   replaceSealed(rows: readonly SealedRow[]): Promise<void>;
@@ -213,7 +208,7 @@ export interface Store {
   useToken(id: string, now: Millis): Promise<boolean>;
   deleteToken(id: string): Promise<void>;
   getSetting(name: string): Promise<string | null>;
-  /** First writer wins; gives the value that stands. */
+  /** The first write wins; returns the stored value. */
   initSetting(name: string, value: string): Promise<string>;
 
   /** Number of write transactions since open; for the no-change benchmark. */

@@ -11,15 +11,8 @@ import { type Context, structured } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { asText } from '../output.ts';
 import { switchedOff, tasksOf } from './maintenance.ts';
-import { taskFindings } from './taskFindings.ts';
+import { type Finding, taskFindings } from './taskFindings.ts';
 import { type HostRow, inMaintenance } from './taskText.ts';
-
-export interface Finding {
-  readonly level: 'ok' | 'warning' | 'problem';
-  readonly about: string;
-  readonly message: string;
-  readonly fix?: string;
-}
 
 /** `belay doctor`: looks, changes nothing. Exit 1 when something is wrong. */
 export async function doctor(

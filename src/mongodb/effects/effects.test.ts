@@ -151,7 +151,7 @@ describe('what goes', () => {
         finalizers: ['belay.dev/operation'],
       });
     for (const operation of [await ask('mine', 'orders'), await ask('other', 'invoices')])
-      s.informer.learn(operation);
+      s.informer.upsert(operation);
     const { also } = await s.run({ kind: 'forget' });
     const { uid } = s.object.metadata;
     expect(also).toEqual({

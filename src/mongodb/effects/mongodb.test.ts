@@ -28,12 +28,12 @@ test('A2.7 S10 what is taken back of a refused step is its own pending record, a
 });
 
 test('S10 only work on hosts is over when nothing is pending of it; what was said to a database stays open', () => {
-  const { isOver } = provider();
+  const { isFinished } = provider();
   const config = { _id: 'orders', version: 2, members: [] };
   const reconfig: Step = { kind: 'reconfig', replicaSet: 'orders', via: 'orders-0', config, change: '' };
-  expect(isOver?.(deploy('orders-0'), 's0', both)).toBe(false);
-  expect(isOver?.(deploy('orders-0'), 's9', both)).toBe(true);
-  expect(isOver?.(reconfig, 's9', both)).toBe(false);
+  expect(isFinished?.(deploy('orders-0'), 's0', both)).toBe(false);
+  expect(isFinished?.(deploy('orders-0'), 's9', both)).toBe(true);
+  expect(isFinished?.(reconfig, 's9', both)).toBe(false);
 });
 
 test('C3.2 C2.5 what takes a member down is asked for by its name, with the installation’s urgency', () => {
@@ -58,7 +58,7 @@ test('C3.2 C2.5 what takes a member down is asked for by its name, with the inst
 test('S2 S14 what is under way is told under the ids it was asked for by', () => {
   const state = placed(desired);
   const members = state.members.map((m, i) => (i === 1 ? { ...m, stage: 'reloading' as const } : m));
-  const told = provider().underWay?.({ object, desired, state: { ...state, members } });
+  const told = provider().locksInUse?.({ object, desired, state: { ...state, members } });
   expect(told).toEqual(['u1/orders-1']);
 });
 

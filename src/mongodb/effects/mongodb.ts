@@ -76,9 +76,9 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     finalizer: CLUSTER_FINALIZER,
     desired: desiredOf,
     initialState: async (_, desired) => initialState(desired),
-    stored: recordOf,
-    expecting: (cluster) => expecting(deps, cluster),
-    basis: (cluster) => basis(deps, cluster),
+    migrateState: recordOf,
+    deferUntil: (cluster) => expecting(deps, cluster),
+    cachedInputs: (cluster) => basis(deps, cluster),
     observe: (cluster, fresh) => observe(deps, cluster, fresh),
     look: (cluster) => observe(deps, cluster, false, true),
     advance: (cluster, reading, now) => {
@@ -88,17 +88,17 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     },
     plan: ({ state, desired }, reading, now) => plan(reading, desired, state, now),
     target: targetOf,
-    efforts: EFFORTS,
+    intentMatching: EFFORTS,
     start,
     cancel: cancelStep,
-    isOver: (step, stepId, state) =>
+    isFinished: (step, stepId, state) =>
       isInfrastructure(step.kind) && !state.pending.some((pending) => pending.stepId === stepId),
     guard: (step, reading, { state, desired }, stepId, now) =>
       guard(step, reading, desired, state, now, stepId),
     disruptions: (step, reading, { object, state, desired }) =>
       disruptionsOf(step, state, reading, desired).map((disruption) => askOf(object.metadata, disruption)),
     askOf,
-    underWay: ({ object, state, desired }) =>
+    locksInUse: ({ object, state, desired }) =>
       underWay(state, desired).map((member) => `${object.metadata.uid}/${member}`),
     perform: (step, cluster, context) => perform(deps, step, cluster, context),
     applyOutcome,

@@ -18,14 +18,14 @@ async function scene() {
     const spec = { type: 'Restart', mongodbResourceRef: ref };
     const finalizers = ['belay.dev/operation'];
     const object = await store.create({ kind: 'Operation', namespace, name, spec, finalizers });
-    informer.learn(object);
+    informer.upsert(object);
     return object;
   };
   const learn = async (name: string, change: object): Promise<StoredObject> => {
     const key = { kind: 'Operation', namespace: 'default', name };
     await store.update(key, change);
     const object = (await store.get(key)) as StoredObject;
-    informer.learn(object);
+    informer.upsert(object);
     return object;
   };
   const open = (cluster: StoredObject) => index.open(cluster).map((o) => o.metadata.name);
@@ -58,8 +58,8 @@ test('A13.1 one that ended or vanished is open no more', async () => {
   const key = { kind: 'Operation', namespace: 'default', name: 'a' };
   const { uid } = ((await store.get(key)) as StoredObject).metadata;
   await store.commit({ status: [{ key, uid, value: { state: 'Succeeded' } }] });
-  informer.learn((await store.get(key)) as StoredObject);
-  informer.forget((await store.get({ ...key, name: 'b' })) as StoredObject);
+  informer.upsert((await store.get(key)) as StoredObject);
+  informer.evict((await store.get({ ...key, name: 'b' })) as StoredObject);
   expect(open(cluster)).toEqual(['c']);
 });
 

@@ -1,6 +1,6 @@
 /**
  * MongoDBUser documents whose MongoDB is not there: they say so, and their deletion is not held up (B3.5). A user whose
- * cluster exists is part of that cluster's pass; here the cluster is only woken.
+ * cluster exists is part of that cluster's reconcile; here the cluster is only woken.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -20,7 +20,7 @@ export function orphanedUsers(
   deps: { readonly store: Store; readonly clock: Clock; readonly userSecrets: UserSecrets },
   { informer, leases, wake }: EngineParts,
 ): Reconciler {
-  const pass = async (uid: string): Promise<Millis | null> => {
+  const reconcile = async (uid: string): Promise<Millis | null> => {
     const user = informer.byUid(uid);
     const fence = leases.fence(uid);
     if (user === null || fence === null) return null;
@@ -45,5 +45,5 @@ export function orphanedUsers(
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });
     return null;
   };
-  return { kind: 'MongoDBUser', pass, drop: () => {} };
+  return { kind: 'MongoDBUser', reconcile, drop: () => {} };
 }

@@ -7,7 +7,7 @@ import type { Engine } from '../../engine/engine.ts';
 import { Executor } from '../../engine/executor.ts';
 import type { Gate } from '../../engine/gate.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
-import { askedForMore } from '../../engine/informer.ts';
+import { needsReconcile } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Store } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
@@ -94,7 +94,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const stopGate = gate?.onChange(() => {
     const wanted = new Set(gate.handOvers().map(({ node }) => node));
     const moved = places.moved((name) => wanted.has(name) || gate.holderOf(name) !== null);
-    for (const uid of new Set([...executor.waitingAtGate(), ...moved])) engine.wake('MongoDB', uid);
+    for (const uid of new Set([...executor.waitingForLocks(), ...moved])) engine.wake('MongoDB', uid);
   });
   const wake = (kind: string, uid: string): void => engine.wake(kind, uid);
   engine.add(orphanedUsers({ store, clock, userSecrets }, { informer, leases, metrics, wake }));
@@ -140,7 +140,7 @@ function clustersOf(change: AgentChange, places: Places): Iterable<string> {
 /** A user's document changed: its cluster has work. A cluster came or went: its users' standing changes. */
 function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChanged): void {
   const object = change.after ?? change.before;
-  if (object?.kind === 'MongoDBUser' && askedForMore(change)) wakeCluster(engine, object);
+  if (object?.kind === 'MongoDBUser' && needsReconcile(change)) wakeCluster(engine, object);
   if (object?.kind !== 'MongoDB' || (change.before !== null && change.after !== null)) return;
   for (const user of userIndex.of(object.metadata)) engine.wake('MongoDBUser', user.metadata.uid);
 }
@@ -148,7 +148,7 @@ function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChange
 /** An operation was asked for, or is to be cancelled. */
 function wakeForOperations(engine: Engine, change: ObjectChanged): void {
   const object = change.after ?? change.before;
-  if (object?.kind !== 'Operation' || !askedForMore(change)) return;
+  if (object?.kind !== 'Operation' || !needsReconcile(change)) return;
   const cluster = engine.informer.get(operationTarget(object));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }

@@ -22,7 +22,7 @@ export async function setSuspend({ store, informer, object }: Work, suspend: boo
   const { [KEPT_ANNOTATION]: _, ...annotations } = latest.metadata.annotations;
   const change = { spec: { ...spec, suspend }, ...(suspend ? {} : { annotations }) };
   const changed = await store.update(keyOf(object), change, latest.metadata.resourceVersion);
-  if (changed !== null) informer.learn(changed);
+  if (changed !== null) informer.upsert(changed);
   return done({ generation: changed?.metadata.generation ?? latest.metadata.generation });
 }
 

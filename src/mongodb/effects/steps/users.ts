@@ -111,7 +111,7 @@ async function holdUser(work: Work, user: StoredObject): Promise<void> {
     { finalizers: [...finalizers, USER_FINALIZER] },
     resourceVersion,
   );
-  if (held !== null) work.informer.learn(held);
+  if (held !== null) work.informer.upsert(held);
 }
 
 export async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
