@@ -16,6 +16,10 @@ export default defineConfig({
           name: 'unit',
           include: ['{src,simulator,test,scripts}/**/*.test.ts'],
           exclude: WITH_SERVERS,
+          // Importing the product takes longer than most test files run, so files share a worker's modules.
+          isolate: false,
+          restoreMocks: true,
+          unstubEnvs: true,
           testTimeout: 30_000,
           hookTimeout: 60_000,
         },

@@ -142,6 +142,12 @@ test.each(['BlockReason', 'WaitReason'])('L3 every %s is explained with what to 
   expect(reasons.filter((reason) => !page.includes(`| \`${reason}\` |`))).toEqual([]);
 });
 
+test('L3 every reason of a step is listed', () => {
+  const reasons = reasonsOf('Reason');
+  expect(reasons.length).toBeGreaterThan(5);
+  expect(reasons.filter((reason) => !read('docs/reasons.md').includes(`\`${reason}\``))).toEqual([]);
+});
+
 test('every variable of the simulator is explained', () => {
   const sources = trackedFiles(ROOT).filter((n) => /^(src\/simulator|simulator)\//.test(n));
   const named = sources.flatMap((n) => read(n).match(/BELAY_SIM_[A-Z_]*[A-Z]/g) ?? []);

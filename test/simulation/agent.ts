@@ -378,8 +378,8 @@ export class Agent {
   }
 
   #isStale({ lease, epoch }: Fence): boolean {
-    const { disk, bugs } = this.#machine;
-    return epoch < (disk.epochs.get(lease) ?? 0) && !bugs.ignoreEpochs;
+    const { disk } = this.#machine;
+    return epoch < (disk.epochs.get(lease) ?? 0);
   }
 
   publish(serviceId: string, snapshot: MemberSnapshot, fence: Fence, { unlessPrimary }: Precondition): void {
@@ -493,7 +493,6 @@ export class Agent {
       alive: () => open && !entry.cut,
       reaches,
       newSetId: this.#outside.newSetId,
-      forces: this.#machine.bugs.forcesReconfigs ?? false,
     };
     if (process.kind === 'router')
       runRouterCommand({ ...context, router: process, listening }, command, finish);

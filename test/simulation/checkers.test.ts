@@ -1,7 +1,4 @@
-/**
- * Checkers at moments that no planted bug shows apart (docs/mutants.md): each looks at a small world in which its own
- * invariant is broken in one way only, and at the same one as it ought to be.
- */
+/** Each checker is shown a small hand-built state that violates its invariant, and one that does not. */
 import { expect, test } from 'vitest';
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
@@ -26,6 +23,7 @@ class Small {
   readonly disk = memoryDisk();
   readonly machines = new Map<string, Machine>();
   readonly listening = new Map<string, Mongod>();
+  readonly clients = new Map<string, Loose>();
   readonly storm = {
     hands: [] as Loose[],
     meddled: new Set(),
@@ -38,14 +36,15 @@ class Small {
     const fail = (invariant: string): void => void this.broken.push(invariant);
     const timeline = Object.defineProperty({}, 'now', { get: () => this.now });
     const { disk, machines, listening, storm } = this;
-    const world = { narrator: { fail }, timeline, machines, listening, looked: null };
+    const fabric = { reaches: () => true };
+    const world = { narrator: { fail }, timeline, machines, listening, looked: null, fabric };
     const calm = { rates: {}, faults: [] };
     return make({
       world: { ...world, installation: { disk }, planes: [{ alive: true }] },
       scenario: calm,
       people: { wishes: [] },
       storm,
-      clients: new Map(),
+      clients: this.clients,
       troubled: new Map(),
       downAsked: new Map(),
     } as unknown as Stage);
@@ -110,6 +109,110 @@ const deed = (what: Loose): Deed => what as unknown as Deed;
 const operate = (operation: Loose): Deed =>
   deed({ kind: 'operate', operation: operation as unknown as HostOperation, fence: FENCE });
 const publish = (snapshot: Loose): Deed => deed({ kind: 'publish', serviceId: 's', snapshot, fence: FENCE });
+
+/** A healthy replica set of three members; c-0 is its primary. */
+function replicaSet(): Small {
+  const small = new Small();
+  small.cluster('c', { type: 'ReplicaSet', members: 3 });
+  const names = ['c-0', 'c-1', 'c-2'];
+  for (const name of names) {
+    const role = name === 'c-0' ? {} : { state: 'SECONDARY', writable: false };
+    small.member(
+      'c',
+      name,
+      mongod(
+        name,
+        {},
+        role,
+        names.filter((other) => other !== name),
+      ),
+    );
+  }
+  return small;
+}
+
+function restart(small: Small, watcher: Watcher, name: string): void {
+  const machine = small.machines.get(`host-${name}`)!;
+  const [run, record] = [machine.runs.get(`s-${name}`)!, machine.disk.services.get(`s-${name}`)];
+  watcher.deed?.(machine, deed({ kind: 'stop', why: 'restart', run, record }));
+  run.process.phase = 'gone';
+}
+
+test.each([
+  ['S1', 'a restart that costs the majority', 'c-2'],
+  ['S2', 'a second concurrent restart', 'c-2'],
+  ['S3', 'a restart of the primary', 'c-0'],
+])('%s detects %s', (id, _, second) => {
+  const small = replicaSet();
+  const watcher = small.watcher(id);
+  watcher.second?.();
+  restart(small, watcher, 'c-1');
+  watcher.second?.();
+  expect(small.broken).toEqual([]);
+  small.now = 5 * MINUTE;
+  restart(small, watcher, second);
+  expect(small.broken).toEqual([id]);
+});
+
+test('S1 detects a restart of the last serving router', () => {
+  const small = new Small();
+  small.now = 5 * MINUTE;
+  small.cluster('c', { mongosCount: 2 });
+  for (const name of ['c-mongos-0', 'c-mongos-1'])
+    small.member('c', name, { ...router(name), configPrimary: () => ({}) });
+  const watcher = small.watcher('S1 of routers');
+  restart(small, watcher, 'c-mongos-0');
+  expect(small.broken).toEqual([]);
+  restart(small, watcher, 'c-mongos-1');
+  expect(small.broken).toEqual(['S1']);
+});
+
+test.each([
+  ['of a deleted database', 'uid-gone', 'uid-gone', []],
+  ['of another owner', 'uid-c', 'uid-gone', ['S4']],
+  ['that no user asked to delete', 'uid-c', 'uid-c', ['S4']],
+])('S4 checks the deletion of a volume %s', (_, owner, clusterUid, violated) => {
+  const small = replicaSet();
+  const machine = small.machines.get('host-c-0')!;
+  machine.disk.volumes.set('v', { owner: { clusterUid: owner, member: 'c-3' } } as never);
+  const operation = { volumeId: 'v', clusterUid, member: 'c-3' };
+  small.watcher('S4').deed?.(machine, deed({ kind: 'deleteVolume', operation }));
+  expect(small.broken).toEqual(violated);
+});
+
+test.each([
+  ['adds one vote', [1, 1, 0], []],
+  ['adds two votes', [1, 1, 1], ['S5']],
+  ['adds a voting member', [1, 0, 0, 1], ['S5']],
+])('S5 checks a reconfiguration that %s', (_, next, violated) => {
+  const small = new Small();
+  const watcher = small.watcher('S5');
+  for (const [version, all] of [[1, 0, 0], next].entries()) {
+    const members = all.map((votes, id) => ({ host: `h${id}`, votes, priority: votes }));
+    const config = { version, term: 1, members, settings: {} };
+    watcher.member?.({} as Mongod, [{ kind: 'saveConfig', config }] as never);
+  }
+  expect(small.broken).toEqual(violated);
+});
+
+test.each<[string, string, (small: Small) => unknown]>([
+  [
+    'S7',
+    'an FCV above a binary',
+    (small) => Object.assign(small.listening.get('c-0:1')!.data, { fcv: '9.0' }),
+  ],
+  ['S10', 'a member on two hosts', (small) => small.machines.set('copy', small.machines.get('host-c-0')!)],
+  ['WRITES', 'a lost write', (small) => small.clients.set('c', { lost: () => [7] })],
+])('%s detects %s', (id, _, violate) => {
+  const small = replicaSet();
+  const { second, end } = small.watcher(id);
+  const check = second ?? end;
+  check?.();
+  expect(small.broken).toEqual([]);
+  violate(small);
+  check?.();
+  expect(small.broken).toEqual([id]);
+});
 
 test('S8 a secret is noticed in what a control plane logs, in its words and beside them', () => {
   for (const [message, fields] of [

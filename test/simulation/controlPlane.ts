@@ -16,7 +16,6 @@ import { type Serials, worldAuthority } from './authority.ts';
 import { Channel, type Fate } from './channel.ts';
 import type { Fabric } from './fabric.ts';
 import type { Machine } from './machine.ts';
-import type { Mutation } from './mutation.ts';
 import { type Makes, WorldSecrets } from './secrets.ts';
 import { type StoreFate, storeDoor } from './storeDoor.ts';
 import type { Timeline } from './timeline.ts';
@@ -36,7 +35,6 @@ export interface ControlPlaneOptions {
   readonly rng: Rng;
   readonly installation: Installation;
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly mutation: Mutation;
   readonly requestFate: (host: string, what: string) => Fate;
   readonly storeFate: (write: boolean, batch: Batch | null) => StoreFate;
   /** Whether a service's or cluster's requests get no answer just now. */
@@ -75,7 +73,7 @@ export class ControlPlane {
 
   start(): void {
     if (this.alive) return;
-    const { timeline, installation, fabric, machines, requestFate, storeFate, mutation } = this.#options;
+    const { timeline, installation, fabric, machines, requestFate, storeFate } = this.#options;
     const life = { alive: true, arrows: this.#options.arrows(), close: () => real.close() };
     this.#life = life;
     this.lives++;
@@ -83,8 +81,8 @@ export class ControlPlane {
     const log = this.#log(life);
     const { disk, makeUid } = installation;
     const real = openMemoryStore({ clock, disk, makeUid });
-    const door = storeDoor({
-      store: mutation.store?.(real) ?? real,
+    const store = storeDoor({
+      store: real,
       timeline,
       fate: storeFate,
       arrow: (what) => this.#arrow(life, what),
@@ -93,9 +91,8 @@ export class ControlPlane {
       feeds: this.#feeds,
       committed: (batch) => this.#options.committed(this.name, batch),
     });
-    const store = mutation.afterDoor?.(door) ?? door;
     const rng = this.#options.rng.fork(`life ${this.lives}`);
-    const channel = new Channel({
+    const agents = new Channel({
       name: this.name,
       timeline,
       fabric,
@@ -107,16 +104,13 @@ export class ControlPlane {
       reached: () => this.#reached(),
       hangs: this.#options.hangs,
     });
-    this.channel = channel;
+    this.channel = agents;
     const secrets = new WorldSecrets(store, installation.makes);
-    const agents = mutation.agents?.(channel) ?? channel;
     const holder = `${this.name}/${this.lives}`;
     const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS])];
     const engine = new Engine({ store, clock, log, holder, kinds });
     const source = new InformerFleet(engine.informer, agents);
-    const made = { store, clock, log, source };
-    const maintenance = new MaintenanceService(mutation.maintenance?.(made) ?? made);
-    const gate = mutation.gate?.(maintenance) ?? maintenance;
+    const gate = new MaintenanceService({ store, clock, log, source });
     this.gate = gate;
     const provider = addProvider({
       engine,
@@ -132,7 +126,6 @@ export class ControlPlane {
       gate,
     });
     this.provider = provider;
-    mutation.provider?.(provider.provider);
     this.#options.born(this, provider.provider);
     timeline.promised = true;
     // A process that cannot open its store ends, and whoever looks after it starts it again.

@@ -13,7 +13,6 @@ import type {
 import { Agent, type AgentOutside } from './agent.ts';
 import type { DataFolder } from './data.ts';
 import type { Mongod, Neighbourhood } from './mongod.ts';
-import type { AgentBugs } from './mutation.ts';
 import type { Router } from './router.ts';
 
 export interface ServiceRecord {
@@ -75,7 +74,6 @@ export interface MachineOptions {
   readonly near: Neighbourhood;
   readonly rng: Rng;
   readonly outside: AgentOutside;
-  readonly bugs: AgentBugs;
 }
 
 /** See the head of this file. */
@@ -84,7 +82,6 @@ export class Machine {
   readonly address: string;
   readonly near: Neighbourhood;
   readonly rng: Rng;
-  readonly bugs: AgentBugs;
   readonly disk: HostDisk = {
     services: new Map(),
     volumes: new Map(),
@@ -106,7 +103,6 @@ export class Machine {
     this.versions = options.versions;
     this.near = options.near;
     this.rng = options.rng;
-    this.bugs = options.bugs;
     this.#outside = options.outside;
     this.agent = new Agent(this, options.outside);
   }

@@ -1,4 +1,4 @@
-/** The story of one run: what a failing seed prints, and the digest by which two runs are known to be the same. */
+/** The trace of one run: what a failing seed prints, and the digest by which two runs are known to be the same. */
 import type { Millis } from '../../src/base/units.ts';
 import { BEGIN, type Timeline } from './timeline.ts';
 
@@ -19,8 +19,6 @@ export class Violation extends Error {
 export class Narrator {
   readonly lines: string[] = [];
   violation: Violation | null = null;
-  /** The only invariant whose breach counts; null: all do. Whether a checker notices by itself is seen with it. */
-  heed: string | null = null;
   readonly #timeline: Timeline;
   #digest = 0x811c9dc5;
 
@@ -28,7 +26,7 @@ export class Narrator {
     this.#timeline = timeline;
   }
 
-  /** One line of the story; all of them make up the digest. */
+  /** One line of the trace; all of them make up the digest. */
   tell(who: string, what: string): void {
     const line = `${stamp(this.#timeline.now)} ${who.padEnd(14)} ${what}`;
     this.lines.push(line);
@@ -48,9 +46,9 @@ export class Narrator {
 
   /** The first violation counts; the run ends with it. */
   fail(invariant: string, detail: string): void {
-    if (this.violation !== null || (this.heed !== null && this.heed !== invariant)) return;
+    if (this.violation !== null) return;
     this.violation = new Violation(invariant, detail, this.#timeline.now);
-    this.tell('CHECKER', `${invariant} BROKEN: ${detail}`);
+    this.tell('CHECKER', `${invariant} VIOLATED: ${detail}`);
   }
 }
 

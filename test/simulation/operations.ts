@@ -4,7 +4,7 @@ import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
 import type { OperationFacts, OwnerMarker, ServiceSpec } from '../../src/mongodb/plan/index.ts';
 import { DataFolder } from './data.ts';
-import type { Machine, OperationEntry, Volume } from './machine.ts';
+import type { Machine, OperationEntry } from './machine.ts';
 
 type Result = Readonly<Record<string, string | number>>;
 
@@ -32,9 +32,9 @@ export const sameOwner = (a: OwnerMarker | null, b: OwnerMarker | null): boolean
   a.proof === b.proof;
 
 /** S3: whoever wants it restarted saw it lead nobody, which may be over. */
-export function refusePrimary({ runs, bugs }: Machine, serviceId: string): void {
+export function refusePrimary({ runs }: Machine, serviceId: string): void {
   const process = runs.get(serviceId)?.process;
-  if (bugs.stopsPrimaries || process?.kind !== 'mongod' || !process.writable) return;
+  if (process?.kind !== 'mongod' || !process.writable) return;
   throw new BelayError('MemberIsPrimary', `${process.host} is primary by now: it hands over first`);
 }
 
@@ -63,7 +63,7 @@ export class Operations {
   /** Begins it once, however often it is asked for. Throws `DiskFull` when it cannot be written down. */
   start(operation: HostOperation): void {
     const { disk, diskFull } = this.#machine;
-    if (disk.operations.has(operation.id) && !this.#machine.bugs.operationsTwice) return;
+    if (disk.operations.has(operation.id)) return;
     if (diskFull) throw new BelayError('DiskFull', 'no space left on device', { retry: 'later' });
     const entry: OperationEntry = {
       operation,
@@ -146,7 +146,6 @@ export class Operations {
     this.#checkClaims(spec.owner);
     this.#checkPort(serviceId, port);
     if (this.#machine.diskFull) throw new BelayError('DiskFull', 'no space left on device');
-    if (this.#machine.bugs.formatsVolumes && !disk.services.has(serviceId)) disk.volumes.delete(volumeId);
     if (!disk.volumes.has(volumeId)) {
       const { owner, hostname } = spec;
       disk.volumes.set(volumeId, {
@@ -245,27 +244,11 @@ export class Operations {
     });
   }
 
-  #volumeToDelete({
-    volumeId,
-    member,
-  }: Extract<HostOperation, { kind: 'deleteVolume' }>): Volume | undefined {
-    const { disk, bugs } = this.#machine;
-    const byName = bugs.volumesByName
-      ? [...disk.volumes.values()].findLast((volume) => volume.hostname === member)
-      : undefined;
-    return byName ?? disk.volumes.get(volumeId);
-  }
-
   #deleteVolume(operation: Extract<HostOperation, { kind: 'deleteVolume' }>): Result {
     const { disk } = this.#machine;
     const { volumeId, clusterUid, member } = operation;
-    const volume = this.#volumeToDelete(operation);
+    const volume = disk.volumes.get(volumeId);
     if (volume === undefined) return { volumeId };
-    if (this.#machine.bugs.volumesByName) {
-      this.#outside.volumeDeleted({ ...operation, volumeId: volume.id });
-      disk.volumes.delete(volume.id);
-      return { volumeId };
-    }
     if (volume.owner?.clusterUid !== clusterUid || volume.owner.member !== member) {
       throw conflict(`volume ${volumeId} belongs to somebody else`);
     }

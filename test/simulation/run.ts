@@ -14,10 +14,8 @@ import { drawScenario } from './draw.ts';
 import { excused } from './excuses.ts';
 import { squat } from './foreign.ts';
 import { Maintainers } from './maintainers.ts';
-import { type Mutation, NO_MUTATION } from './mutation.ts';
 import type { Violation } from './narrator.ts';
 import { People } from './people.ts';
-import { Reached } from './reached.ts';
 import type { Scenario, ScenarioKind } from './scenario.ts';
 import type { Stage } from './stage.ts';
 import { Storm } from './storm.ts';
@@ -63,27 +61,16 @@ export interface RunResult {
   readonly violation: Violation | null;
   readonly lines: readonly string[];
   readonly scenario: Scenario;
-  /** Virtual time used and events run. */
+  /** Virtual time used. */
   readonly millis: Millis;
-  readonly events: number;
   /** Reasons of blocks that stood at the end. */
   readonly blocks: readonly string[];
-  /** Words of the product's closed sets that were met, `Reason Creating` for example. */
-  readonly words: readonly string[];
 }
 
-export interface RunOptions {
-  readonly mutation?: Mutation;
-  readonly kind?: ScenarioKind;
-  /** The only invariant that is watched for. */
-  readonly heed?: string;
-}
-
-/** Plays one seed. Failures of the world itself (not of an invariant) are thrown. */
-export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
-  const scenario = drawScenario(seed, options.kind);
-  const run = new Run(scenario, options.mutation ?? NO_MUTATION);
-  run.stage.world.narrator.heed = options.heed ?? null;
+/** Runs one seed. A violated invariant is part of the result; a failure of the simulation itself is thrown. */
+export async function runSeed(seed: number, kind: ScenarioKind): Promise<RunResult> {
+  const scenario = drawScenario(seed, kind);
+  const run = new Run(scenario);
   await run.play();
   const { narrator, timeline } = run.stage.world;
   return {
@@ -93,23 +80,20 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     lines: narrator.lines,
     scenario,
     millis: timeline.now - BEGIN,
-    events: timeline.count,
     blocks: run.blocks,
-    words: [...run.reached.words].sort(),
   };
 }
 
 class Run {
   readonly stage: Stage;
   blocks: readonly string[] = [];
-  readonly reached = new Reached();
   readonly #maintainers: Maintainers;
   #effects = 0;
   #effectAt: Millis = BEGIN;
   /** When anybody changed anything for the last time, hands in databases included. */
   #lastWish: Millis = BEGIN;
 
-  constructor(scenario: Scenario, mutation: Mutation) {
+  constructor(scenario: Scenario) {
     const { seed, hosts, planes, rates } = scenario;
     const storms: Storm[] = [];
     const weather = (world: World): Storm => {
@@ -117,7 +101,7 @@ class Run {
       storms.push(storm);
       return storm;
     };
-    const world = new World({ seed, hosts, planes, mutation, weather });
+    const world = new World({ seed, hosts, planes, weather });
     const clients = new Map(scenario.clusters.map(({ name }) => [name, new Client(world, name)]));
     // What is taken back at once was wanted all the same.
     for (const { name, sharded } of scenario.clusters)
@@ -133,7 +117,6 @@ class Run {
       downAsked: new Map(),
     };
     for (const checker of Object.values(CHECKERS)) world.watch(checker(this.stage));
-    world.watch(this.reached);
     world.watch({
       deed: () => {
         this.#effects++;

@@ -1,9 +1,7 @@
-/** Seeds that once showed something: played by every test run, for ever. */
-
+/** Seeds that once violated an invariant. Every test run repeats them. */
 import type { ScenarioKind } from './scenario.ts';
 
-/** See the head of this file. */
-export interface KeptSeed {
+export interface RegressionSeed {
   readonly seed: number;
   /** Left out: replica sets. */
   readonly kind?: ScenarioKind;
@@ -11,7 +9,7 @@ export interface KeptSeed {
   readonly showed: string;
 }
 
-export const KEPT_SEEDS: readonly KeptSeed[] = [
+export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 7, showed: 'L4 was judged by Ready, and a member lagged for its own reasons' },
   { seed: 11, showed: 'an operation behind a waiting one said that it begins with the next pass' },
   { seed: 14, showed: 'the replacement of the only member waited for a grant that nobody could give' },

@@ -1,8 +1,7 @@
-/** Threads that play seeds, one after the other each: the program's and the tests' way to use all cores. */
 import { Worker } from 'node:worker_threads';
-import type { Order, Played } from './worker.ts';
+import type { Job, Summary } from './worker.ts';
 
-/** One thread. Orders are played one by one. */
+/** A worker thread that runs one seed at a time. */
 export class Thread {
   readonly #worker: Worker;
 
@@ -12,14 +11,14 @@ export class Thread {
     this.#worker = new Worker(new URL('./worker.ts', import.meta.url), { resourceLimits });
   }
 
-  play(order: Order): Promise<Played> {
+  run(job: Job): Promise<Summary> {
     return new Promise((resolve, reject) => {
       const worker = this.#worker;
       const end = (): void => {
-        worker.off('message', played);
+        worker.off('message', finished);
         worker.off('error', failed);
       };
-      const played = (result: Played): void => {
+      const finished = (result: Summary): void => {
         end();
         resolve(result);
       };
@@ -27,9 +26,9 @@ export class Thread {
         end();
         reject(failure);
       };
-      worker.on('message', played);
+      worker.on('message', finished);
       worker.on('error', failed);
-      worker.postMessage(order);
+      worker.postMessage(job);
     });
   }
 

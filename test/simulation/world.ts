@@ -14,7 +14,6 @@ import { ControlPlane, type Installation } from './controlPlane.ts';
 import { Fabric } from './fabric.ts';
 import { Machine } from './machine.ts';
 import type { Mongod, Neighbourhood } from './mongod.ts';
-import type { Mutation } from './mutation.ts';
 import { Narrator } from './narrator.ts';
 import type { Router } from './router.ts';
 import { Timeline } from './timeline.ts';
@@ -42,7 +41,6 @@ export interface WorldOptions {
   readonly seed: number;
   readonly hosts: readonly { readonly name: string; readonly versions: readonly string[] }[];
   readonly planes: number;
-  readonly mutation: Mutation;
   readonly weather: (world: World) => Weather;
 }
 
@@ -71,7 +69,6 @@ export class World {
   readonly listening: Map<string, Mongod> = new Map();
   readonly routers: Map<string, Router> = new Map();
   readonly walls: Set<(a: string, b: string) => boolean> = new Set();
-  readonly mutation: Mutation;
   /** Of sharded clusters, by name. */
   readonly balancers = new Map<string, Balancer>();
   /** The cluster whose members answer nothing (L4). */
@@ -81,9 +78,8 @@ export class World {
   #sets = 0;
 
   constructor(options: WorldOptions) {
-    const { seed, hosts, planes, mutation } = options;
+    const { seed, hosts, planes } = options;
     this.seed = seed;
-    this.mutation = mutation;
     this.rng = makeRng(seed);
     this.narrator = new Narrator(this.timeline);
     this.fabric = new Fabric(this.rng.fork('network'));
@@ -103,8 +99,7 @@ export class World {
     const near = this.#neighbourhood();
     for (const { name, versions } of hosts) {
       const rng = this.rng.fork(`host ${name}`);
-      const bugs = mutation.agentBugs ?? {};
-      this.machines.set(name, new Machine({ name, versions, near, rng, bugs, outside: this.#outside() }));
+      this.machines.set(name, new Machine({ name, versions, near, rng, outside: this.#outside() }));
     }
     for (let index = 0; index < planes; index++) this.planes.push(this.#plane(`plane${index + 1}`));
     this.#eachSecond();
@@ -207,7 +202,6 @@ export class World {
       rng: this.rng.fork(name),
       installation: this.installation,
       machines: this.machines,
-      mutation: this.mutation,
       requestFate: (host, what) => this.weather.request(host, what),
       storeFate: (write, batch) => this.weather.store(write, batch),
       hangs: ({ serviceId, clusterUid }) => this.#hangs(serviceId, clusterUid),

@@ -17,7 +17,6 @@ import { MONGODB_DIR } from './mongodb.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const BELAY = path.join(ROOT, 'bin/belay');
-export const SIMULATOR_BIN = path.join(ROOT, 'simulator/bin');
 
 /** Real clocks run in journeys; this is only how long a broken one may take to fail. */
 export const PATIENCE = 200_000;

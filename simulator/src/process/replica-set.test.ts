@@ -1,10 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
-import { MongoMemoryReplSet, MongoMemoryServer } from 'mongodb-memory-server-core';
-import { MongoCluster } from 'mongodb-runner';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestCa } from './certificates.testing.ts';
-import { MONGOD, type Running, Workshop } from './launch.testing.ts';
+import { type Running, Workshop } from './launch.testing.ts';
 
 const workshop = new Workshop();
 const file = { ca: workshop.path('ca.pem'), member: workshop.path('member.pem'), key: workshop.path('key') };
@@ -121,37 +119,4 @@ test.concurrent('a single member ends with 0 on SIGTERM after the time it waits 
   });
   await client.close();
   expect(await members[0]!.stop('SIGTERM')).toBe(0);
-});
-
-test.concurrent('mongodb-memory-server starts the stand-in alone and as a set with access control', async () => {
-  const binary = { systemBinary: MONGOD, version: '8.0.32' };
-  const alone = await MongoMemoryServer.create({ binary });
-  const client = new MongoClient(alone.getUri());
-  await client.db('t').collection('c').insertOne({ a: 1 });
-  expect(await client.db('t').collection('c').findOne({ a: 1 })).toMatchObject({ a: 1 });
-  await client.close();
-  await alone.stop();
-  const set = await MongoMemoryReplSet.create({ replSet: { count: 2, auth: { enable: true } }, binary });
-  expect(set.getUri()).toContain('replicaSet=testset');
-  await set.stop();
-});
-
-test.concurrent('mongodb-runner starts the stand-in as a set with two secondaries', async () => {
-  const cluster = await MongoCluster.start({
-    topology: 'replset',
-    secondaries: 2,
-    tmpDir: workshop.folder(),
-    binDir: MONGOD.replace(/\/mongod$/, ''),
-  });
-  try {
-    await cluster.withClient(async (client) => {
-      await client
-        .db('t')
-        .collection('c')
-        .insertOne({ a: 1 }, { writeConcern: { w: 'majority' } });
-      expect((await client.db('admin').command({ replSetGetStatus: 1 }))['members']).toHaveLength(3);
-    });
-  } finally {
-    await cluster.close();
-  }
 });

@@ -1,8 +1,8 @@
-/** A host with an agent, a control plane's end of the channel and the stand-in executables, on real sockets. */
+/** A host with an agent, a control plane's end of the channel and real mongod, on real sockets. */
+
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
@@ -29,9 +29,10 @@ import { realClock } from '../channel/clock.ts';
 import { quiet } from '../channel/facts.ts';
 import { makeTestCa, type TestCa } from '../channel/pki.ts';
 import { freePort } from '../engine/freePort.ts';
+import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { type Scratch, scratch } from './scratch.ts';
 
-export const SIMULATOR = fileURLToPath(new URL('../../../simulator/bin', import.meta.url));
+export const BIN_DIR = join(MONGODB_DIR, MONGODB_8, 'bin');
 export const FENCE = { lease: 'p0', epoch: 1 };
 export const PASSWORDS = { userAdmin: 'ua/p@ss:%', clusterMonitor: 'cm"pass\'$' };
 export const login = (user: keyof typeof PASSWORDS): Login => ({
@@ -100,7 +101,7 @@ export async function openBench(
       urls: [url],
       joinToken: secret('belay_join_x'),
       caFingerprint: caFingerprint(ca.caPem),
-      binDir: options.binDir ?? SIMULATOR,
+      binDir: options.binDir ?? BIN_DIR,
       log: options.log ?? quiet,
     });
   const bench: Bench = {
@@ -150,7 +151,7 @@ async function close(bench: Bench, https: Server): Promise<void> {
 }
 
 export const until = (check: () => unknown): Promise<unknown> =>
-  vi.waitFor(check, { timeout: 20_000, interval: 20 });
+  vi.waitFor(check, { timeout: 90_000, interval: 20 });
 
 // ── one member ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -186,7 +187,7 @@ export const specOf = (member: string, port: number): ServiceSpec => ({
   readiness: [],
   volume: { name: `${member}-data`, mountPath: '/data', sizeBytes: null, id: null },
   resources: { cpus: null, memoryBytes: null },
-  version: '8.0.32-14',
+  version: MONGODB_8,
 });
 
 /** Imports and deploys a member; it has no snapshot yet. */
@@ -237,7 +238,7 @@ export async function makeMember(
     facts: () => bench.agents.member(ref)?.facts ?? null,
     publish: (more, proviso) => bench.agents.publish(ref, { ...snapshot, ...more }, FENCE, proviso),
     run: (command) =>
-      bench.agents.run(ref, command, { timeoutMillis: 20_000, stepId: `${member} ${step++}`, fence: FENCE }),
+      bench.agents.run(ref, command, { timeoutMillis: 60_000, stepId: `${member} ${step++}`, fence: FENCE }),
   };
 }
 

@@ -78,7 +78,7 @@ const asked = new WeakMap<ManualClock, Map<string, number>>();
 const START = new ManualClock().now();
 
 async function sharedAuthority(clock: ManualClock, secrets: Secrets): Promise<CertificateAuthority> {
-  authority ??= openCertificateAuthority(secrets, clock, { organization: 'Belay' });
+  authority ??= openCertificateAuthority(secrets, new ManualClock(), { organization: 'Belay' });
   const real = await authority;
   const counts = asked.get(clock) ?? new Map<string, number>();
   asked.set(clock, counts);

@@ -5,17 +5,17 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { identify, listenerFor, portHolder, portsInUse } from '../../src/agent/procfs.ts';
 import {
   type Bench,
+  BIN_DIR,
   configOf,
   makeMember,
   openBench,
-  SIMULATOR,
   systemUsers,
   type TestMember,
   until,
-} from '../../test/support/agent/bench.ts';
-import { identify, listenerFor, portHolder, portsInUse } from './procfs.ts';
+} from '../support/agent/bench.ts';
 
 let bench: Bench;
 let member: TestMember;
@@ -49,7 +49,7 @@ async function foreignSet(port: number): Promise<ChildProcess> {
   const dbPath = join(bench.box.path, 'foreign');
   mkdirSync(dbPath);
   const args = ['--port', String(port), '--replSet', 'foreign', '--dbpath', dbPath];
-  const stranger = spawn(join(SIMULATOR, 'mongod'), args, { stdio: 'ignore' });
+  const stranger = spawn(join(BIN_DIR, 'mongod'), args, { stdio: 'ignore' });
   strangers.push(stranger);
   await until(() => expect(listenerFor(port, stranger.pid!).kind).toBe('own'));
   const client = new MongoClient(`mongodb://127.0.0.1:${port}/`, { directConnection: true });
@@ -79,7 +79,6 @@ test('S6 INI-06 whoever has the member’s port instead is named and never taken
     }),
   );
   expect(await member.run(systemUsers())).toMatchObject({ kind: 'refused', class: 'transient' });
-  console.log('X2', member.facts()?.process);
   stranger.kill('SIGKILL');
   await until(() =>
     expect(member.facts()?.database).toMatchObject({ setName: 'orders', writablePrimary: true }),
@@ -87,7 +86,7 @@ test('S6 INI-06 whoever has the member’s port instead is named and never taken
   stop();
   expect(told.filter((facts) => /"setName":"foreign"|data folder/.test(facts))).toEqual([]);
   expect(member.facts()?.process).toMatchObject({ kind: 'running', pid: expect.any(Number) });
-}, 90_000);
+});
 
 test('A5.4 a server that does not answer once is asked again over a new connection, and was not written to', async () => {
   await bench.agent.close();

@@ -1,6 +1,9 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { servicePaths } from '../../src/agent/layout.ts';
+import { identify } from '../../src/agent/procfs.ts';
+import { secret } from '../../src/base/secret.ts';
 import {
   type Bench,
   configOf,
@@ -12,10 +15,8 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from '../../test/support/agent/bench.ts';
-import { secret } from '../base/secret.ts';
-import { servicePaths } from './layout.ts';
-import { identify } from './procfs.ts';
+} from '../support/agent/bench.ts';
+import { MONGODB_8 } from '../support/mongodb.ts';
 
 let bench: Bench;
 let member: TestMember;
@@ -40,7 +41,7 @@ const user = () => systemUsers().users[0]!;
 // One member's life from nothing, in order; each test goes on where the one before ended.
 
 test('A4.2 a published snapshot starts the member, which is seen running, reachable and not initiated', async () => {
-  expect(bench.agents.host('host-a')?.facts.executables).toMatchObject({ mongod: ['8.0.32-14'] });
+  expect(bench.agents.host('host-a')?.facts.executables).toMatchObject({ mongod: [MONGODB_8] });
   const nothing = { configVersion: 0, process: { kind: 'absent' }, database: null };
   await until(() => expect(member.facts()).toMatchObject(nothing));
   expect(member.facts()?.newestRun).toBeNull();
@@ -50,7 +51,7 @@ test('A4.2 a published snapshot starts the member, which is seen running, reacha
   );
   expect(pid()).toBeGreaterThan(0);
   expect(member.facts()).toMatchObject({ configVersion: 1, configError: null, newestRun: '8.0' });
-  expect(database().binaryVersion).toBe('8.0.32-14');
+  expect(database().binaryVersion).toBe(MONGODB_8);
   await until(() => expect(member.facts()?.certificate?.fingerprint).toMatch(/^sha256:[0-9a-f]{64}$/));
   expect(member.facts()?.volume?.id).toBe(member.volumeId);
 });

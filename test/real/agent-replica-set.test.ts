@@ -9,6 +9,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { secret } from '../../src/base/secret.ts';
+import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../src/mongodb/plan/facts.ts';
 import {
   type Bench,
   configOf,
@@ -20,10 +22,8 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from '../../test/support/agent/bench.ts';
-import { freePort } from '../../test/support/engine/freePort.ts';
-import { secret } from '../base/secret.ts';
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
+} from '../support/agent/bench.ts';
+import { freePort } from '../support/engine/freePort.ts';
 
 let bench: Bench;
 let members: TestMember[];

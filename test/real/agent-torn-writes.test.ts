@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Bench, makeMember, openBench, type TestMember, until } from '../../test/support/agent/bench.ts';
-import { secret } from '../base/secret.ts';
-import { revealSnapshot } from '../channel/index.ts';
-import { servicePaths } from './layout.ts';
+import { servicePaths } from '../../src/agent/layout.ts';
+import { secret } from '../../src/base/secret.ts';
+import { revealSnapshot } from '../../src/channel/index.ts';
+import { type Bench, makeMember, openBench, type TestMember, until } from '../support/agent/bench.ts';
 
 let bench: Bench;
 let member: TestMember;

@@ -4,16 +4,16 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { commandLine } from '../../src/agent/procfs.ts';
+import { caFingerprint } from '../../src/channel/index.ts';
 import {
   type Bench,
+  BIN_DIR,
   makeMember,
   openBench,
-  SIMULATOR,
   type TestMember,
   until,
-} from '../../test/support/agent/bench.ts';
-import { caFingerprint } from '../channel/index.ts';
-import { commandLine } from './procfs.ts';
+} from '../support/agent/bench.ts';
 
 let bench: Bench;
 let member: TestMember;
@@ -29,9 +29,9 @@ afterAll(async () => {
   await bench?.close();
 });
 
-const entry = fileURLToPath(new URL('testing/agentProcess.ts', import.meta.url));
+const entry = fileURLToPath(new URL('../support/agent/agentProcess.ts', import.meta.url));
 function startAgent(): ChildProcess {
-  const args = [bench.dataDir, bench.url, caFingerprint(bench.ca.caPem), SIMULATOR];
+  const args = [bench.dataDir, bench.url, caFingerprint(bench.ca.caPem), BIN_DIR];
   return fork(entry, args, { execArgv: ['--disable-warning=ExperimentalWarning'], stdio: 'ignore' });
 }
 const connected = (): Promise<unknown> =>
@@ -72,7 +72,7 @@ test.each(Object.entries(moments))(
     await connected();
     const before = processes();
     await member.publish({ configVersion: version, cacheGb: 0.25 * version });
-    await vi.waitFor(() => expect(reached(before)).toBe(true), { timeout: 20_000, interval: 1 });
+    await vi.waitFor(() => expect(reached(before)).toBe(true), { timeout: 90_000, interval: 1 });
     await kill();
 
     agent = startAgent();
@@ -85,5 +85,4 @@ test.each(Object.entries(moments))(
     expect(processes()).toHaveLength(1);
     await kill();
   },
-  60_000,
 );

@@ -3,6 +3,9 @@ import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { servedCertificate } from '../../src/agent/served.ts';
+import { secret } from '../../src/base/secret.ts';
+import type { CommandOutcome, MemberSnapshot } from '../../src/mongodb/plan/snapshot.ts';
 import {
   type Bench,
   configOf,
@@ -12,10 +15,7 @@ import {
   systemUsers,
   type TestMember,
   until,
-} from '../../test/support/agent/bench.ts';
-import { secret } from '../base/secret.ts';
-import type { CommandOutcome, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
-import { servedCertificate } from './served.ts';
+} from '../support/agent/bench.ts';
 
 let bench: Bench;
 let member: TestMember;

@@ -1,0 +1,41 @@
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { replayCommand } from './replay.ts';
+import type { ScenarioKind } from './scenario.ts';
+import { REGRESSION_SEEDS } from './seeds.ts';
+import { Thread } from './threads.ts';
+
+const thread = new Thread();
+afterAll(() => thread.close());
+
+async function expectToPass(seed: number, kind: ScenarioKind): Promise<void> {
+  expect((await thread.run({ seed, kind })).failure, replayCommand(seed, kind)).toBeNull();
+}
+
+describe('the invariants hold', { timeout: 120_000 }, () => {
+  test.each([1, 2, 3, 4, 5])('A2 A3 A13 S1–S16 L1–L4 for replica sets, seed %i', (seed) =>
+    expectToPass(seed, 'replicaSets'),
+  );
+  test.each([3001, 3002, 3003])('A5.3 A6.5 A8.2 A8.3 for a sharded cluster, seed %i', (seed) =>
+    expectToPass(seed, 'sharded'),
+  );
+  test.each([1, 2, 3, 4, 5])('C1 C2 C3 C6.1 for replica sets under maintenance, seed %i', (seed) =>
+    expectToPass(seed, 'maintained'),
+  );
+  test.each([3001, 3002, 3003])('C6.1 A8.3 for a sharded cluster under maintenance, seed %i', (seed) =>
+    expectToPass(seed, 'maintainedSharded'),
+  );
+  test.each(REGRESSION_SEEDS)('for regression seed $seed: $showed', ({ seed, kind = 'replicaSets' }) =>
+    expectToPass(seed, kind),
+  );
+});
+
+test('the trace depends on the seed alone', { timeout: 120_000 }, async () => {
+  const unused = new Thread();
+  onTestFinished(() => unused.close());
+  const digest = async (on: Thread, seed: number): Promise<string> =>
+    (await on.run({ seed, kind: 'replicaSets' })).digest;
+  const first = await digest(thread, 11);
+  expect(await digest(thread, 3)).not.toBe(first);
+  expect(await digest(thread, 11)).toBe(first);
+  expect(await digest(unused, 11)).toBe(first);
+});
