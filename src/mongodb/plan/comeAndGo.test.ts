@@ -2,13 +2,11 @@
 import { expect, test } from 'vitest';
 import { desired, markerOf, ref, requested, serviceOf } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import { disruptionsOf } from './disruption.ts';
 import type { ConfigMember, ServiceFacts } from './facts.ts';
-import { guard } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { memberOf, withMember } from './state.ts';
-import { applyOutcome, cancelStep, startStep } from './steps.ts';
+import { applyOutcome, cancelStep, disruptionsOf, guard, startStep } from './steps.ts';
 import { memberHost } from './topology.ts';
 import type { State } from './types.ts';
 

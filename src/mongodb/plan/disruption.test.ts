@@ -2,10 +2,9 @@ import { expect, test } from 'vitest';
 import { desired, observed, running, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { Step } from './decisions.ts';
-import { disruptionsOf, underWay } from './disruption.ts';
 import { plan } from './plan.ts';
 import { withMember } from './state.ts';
-import { startStep } from './steps.ts';
+import { disruptionsOf, startStep, underWay } from './steps.ts';
 import type { Desired, State } from './types.ts';
 
 /** What the whole of a replacement asks the authority for, in order. */

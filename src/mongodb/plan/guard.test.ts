@@ -3,10 +3,10 @@ import { desired, markerOf, placed, running, seen, serviceOf } from '../../../te
 import { Play } from '../../../test/support/plan/play.ts';
 import type { Step } from './decisions.ts';
 import type { DatabaseFacts, MemberStateName } from './facts.ts';
-import { guard, type Refusal } from './guard.ts';
+import type { Refusal } from './guard.ts';
 import { plan } from './plan.ts';
 import { withMember } from './state.ts';
-import { startStep } from './steps.ts';
+import { guard, startStep } from './steps.ts';
 import type { Desired, Observed, State } from './types.ts';
 
 const d = desired();

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, running, seen, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { Step } from './decisions.ts';
-import { guard, type Refusal } from './guard.ts';
+import type { Refusal } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { foresee } from './preview/preview.ts';
 import { initialState, withMember } from './state.ts';
-import { startStep } from './steps.ts';
+import { guard, startStep } from './steps.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from './types.ts';
 
 const d = desired();

@@ -2,11 +2,10 @@
 
 export type * from './decisions.ts';
 export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
-export { type Disruption, disruptionsOf, underWay } from './disruption.ts';
 export { type EventDraft, eventsFor } from './events.ts';
 export * from './facts.ts';
 export { type FreshHealth, freshHealth } from './freshHealth.ts';
-export { guard, type Refusal } from './guard.ts';
+export type { Refusal } from './guard.ts';
 export { stateOf, views } from './interpret.ts';
 export { advance } from './learn.ts';
 export * from './limits.ts';
@@ -17,6 +16,7 @@ export { loginsNow } from './operations/rotateUsers.ts';
 export { operationStatus } from './operations/status.ts';
 export { plan } from './plan.ts';
 export { type Foreseen, foresee, type Preview, type PreviewStep, preview } from './preview/preview.ts';
+export type { Placement } from './provisioning/types.ts';
 export { recordOf } from './record.ts';
 export type * from './snapshot.ts';
 export {
@@ -31,7 +31,17 @@ export {
 export { changeRemarks, remarks } from './specWarnings.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './state.ts';
 export { causedByUs, knownStatus, type StatusInput, status } from './status.ts';
-export { applyOutcome, cancelStep, EFFORTS, startStep, targetOf } from './steps.ts';
+export type { Disruption } from './stepDefinition.ts';
+export {
+  applyOutcome,
+  cancelStep,
+  disruptionsOf,
+  EFFORTS,
+  guard,
+  startStep,
+  targetOf,
+  underWay,
+} from './steps.ts';
 export {
   type AuthorityHolder,
   type AuthorityPhase,

@@ -1,6 +1,4 @@
 /** What the record learns from readings. Pure reducers; they replace every field they own (A2.5, A7.5). */
-
-import { unreachable } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from './facts.ts';
 import {
@@ -19,12 +17,12 @@ import {
 import { learnReplacements } from './membership/replacements.ts';
 import { holdsMembership, learnOperations } from './operations/index.ts';
 import { learnRefusals } from './refusals.ts';
+import { withoutRuntime } from './removal/steps.ts';
 import { trackResume } from './resume.ts';
 import { goalOf } from './snapshotInputs.ts';
 import {
   everyMember,
   forgetMembers,
-  memberOf,
   pendingOf,
   plannedMember,
   plannedSet,
@@ -34,6 +32,7 @@ import {
   withoutRetry,
   withReplicaSet,
 } from './state.ts';
+import { STEPS } from './steps.ts';
 import { presentsItsCertificate } from './tls/certificates.ts';
 import {
   componentOf,
@@ -91,7 +90,10 @@ function learnOperation(state: State, pending: PendingOperation, observed: Obser
     observed.operations[pending.stepId] ??
     (pending.operationId === null ? undefined : observed.operations[pending.operationId]);
   if (facts === undefined || facts.kind === 'running') return state;
-  if (facts.kind === 'succeeded') return operationSucceeded(state, pending, facts.result);
+  if (facts.kind === 'succeeded') {
+    const cleared = withoutRetry(withoutPending(state, pending.member), pending.action, pending.member);
+    return STEPS[pending.action].onCompletion(cleared, pending, facts.result);
+  }
   // A4.6: the platform has no memory of it: look at the services again and do what is missing.
   if (facts.kind === 'unknown') return withoutPending(state, pending.member);
   const code = facts.kind === 'failed' ? facts.code : 'Cancelled';
@@ -105,65 +107,6 @@ function learnOperation(state: State, pending: PendingOperation, observed: Obser
   );
 }
 
-function operationSucceeded(
-  state: State,
-  pending: PendingOperation,
-  result: Readonly<Record<string, string | number>>,
-): State {
-  const cleared = withoutRetry(withoutPending(state, pending.member), pending.action, pending.member);
-  const text = (key: string): string | null => (result[key] === undefined ? null : String(result[key]));
-  const leaves = memberOf(cleared, pending.member)?.stage === 'removing';
-  switch (pending.action) {
-    case 'import':
-      return withMember(cleared, pending.member, {
-        stage: leaves ? 'removing' : 'imported',
-        serviceId: text('serviceId'),
-        volumeId: text('volumeId'),
-        host: text('host'),
-        address: text('address'),
-        port: result['port'] === undefined ? null : Number(result['port']),
-        volumeBytes: result['volumeBytes'] === undefined ? null : Number(result['volumeBytes']),
-      });
-    case 'deploy':
-      return withMember(cleared, pending.member, {
-        stage: leaves ? 'removing' : 'deployed',
-        deployedVersion: pending.version,
-      });
-    case 'upgrade':
-      // A8.1: an accepted deployment is no proof that a process changed.
-      return withMember(cleared, pending.member, {
-        stage: leaves ? 'removing' : 'upgrading',
-        deployedVersion: pending.version,
-        unproven: true,
-      });
-    case 'deleteRuntime':
-      return withMember(withoutRetry(cleared, 'deploy', pending.member), pending.member, {
-        stage: leaves ? 'removing' : 'planned',
-        serviceId: null,
-        deployedVersion: null,
-        activated: null,
-        unanswered: [],
-        // A member's port is its name in the set; before there is a set it may get another one.
-        ...(isUnknownToSet(cleared, pending.member) ? { port: null } : {}),
-      });
-    case 'deleteVolume':
-      return withoutRuns(
-        withMember(cleared, pending.member, { volumeId: null, volumeBytes: null }),
-        pending.member,
-      );
-    case 'growVolume':
-      return withMember(cleared, pending.member, { volumeBytes: pending.volumeBytes ?? null });
-    default:
-      return unreachable(pending.action);
-  }
-}
-
-/** What has run on a volume goes with it. */
-function withoutRuns(state: State, name: string): State {
-  const bare = ({ newestRun: _, ...member }: MemberState): MemberState => member;
-  return { ...state, members: state.members.map((m) => (m.name === name ? bare(m) : m)) };
-}
-
 /**
  * A runtime that its connected host neither reports nor lists is gone, whoever took it (A4.6): it is made anew at its
  * place on its volume. Silence alone proves nothing.
@@ -172,7 +115,7 @@ function learnVanished(state: State, observed: Observed): State {
   const { services } = observed;
   if (services === null) return state;
   let next = state;
-  for (const { name, stage, host, serviceId } of state.members) {
+  for (const { name, host, serviceId } of state.members) {
     const seen = observed.members.find((m) => m.name === name);
     const listed = observed.hosts.some((h) => h.name === host && h.connected);
     if (
@@ -184,14 +127,7 @@ function learnVanished(state: State, observed: Observed): State {
     )
       continue;
     if (services.some((s) => s.kind === 'runtime' && s.id === serviceId)) continue;
-    next = withMember(next, name, {
-      stage: stage === 'removing' ? stage : 'planned',
-      serviceId: null,
-      deployedVersion: null,
-      activated: null,
-      unanswered: [],
-      ...(isUnknownToSet(state, name) ? { port: null } : {}),
-    });
+    next = withoutRuntime(next, name);
   }
   return next;
 }
@@ -446,13 +382,6 @@ function isBack(view: MemberView, all: readonly MemberView[]): boolean {
     presentsItsCertificate(view) &&
     isHealthy(view, members)
   );
-}
-
-/** No set knows the member by its port yet, so it may come back with another one. */
-function isUnknownToSet(state: State, member: string): boolean {
-  const record = memberOf(state, member);
-  const set = state.replicaSets.find((r) => r.name === record?.replicaSet);
-  return set !== undefined && untouched(set);
 }
 
 /** The goal of this spec and phase; a new one gets a new version (A9.1). */

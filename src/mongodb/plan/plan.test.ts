@@ -2,12 +2,11 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import type { TlsMode } from '../../model/index.ts';
-import { guard } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
 import { backoff, initialState } from './state.ts';
-import { applyOutcome, startStep } from './steps.ts';
+import { applyOutcome, guard, startStep } from './steps.ts';
 import { connectionString } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
 

@@ -2,11 +2,10 @@
 import { expect, test } from 'vitest';
 import { desired, placed, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import { guard } from './guard.ts';
 import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { memberOf, withMember } from './state.ts';
-import { applyOutcome, cancelStep, startStep } from './steps.ts';
+import { applyOutcome, cancelStep, guard, startStep } from './steps.ts';
 import type { ActivatedSnapshot, Desired, Observed, State } from './types.ts';
 
 const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };

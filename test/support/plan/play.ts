@@ -3,11 +3,10 @@ import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/decisions.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/mongodb/plan/facts.ts';
-import { guard } from '../../../src/mongodb/plan/guard.ts';
 import { advance } from '../../../src/mongodb/plan/learn.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { activatedSnapshot } from '../../../src/mongodb/plan/snapshotInputs.ts';
-import { applyOutcome, startStep } from '../../../src/mongodb/plan/steps.ts';
+import { applyOutcome, guard, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { modelCertificate } from '../../../src/mongodb/plan/tls/certificates.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {

@@ -12,11 +12,7 @@ import {
 import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
-import { asSeen, done, member, notPlaced, ref, type Work } from './work.ts';
-
-/** A running member takes another configuration: its process restarts, unless it has become primary meanwhile (S3). */
-export const reload = (work: Work, name: string, configVersion: number): Promise<Effect> =>
-  publish(work, name, configVersion, { proviso: asSeen(work, member(work, name)) });
+import { done, member, notPlaced, ref, type Work } from './work.ts';
 
 interface Giving {
   readonly certificatesOnline?: boolean;
@@ -96,18 +92,5 @@ export async function giveLogins(work: Work, name: string, configVersion: number
     : { outcome: outcomeOf(taken, {}) };
 }
 
-/** A9.4: given as a snapshot, so that it stays through a restart of whatever kind; then taken by the running process. */
-export async function rotateCertificate(work: Work, name: string, configVersion: number): Promise<Effect> {
-  const given = await publish(work, name, configVersion, { certificatesOnline: true });
-  const answer = await takeCertificate(work, name, configVersion);
-  if (answer.kind === 'done') return given;
-  const outcome = outcomeOf(answer, {});
-  const never = answer.kind === 'refused' && answer.class !== 'transient';
-  return { outcome: never && outcome.kind === 'failed' ? { ...outcome, ...NOT_TAKEN } : outcome };
-}
-
-const takeCertificate = (work: Work, name: string, configVersion: number): Promise<CommandOutcome> =>
+export const takeCertificate = (work: Work, name: string, configVersion: number): Promise<CommandOutcome> =>
   runAs(work, name, 'clusterAdmin', (as) => ({ kind: 'rotateCertificates', as, configVersion }));
-
-/** A definite refusal: the roller goes on with a restart. */
-const NOT_TAKEN = { code: 'CertificateNotTaken', retry: 'later' } as const;

@@ -1,19 +1,32 @@
-/** Effects on the users that people declare. */
 import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
 import type { DesiredUser, State, Step, StepOutcome } from '../../plan/index.ts';
+import type { UserStep } from '../../plan/users/types.ts';
 import type { Effect } from '../effect.ts';
 import { USER_FINALIZER } from '../names.ts';
 import type { UserObject } from '../userObjects.ts';
 import { USER_ADMIN } from '../users.ts';
 import { commandAs, outcomeOf, runAs } from './commands.ts';
+import { giveLogins } from './snapshots.ts';
+import { keepLogins, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
 import { invalidateRouterCaches, invalidateUserCache } from './userCaches.ts';
-import { done, type Work } from './work.ts';
+import { done, type EffectTable, type Work } from './work.ts';
+
+export const USER_EFFECTS: EffectTable<UserStep> = {
+  reconcileSystemUsers: (work, step) => reconcileSystemUsers(work, step.via),
+  applyUser,
+  dropUser,
+  stageLogins: ({ credentials, state }, step) =>
+    credentials.stage(state.uid, step.users).then(() => done({})),
+  giveLogins: (work, step) => giveLogins(work, step.member, step.configVersion),
+  rotateUsers,
+  keepLogins: (work, step) => keepLogins(work, step.users),
+};
 
 /** Creates or updates the user and publishes its connection string. Restrictions may forbid a login, so none is tried. */
-export async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>): Promise<Effect> {
+async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>): Promise<Effect> {
   const { desired, state, userSecrets } = work;
   const { username, db, roles, passwordRef } = step.user;
   const document = documentOf(work, step.user.uid);
@@ -114,7 +127,7 @@ async function holdUser(work: Work, user: StoredObject): Promise<void> {
   if (held !== null) work.informer.upsert(held);
 }
 
-export async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
+async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
   const drop = [{ user: step.username, db: step.db }];
   const { outcome } = await commandAs(work, step.via, USER_ADMIN, (as) => ({
     kind: 'reconcileUsers',

@@ -11,6 +11,8 @@ import {
   type MemberState,
   memberOf,
   type State,
+  type Step,
+  type StepOf,
   type StepOutcome,
   stateOf,
   views,
@@ -43,6 +45,11 @@ export interface Work extends EffectDeps {
   readonly stepId: string;
   readonly fence: Fence;
 }
+
+export type StepEffect<S> = (work: Work, step: S) => Effect | Promise<Effect>;
+
+/** An effect for every kind in the union `S`. */
+export type EffectTable<S extends Step> = { readonly [K in S['kind']]: StepEffect<StepOf<K>> };
 
 export const done = (result: Extract<StepOutcome, { kind: 'done' }>['result']): Effect => ({
   outcome: { kind: 'done', result },

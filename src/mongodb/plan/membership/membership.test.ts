@@ -3,13 +3,12 @@ import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { eventsFor } from '../events.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
-import { startStep } from '../steps.ts';
+import { guard, startStep } from '../steps.ts';
 import type { DesiredMember } from '../types.ts';
 
 const withoutWaits = (lines: readonly string[]): readonly string[] =>

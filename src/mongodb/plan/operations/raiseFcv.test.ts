@@ -2,12 +2,11 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { foresee } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
-import { applyOutcome } from '../steps.ts';
+import { applyOutcome, guard } from '../steps.ts';
 import type { OperationRequest } from '../types.ts';
 import { operationStatus } from './status.ts';
 

@@ -3,10 +3,9 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { startStep } from '../steps.ts';
+import { guard, startStep } from '../steps.ts';
 import type { OperationRequest, State } from '../types.ts';
 import { loginsNow } from './rotateUsers.ts';
 

@@ -7,8 +7,8 @@ import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
-import { type Model, perform } from './model.ts';
-import { type Foreseen, foresee } from './preview.ts';
+import type { Model } from './model.ts';
+import { type Foreseen, foresee, perform } from './preview.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];
 const executables = { mongod: versions, mongos: versions };
@@ -29,7 +29,7 @@ interface Moment {
 
 /** Each moment of a plan when a step was sent and the world has not followed yet, with the plan that is told then. */
 function moments(from: Observed, want: Desired, state: State, start: number): readonly Moment[] {
-  let model: Model = { observed: { ...from, services: from.services ?? [] }, state, initiated: {} };
+  let model: Model = { observed: { ...from, services: from.services ?? [] }, state, desired: want };
   const whole = lines(foresee(from, want, state, start));
   const found: Moment[] = [];
   let [at, done] = [start, 0];
@@ -42,7 +42,7 @@ function moments(from: Observed, want: Desired, state: State, start: number): re
     const kind = act.steps[0]?.kind ?? '';
     done += 1;
     if (kind === 'forget') break;
-    const next = perform(model, act, want, at);
+    const next = perform(model, act.steps, at);
     const told = foresee(model.observed, want, next.state, at);
     if (!AT_ONCE.has(kind)) found.push({ sent: whole[done - 1] ?? '', told, rest: whole.slice(done) });
     model = next;

@@ -1,26 +1,28 @@
 /** What is under way as if it had come to its end, so that a plan can be read on from there. */
 import type { Millis } from '../../../base/units.ts';
-import type { Placement, Step } from '../decisions.ts';
+import type { Step } from '../decisions.ts';
 import type { ProcessFacts } from '../facts.ts';
 import { type MemberView, views } from '../interpret.ts';
 import { placeAll } from '../provisioning/placement.ts';
+import type { Placement } from '../provisioning/types.ts';
 import { pendingOf } from '../state.ts';
+import { definitionOf } from '../steps.ts';
 import type { Desired, ObservedMember, PendingOperation } from '../types.ts';
 import { majorStep, newestRunOf, tellsItsRuns } from '../versions.ts';
-import { type Model, withStarted, world } from './model.ts';
+import { type Model, withStarted } from './model.ts';
 import { recovered } from './recovery.ts';
 
 /**
  * The model when all that is waited for has come: members of sets are well, pending operations of the platform have succeeded, and
  * members that were given their first configuration have started with it. Null: nothing of that can be told.
  */
-export function arrived(model: Model, desired: Desired, now: Millis): Model | null {
+export function afterWaits(model: Model, now: Millis): Model | null {
   const well = recovered(model.observed, model.state);
   const base = well === null ? model : { ...model, observed: well };
-  const come = finished(base, desired, now);
+  const come = finished(base, now);
   if (come === null) return null;
-  const done = withEnded(come, unproven(model, desired));
-  const up = awaited(done).reduce((next, name) => withStarted(next, name, desired), done);
+  const done = withEnded(come, unproven(model));
+  const up = awaited(done).reduce((next, name) => withStarted(next, name), done);
   return well === null && up === model ? null : up;
 }
 
@@ -28,7 +30,7 @@ export function arrived(model: Model, desired: Desired, now: Millis): Model | nu
  * Members with a binary of a newer series that is taken back and has not run on their data, as far as is known (S7). What their
  * plan waits for is that it does not run.
  */
-const unproven = ({ state, observed }: Model, desired: Desired): readonly MemberView[] =>
+const unproven = ({ state, observed, desired }: Model): readonly MemberView[] =>
   views(state, observed).filter((view) => {
     const given = pendingOf(state, view.member.name)?.version ?? view.member.deployedVersion;
     const newest = tellsItsRuns(view) ? newestRunOf(view) : null;
@@ -55,22 +57,18 @@ function withEnded(model: Model, ended: readonly MemberView[]): Model {
 }
 
 /** Null: there is no place any more for what is being made. */
-function finished(model: Model, desired: Desired, now: Millis): Model | null {
+function finished(model: Model, now: Millis): Model | null {
   const { pending } = model.state;
-  const places = placesOf(model, desired, now);
+  const places = placesOf(model, now);
   if (places === null) return null;
-  return pending.reduce<Model>(
-    (next, one) => world(next, stepOf(one, desired, places), one.stepId, desired),
-    model,
-  );
+  return pending.reduce<Model>((next, one) => {
+    const step = stepOf(one, model.desired, places);
+    return definitionOf(step).predict(next, step, one.stepId);
+  }, model);
 }
 
 /** Where imports were sent is not in the record: places as they would be chosen now. */
-function placesOf(
-  { state, observed }: Model,
-  desired: Desired,
-  now: Millis,
-): ReadonlyMap<string, Placement> | null {
+function placesOf({ state, observed, desired }: Model, now: Millis): ReadonlyMap<string, Placement> | null {
   const sent = new Set(state.pending.filter((p) => p.action === 'import').map((p) => p.member));
   const importing = state.members.filter((m) => sent.has(m.name));
   const free = { ...state, pending: state.pending.filter((p) => !sent.has(p.member)) };

@@ -104,14 +104,11 @@ function well(
       writablePrimary: leads,
       primary: memberHost(leader),
       config,
-      peers: config.members.map((row) => ({
-        id: row._id,
-        host: row.host,
-        state: row.host === memberHost(leader) ? 'PRIMARY' : 'SECONDARY',
-        healthy: true,
-        lagMillis: 0,
-        message: null,
-      })),
+      peers: config.members.map((row) => healthyPeer(row._id, row.host, row.host === memberHost(leader))),
     },
   };
+}
+
+export function healthyPeer(id: number, host: string, primary: boolean): Reachable['peers'][number] {
+  return { id, host, state: primary ? 'PRIMARY' : 'SECONDARY', healthy: true, lagMillis: 0, message: null };
 }

@@ -6,8 +6,7 @@ import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import type { Desired, Observed } from '../types.ts';
-import { perform } from './model.ts';
-import { type Foreseen, foresee } from './preview.ts';
+import { type Foreseen, foresee, perform } from './preview.ts';
 
 const executables = { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] };
 const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
@@ -43,11 +42,11 @@ const changedFacts = (
 function rejecting(shard: Config = {}) {
   const there = foresee(observed({ hosts }), sharded(), initialState(sharded()), 0);
   const bad = wanted(2, { router: { nonsense: 1 }, shard });
-  let model = { observed: there.observed, state: there.state, initiated: {} };
+  let model = { observed: there.observed, state: there.state, desired: bad };
   for (let at = 1_000_000; at < 1_200_000; at += 1000) {
     const state = advance(model.state, bad, model.observed, at);
     const { act } = plan(model.observed, bad, state, at);
-    model = act === null ? { ...model, state } : perform({ ...model, state }, act, bad, at);
+    model = act === null ? { ...model, state } : perform({ ...model, state }, act.steps, at);
     const [step] = act?.steps ?? [];
     if (step?.kind !== 'reload' || !step.member.includes('mongos')) continue;
     const seen = changedFacts(model.observed, step.member, (facts) => ({

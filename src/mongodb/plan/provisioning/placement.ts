@@ -1,5 +1,5 @@
 import { err, ok, type Result } from '../../../base/result.ts';
-import type { Decision, Placement } from '../decisions.ts';
+import type { Decision } from '../decisions.ts';
 import { byDomainLoad } from '../failureDomains.ts';
 import { FIRST_PORT, LAST_PORT } from '../limits.ts';
 import { taskText } from '../maintained.ts';
@@ -10,6 +10,7 @@ import type { MemberState, ObservedHost, Replacement } from '../types.ts';
 import { firstVersion } from '../versions.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { isOurs } from './ownership.ts';
+import type { Placement } from './types.ts';
 
 /**
  * Chooses a machine and a port for every given member. Members spread over hosts first (fewest of this cluster, then

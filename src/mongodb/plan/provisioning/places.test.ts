@@ -2,12 +2,11 @@
 import { expect, test } from 'vitest';
 import { desired, host, markerOf, observed, serviceOf } from '../../../../test/support/plan/fixtures.ts';
 import type { OwnerMarker, ServiceFacts } from '../facts.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { initialState, memberOf, withMember } from '../state.ts';
-import { applyOutcome, startStep } from '../steps.ts';
+import { applyOutcome, guard, startStep } from '../steps.ts';
 import type { Desired, Observed, ObservedHost, State } from '../types.ts';
 
 const want = desired({}, 2);

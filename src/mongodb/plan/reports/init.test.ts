@@ -2,11 +2,10 @@ import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { SECOND } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
-import { applyOutcome, startStep } from '../steps.ts';
+import { applyOutcome, guard, startStep } from '../steps.ts';
 import type { Observed, State } from '../types.ts';
 
 const want = desired();

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import { guard } from '../guard.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
+import { guard } from '../steps.ts';
 import type { Desired, Observed } from '../types.ts';
 
 const CHANGED = { operationProfiling: { slowOpThresholdMs: 50 } };

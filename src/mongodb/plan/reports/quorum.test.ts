@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
+import { guard } from '../steps.ts';
 import type { Observed, OperationRequest } from '../types.ts';
 
 const REQUEST: OperationRequest = {

@@ -2,12 +2,11 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, placed, seen } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { disruptionsOf } from '../disruption.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
-import { startStep } from '../steps.ts';
+import { disruptionsOf, startStep } from '../steps.ts';
 import type { Observed, ObservedMember, OperationRequest } from '../types.ts';
 
 const CHANGED = { operationProfiling: { slowOpThresholdMs: 50 } };

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { guard } from '../guard.ts';
 import { type MemberView, views } from '../interpret.ts';
 import { operationRefusal } from '../operations/index.ts';
 import { foresee, preview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';
+import { guard } from '../steps.ts';
 import type { Desired, DesiredMember, OperationRequest } from '../types.ts';
 import { mayGoDown, unwellBeside } from './availability.ts';
 

@@ -11,7 +11,6 @@ import {
 } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { ReplSetConfig } from '../facts.ts';
-import { guard } from '../guard.ts';
 import {
   hasEnded,
   isAboutToRestart,
@@ -26,6 +25,7 @@ import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { goalHash } from '../snapshotInputs.ts';
 import { memberOf, withMember } from '../state.ts';
+import { guard } from '../steps.ts';
 import { initialConfig } from '../topology.ts';
 import type { ActivatedSnapshot, MemberState, Observed, PendingOperation, State } from '../types.ts';
 import { isUnderWay, lacksSnapshot, needOf } from './rollout.ts';

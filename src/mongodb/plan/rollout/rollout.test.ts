@@ -5,14 +5,13 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import type { TlsMode } from '../../../model/index.ts';
 import type { Step } from '../decisions.ts';
 import type { MemberFacts } from '../facts.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { nextTlsMode } from '../snapshotInputs.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
-import { startStep } from '../steps.ts';
+import { guard, startStep } from '../steps.ts';
 import { memberHost } from '../topology.ts';
 import type { Observed } from '../types.ts';
 

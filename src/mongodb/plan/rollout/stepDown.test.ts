@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
-import { disruptionsOf } from '../disruption.ts';
 import type { MemberStateName } from '../facts.ts';
 import type { Desired, HandOverRequest, Plan } from '../index.ts';
 import { plan } from '../plan.ts';
+import { disruptionsOf } from '../steps.ts';
 
 const asked = (member: string): HandOverRequest => ({
   member,

@@ -2,15 +2,13 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { StepOutcome } from '../decisions.ts';
-import { disruptionsOf } from '../disruption.ts';
 import type { RouterFacts } from '../facts.ts';
-import { guard } from '../guard.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { type Foreseen, foresee, preview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';
 import { status } from '../status.ts';
-import { applyOutcome, startStep } from '../steps.ts';
+import { applyOutcome, disruptionsOf, guard, startStep } from '../steps.ts';
 import type { Desired, DesiredComponent, Observed, OperationRequest, State } from '../types.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];

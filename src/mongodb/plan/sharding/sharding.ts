@@ -5,6 +5,7 @@ import { BALANCER_KNOWN } from '../limits.ts';
 import { act, backingOff, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
 import { fcvOf } from '../rollout/fcv.ts';
 import { isDown, needOf, planRollout } from '../rollout/rollout.ts';
+import type { DisruptiveRolloutStep } from '../rollout/types.ts';
 import { pendingOf } from '../state.ts';
 import { memberHost } from '../topology.ts';
 import type { BalancerRest, MemberState, ReplicaSetState, State } from '../types.ts';
@@ -114,7 +115,7 @@ export const planBalancer: Planner = (scene) => {
 /** What the roller does: `first` takes a member of a set down next; without it, something is under way or waits for the world. */
 interface Work {
   readonly work: boolean;
-  readonly first?: Step;
+  readonly first?: DisruptiveRolloutStep;
 }
 const NO_WORK: Work = { work: false };
 
@@ -129,7 +130,7 @@ function workOf(scene: Scene): Work {
 }
 
 /** Working on one that is down already takes nothing along. */
-function takesSetDown({ all }: Scene, step: Step): boolean {
+function takesSetDown({ all }: Scene, step: Step): step is DisruptiveRolloutStep {
   if (step.kind === 'stepDown') return true;
   if (step.kind !== 'reload' && step.kind !== 'upgrade') return false;
   const view = all.find(({ member }) => member.name === step.member);
@@ -160,7 +161,7 @@ function rest(
   scene: Scene,
   router: MemberView,
   mode: 'full' | 'off',
-  before: Step | undefined,
+  before: DisruptiveRolloutStep | undefined,
 ): ReturnType<Planner> {
   const via = router.member.name;
   const rests = scene.state.balancer;
@@ -190,7 +191,7 @@ interface Stop {
   readonly via: string;
   readonly wasEnabled: boolean;
   readonly autoMerge: boolean | undefined;
-  readonly before: Step | undefined;
+  readonly before: DisruptiveRolloutStep | undefined;
 }
 
 function stop(scene: Scene, stopping: Stop, text: string): ReturnType<Planner> {

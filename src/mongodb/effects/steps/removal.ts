@@ -1,17 +1,29 @@
-/** Effects on the documents of a cluster: asking, and the end. */
 import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
+import type { RemovalStep } from '../../plan/removal/types.ts';
 import type { Effect } from '../effect.ts';
 import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../names.ts';
 import { isAbout } from '../operationObjects.ts';
-import { done, type Work } from './work.ts';
+import { deleteRuntime, deleteVolume } from './infrastructure.ts';
+import { done, type EffectTable, type Work } from './work.ts';
+
+export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
+  setSuspend: (work, step) => setSuspend(work, step.suspend),
+  deleteRuntime: (work, step) => deleteRuntime(work, step.member),
+  deleteVolume: (work, step) => deleteVolume(work, step.member),
+  deleteSecrets: ({ state }) => ({
+    ...done({}),
+    also: { secretPrefixesToDelete: [clusterSecrets(state.uid)] },
+  }),
+  forget,
+};
 
 /**
  * The document asks from now on, as if a person had applied it; one that asks already is left alone. What somebody changed
  * since it was planned is looked at first, so that a controller that stood still turns nothing back (S9).
  */
-export async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
+async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
   const latest = await store.get(keyOf(object));
   if (latest === null || latest.metadata.uid !== object.metadata.uid)
     throw new BelayError('NotFound', 'the MongoDB is gone', { retry: 'later' });
@@ -27,7 +39,7 @@ export async function setSuspend({ store, informer, object }: Work, suspend: boo
 }
 
 /** The record goes in the same transaction as the finalizer: afterwards nothing of the cluster is left. */
-export async function forget(work: Work): Promise<Effect> {
+async function forget(work: Work): Promise<Effect> {
   const { object } = work;
   await forgetOperations(work);
   const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };

@@ -1,0 +1,14 @@
+import type { ProvisioningStep } from '../../plan/provisioning/types.ts';
+import { deploy, growVolume, importMember } from './infrastructure.ts';
+import { publish } from './snapshots.ts';
+import { done, type EffectTable } from './work.ts';
+
+export const PROVISIONING_EFFECTS: EffectTable<ProvisioningStep> = {
+  ensureCredentials: ({ credentials, state }) => credentials.ensure(state.uid).then(() => done({})),
+  import: (work, step) => importMember(work, step.member, step.placement),
+  // The owner marker was verified during observation.
+  adopt: () => done({}),
+  deploy: (work, step) => deploy(work, step.member, step.version),
+  publish: (work, step) => publish(work, step.member, step.configVersion),
+  growVolume: (work, step) => growVolume(work, step.member, step.sizeBytes),
+};

@@ -1,0 +1,78 @@
+import { formatCount } from '../../../base/units.ts';
+import { type Cluster, viewsOfSet } from '../cluster.ts';
+import type { StepOf } from '../decisions.ts';
+import { guardPrimary, type Refusal, refuse } from '../guard.ts';
+import { initiated, runsItsSnapshot } from '../interpret.ts';
+import {
+  initiatedDatabase,
+  membersOfSet,
+  updateFacts,
+  withSetConfig,
+  withUsersCreated,
+} from '../preview/model.ts';
+import { pendingOf, withReplicaSet } from '../state.ts';
+import {
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  notDisruptive,
+  replicaSetTarget,
+  type StepTable,
+} from '../stepDefinition.ts';
+import type { BootstrapStep } from './types.ts';
+
+export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
+  initiate: {
+    target: replicaSetTarget,
+    guard: guardInitiate,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onIntent: (state, { replicaSet, via }) => {
+      const initiatedVia = state.replicaSets.find((r) => r.name === replicaSet)?.initiatedVia ?? via;
+      return withReplicaSet(state, replicaSet, { initiating: true, initiatedVia });
+    },
+    onFailure: (state, step) =>
+      withReplicaSet(state, step.replicaSet, { initiating: false, initiatedVia: null }),
+    predict: (model, { replicaSet, config }) =>
+      membersOfSet(model, replicaSet).reduce(
+        (next, { name }) =>
+          updateFacts(next, name, () => ({ database: initiatedDatabase(next, name, false) })),
+        withSetConfig(model, config),
+      ),
+    describe: ({ config, via }) => ({
+      impact: NO_IMPACT,
+      detail: `initiate with ${formatCount(config.members.length, 'member')} at once, through ${via}`,
+    }),
+  },
+  createFirstUser: {
+    target: replicaSetTarget,
+    guard: guardPrimary,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),
+    predict: withUsersCreated,
+    describe: () => ({
+      impact: NO_IMPACT,
+      detail: 'userAdmin, by the localhost exception of the elected primary',
+    }),
+  },
+};
+
+/** A replica set is initiated once, and only if every member reports no configuration and no users. */
+function guardInitiate({ replicaSet: set, via }: StepOf<'initiate'>, cluster: Cluster): Refusal | null {
+  const { state } = cluster;
+  const members = viewsOfSet(cluster, set).filter((v) => v.member.stage !== 'removing');
+  const record = state.replicaSets.find((r) => r.name === set);
+  if (record === undefined || record.stage !== 'bootstrap' || record.replicaSetId !== null)
+    return refuse('AlreadyInitiated', `${set} was initiated before`);
+  const before = record.initiatedVia ?? via;
+  if (before !== via)
+    return refuse('AlreadyInitiated', `${before} was asked before, and may be about to form ${set}`);
+  if (!members.every(runsItsSnapshot)) return refuse('MemberNotReady', `not every member of ${set} is up`);
+  const busy = members.find((v) => pendingOf(state, v.member.name) !== null);
+  if (busy !== undefined) return refuse('OperationPending', `the platform works on ${busy.member.name}`);
+  if (initiated(members) !== false)
+    return refuse('AlreadyInitiated', `a member of ${set} belongs to a set already`);
+  if (members.some((v) => v.database?.usersExist === true))
+    return refuse('AlreadyInitiated', `a member of ${set} holds data`);
+  return null;
+}

@@ -1,0 +1,10 @@
+import type { ReplSetConfig } from '../facts.ts';
+
+export type BootstrapStep =
+  | {
+      readonly kind: 'initiate';
+      readonly replicaSet: string;
+      readonly via: string;
+      readonly config: ReplSetConfig;
+    }
+  | { readonly kind: 'createFirstUser'; readonly replicaSet: string; readonly via: string };

@@ -1,0 +1,185 @@
+import type { Cluster } from '../cluster.ts';
+import {
+  predictConfigResult,
+  withConfigAccepted,
+  withConfigRejected,
+  withConfigSent,
+  withoutConfigSent,
+} from '../configDelivery.ts';
+import type { StepOf } from '../decisions.ts';
+import type { ServiceFacts } from '../facts.ts';
+import { guardMemberIdle, guardNoDowngrade, type Refusal, refuse } from '../guard.ts';
+import { isNewcomer, views } from '../interpret.ts';
+import {
+  type Model,
+  modelId,
+  withObserved,
+  withOperationDone,
+  withoutService,
+  withStarted,
+} from '../preview/model.ts';
+import { memberOf, withMember } from '../state.ts';
+import {
+  alwaysAllowed,
+  clusterTarget,
+  memberTarget,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  nextStage,
+  noImpact,
+  notDisruptive,
+  type OperationResult,
+  PENDING_OPERATION,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
+import { hostPort, serviceHostname, untouched } from '../topology.ts';
+import type { PendingOperation, State } from '../types.ts';
+import type { Placement, ProvisioningStep } from './types.ts';
+
+export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
+  ensureCredentials: {
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state) => ({ ...state, credentialsReady: true }),
+    predict: unchanged,
+    describe: noImpact,
+  },
+  import: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onCompletion: withProvisioned,
+    predict: predictProvisioned,
+    describe: (_, __, batch) => ({
+      impact: NO_IMPACT,
+      detail: `make runtime and volume: ${batch.map((step) => placementText(step.placement)).join(', ')}`,
+    }),
+  },
+  adopt: {
+    target: memberTarget,
+    guard: guardAdopt,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: withAdopted,
+    predict: unchanged,
+    describe: noImpact,
+  },
+  deploy: {
+    target: memberTarget,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardNoDowngrade(step, input),
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onCompletion: (state, { member, version }) =>
+      withMember(state, member, { stage: nextStage(state, member, 'deployed'), deployedVersion: version }),
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: (step) => ({ impact: NO_IMPACT, detail: `deploy ${step.version}` }),
+  },
+  publish: {
+    target: memberTarget,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardPublish(step, input),
+    disruptions: notDisruptive,
+    onIntent: withConfigSent,
+    onCancel: withoutConfigSent,
+    onFailure: withConfigRejected,
+    onSuccess: withConfigAccepted,
+    predictResult: predictConfigResult,
+    predict: (model, step) => withStarted(model, step.member),
+    describe: () => ({
+      impact: NO_IMPACT,
+      detail: 'hand over the configuration; the processes start with it',
+    }),
+  },
+  growVolume: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onCompletion: (state, { member, volumeBytes = null }) => withMember(state, member, { volumeBytes }),
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: noImpact,
+  },
+};
+
+/** The planner's cached service list may still name a runtime that has just been deleted. */
+function guardAdopt({ member, serviceId }: StepOf<'adopt'>, { observed, state }: Cluster): Refusal | null {
+  if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
+  const listed = observed.services.find((s) => s.kind === 'runtime' && s.id === serviceId);
+  if (listed === undefined) return refuse('Stale', `service ${serviceId} of ${member} is gone`);
+  const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
+  return owned ? null : refuse('NotOwned', `service ${serviceId} does not carry our marker`);
+}
+
+/** A changed config restarts the process, so a member that may vote gets it through a rollout. */
+function guardPublish({ member }: StepOf<'publish'>, { observed, state }: Cluster): Refusal | null {
+  const all = views(state, observed);
+  const view = all.find((v) => v.member.name === member);
+  if (!view?.member.serviceId) return refuse('NotPlaced', `${member} has no service`);
+  if (view.member.activated === null || view.member.role === 'router') return null;
+  const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
+  const mayVote = set !== undefined && !untouched(set) && !isNewcomer(view, all);
+  return mayVote
+    ? refuse('OperationPending', `${member} may vote by now: it is changed like the others`)
+    : null;
+}
+
+function withProvisioned(state: State, { member }: PendingOperation, result: OperationResult): State {
+  const text = (key: string): string | null => (result[key] === undefined ? null : String(result[key]));
+  return withMember(state, member, {
+    stage: nextStage(state, member, 'imported'),
+    serviceId: text('serviceId'),
+    volumeId: text('volumeId'),
+    host: text('host'),
+    address: text('address'),
+    port: result['port'] === undefined ? null : Number(result['port']),
+    volumeBytes: result['volumeBytes'] === undefined ? null : Number(result['volumeBytes']),
+  });
+}
+
+/** A known address is kept, because the replica set configuration may contain it. */
+function withAdopted(state: State, { member, serviceId, volumeId, placement }: StepOf<'adopt'>): State {
+  const known = memberOf(state, member);
+  const address = known?.address ?? placement.address;
+  const port = placement.port > 0 ? placement.port : (known?.port ?? null);
+  return withMember(state, member, {
+    stage: 'imported',
+    serviceId,
+    volumeId,
+    host: placement.host,
+    address,
+    port,
+  });
+}
+
+function predictProvisioned(model: Model, { member, placement }: StepOf<'import'>, stepId: string): Model {
+  const { host, address, port } = placement;
+  const serviceId = modelId(member);
+  const volumeId = memberOf(model.state, member)?.volumeId ?? serviceId;
+  const hostname = serviceHostname(model.desired, member);
+  const runtime: ServiceFacts = {
+    id: serviceId,
+    hostname,
+    host,
+    kind: 'runtime',
+    owner: { installation: 'preview', clusterUid: model.state.uid, member, hostname, proof: '' },
+    masked: false,
+    deployed: false,
+    port,
+    dataPath: null,
+    sizeBytes: null,
+  };
+  // The platform may already list the runtime of a pending operation.
+  const others = withoutService(model, 'runtime', member).observed.services ?? [];
+  const listed = withObserved(model, { services: [...others, runtime] });
+  return withOperationDone(listed, stepId, { serviceId, volumeId, host, address, port });
+}
+
+function placementText({ host, address, port, portFixed }: Placement): string {
+  const where = host === address ? '' : ` (host ${host})`;
+  return portFixed
+    ? `${hostPort(address, port)}${where}`
+    : `${address} on a free port from ${port} up${where}`;
+}

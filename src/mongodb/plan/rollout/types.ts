@@ -1,0 +1,12 @@
+export type RolloutStep =
+  | DisruptiveRolloutStep
+  /** Raises the feature compatibility version, through the primary or a router. */
+  | { readonly kind: 'setFcv'; readonly replicaSet: string; readonly via: string; readonly version: string }
+  | { readonly kind: 'resizeOplog'; readonly member: string; readonly sizeMB: number };
+
+export type DisruptiveRolloutStep =
+  /** Restarts a member with a new config. */
+  | { readonly kind: 'reload'; readonly member: string; readonly configVersion: number }
+  /** Restarts a member with another binary. */
+  | { readonly kind: 'upgrade'; readonly member: string; readonly version: string }
+  | { readonly kind: 'stepDown'; readonly replicaSet: string; readonly member: string };

@@ -1,0 +1,54 @@
+import { findView, viewsOfSet } from '../cluster.ts';
+import {
+  predictConfigApplied,
+  predictConfigResult,
+  withConfigAccepted,
+  withRestartAbandoned,
+  withVersionUsed,
+} from '../configDelivery.ts';
+import type { StepOf } from '../decisions.ts';
+import {
+  type GuardInput,
+  guardMemberIdle,
+  guardNoOtherDisruption,
+  guardNoRestart,
+  type Refusal,
+  refuse,
+} from '../guard.ts';
+import { isHealthy } from '../interpret.ts';
+import { withMember } from '../state.ts';
+import { memberTarget, noImpact, notDisruptive, type StepTable, unchanged } from '../stepDefinition.ts';
+import { hasExpired } from './certificates.ts';
+import type { TlsStep } from './types.ts';
+
+export const TLS_STEPS: StepTable<TlsStep> = {
+  rotateCertificate: {
+    target: memberTarget,
+    guard: (step, input) =>
+      guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
+    disruptions: notDisruptive,
+    onIntent: (state, step) => withVersionUsed(withMember(state, step.member, { stage: 'reloading' }), step),
+    onCancel: unchanged,
+    onFailure: (state, { member }) => {
+      const restored = withRestartAbandoned(state, member);
+      return restored === state ? state : withMember(restored, member, { unanswered: [] });
+    },
+    onSuccess: withConfigAccepted,
+    predictResult: predictConfigResult,
+    predict: predictConfigApplied,
+    describe: noImpact,
+  },
+};
+
+/** The peers must be healthy, unless the certificate has expired and they already reject the member. */
+function guardRotation(step: StepOf<'rotateCertificate'>, input: GuardInput): Refusal | null {
+  const view = findView(input, step.member);
+  if (view?.facts?.process.kind !== 'running') return refuse('MemberNotReady', `${step.member} does not run`);
+  const other = guardNoOtherDisruption(step, input);
+  if (other !== null || hasExpired(view.member, input.now)) return other;
+  const members = viewsOfSet(input, view.member.replicaSet);
+  const unhealthy = members.find((v) => v.member.name !== step.member && !isHealthy(v, members));
+  return unhealthy === undefined
+    ? null
+    : refuse('WouldLoseMajority', `${unhealthy.member.name} is not healthy`);
+}
