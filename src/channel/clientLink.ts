@@ -3,7 +3,7 @@
 import { WebSocket } from 'ws';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
-import type { AgentIdentity, ConnectOptions } from './client.ts';
+import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import {
   BACKPRESSURE,
   BACKPRESSURE_RETRY,

@@ -1,12 +1,9 @@
 export {
   type AgentConnection,
-  type AgentHandlers,
-  type AgentIdentity,
-  type AgentState,
-  type ConnectOptions,
   connectAgent,
 } from './client.ts';
 export { isRejected } from './clientLink.ts';
+export type { AgentHandlers, AgentIdentity, AgentState, ConnectOptions } from './clientOptions.ts';
 export { makeSigningRequest } from './csr.ts';
 export type { MemberItem } from './facts.ts';
 export { FenceGate, type FenceMemory } from './fence.ts';
@@ -26,5 +23,5 @@ export {
   type AgentServerOptions,
   createAgentServer,
   type PeerIdentity,
-  type RenewedIdentity,
 } from './server.ts';
+export type { RenewedIdentity } from './serverLink.ts';

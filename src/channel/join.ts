@@ -6,7 +6,7 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { request as httpsRequest } from 'node:https';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
-import type { AgentIdentity } from './client.ts';
+import type { AgentIdentity } from './clientOptions.ts';
 import { makeSigningRequest } from './csr.ts';
 import { JOIN_TIMEOUT, MAX_JOIN_BODY } from './limits.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';

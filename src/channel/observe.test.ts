@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { memberFacts } from '../../test/support/channel/facts.ts';
 import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { noHandlers, startAgent, startControlPlane } from '../../test/support/channel/rig.ts';
-import type { AgentHandlers } from './client.ts';
+import type { AgentHandlers } from './clientOptions.ts';
 import { decodeAsk } from './protocol.ts';
 
 const REPORTED = memberFacts('s', { configVersion: 1 });

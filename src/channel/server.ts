@@ -35,7 +35,7 @@ import {
 } from './limits.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
-import { AgentLink } from './serverLink.ts';
+import { AgentLink, type RenewedIdentity } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
 
 /** A client whose certificate was issued by the control-plane CA. */
@@ -56,10 +56,6 @@ export interface AgentServerOptions {
   readonly log: Log;
   /** Name of this control plane, for the agents' logs. */
   readonly name?: string;
-}
-export interface RenewedIdentity {
-  readonly certificatePem: string;
-  readonly caPem: string;
 }
 
 export interface AgentServer extends Agents {
@@ -91,7 +87,7 @@ class ChannelServer implements AgentServer {
     maxPayload: MAX_MESSAGE,
     clientTracking: false,
   });
-  readonly #entries = new Map<string, HostEntry>();
+  readonly #entries = new Map<string, HostEntry<AgentLink>>();
   readonly #links = new Map<AgentLink, Authenticated>();
   readonly #listeners = new Set<(change: AgentChange) => void>();
   readonly #detach: (() => void)[] = [];
@@ -295,7 +291,7 @@ class ChannelServer implements AgentServer {
   #join(host: string, link: AgentLink, state: FullState): readonly AgentChange[] {
     let entry = this.#entries.get(host);
     if (!entry) {
-      entry = new HostEntry(state.host);
+      entry = new HostEntry<AgentLink>(state.host);
       this.#entries.set(host, entry);
       this.#hosts = null;
     }
@@ -307,7 +303,7 @@ class ChannelServer implements AgentServer {
     return changes;
   }
 
-  #current(host: string, link: AgentLink): HostEntry | null {
+  #current(host: string, link: AgentLink): HostEntry<AgentLink> | null {
     const entry = this.#entries.get(host);
     return entry?.link === link ? entry : null;
   }

@@ -10,9 +10,13 @@ import { readOperationFacts } from './facts.ts';
 import { CLOSE, PING_GROUPS, PINGS_MISSED, PROTOCOL_VERSION } from './limits.ts';
 import { type AgentMessage, decodeMessage, type Hello, type ServerMessage } from './protocol.ts';
 import { type AskOptions, Requests } from './requests.ts';
-import type { RenewedIdentity } from './server.ts';
 import { type FullState, type HostEntry, readHello } from './serverState.ts';
 import { decode, object, protocolError, text } from './wire.ts';
+
+export interface RenewedIdentity {
+  readonly certificatePem: string;
+  readonly caPem: string;
+}
 
 export interface LinkOptions {
   readonly host: string;
@@ -23,7 +27,7 @@ export interface LinkOptions {
   /** Called on the first message; this becomes the host's active connection. */
   readonly hello: (state: FullState) => readonly AgentChange[];
   /** Null once a newer connection has replaced this one. */
-  readonly entry: () => HostEntry | null;
+  readonly entry: () => HostEntry<AgentLink> | null;
   readonly changed: (changes: readonly AgentChange[]) => void;
   readonly renew: (csrPem: string) => Promise<RenewedIdentity>;
   readonly closed: () => void;

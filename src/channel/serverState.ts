@@ -5,7 +5,6 @@ import type { HostFacts } from '../mongodb/plan/facts.ts';
 import type { AgentChange, HostReport, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
-import type { AgentLink } from './serverLink.ts';
 import { protocolError } from './wire.ts';
 
 export interface FullState {
@@ -23,9 +22,9 @@ export function readHello(message: Hello): FullState {
 }
 
 /** An agent reports every change, so a member's `observedAt` is the host's last heartbeat. */
-export class HostEntry {
+export class HostEntry<Link> {
   readonly #report: { facts: HostFacts; connected: boolean; seenAt: Millis };
-  #link: AgentLink | null = null;
+  #link: Link | null = null;
   #session = '';
   readonly #members = new Map<string, MemberItem>();
 
@@ -38,7 +37,7 @@ export class HostEntry {
   }
 
   /** The active connection; null while disconnected. */
-  get link(): AgentLink | null {
+  get link(): Link | null {
     return this.#link;
   }
 
@@ -62,7 +61,7 @@ export class HostEntry {
   }
 
   /** Replaces the cached state. If the host was disconnected, all its members count as changed. */
-  hello(state: FullState, link: AgentLink, now: Millis): readonly AgentChange[] {
+  hello(state: FullState, link: Link, now: Millis): readonly AgentChange[] {
     const wasDisconnected = this.#link === null;
     this.#link = link;
     this.#session = state.session;

@@ -2,14 +2,14 @@
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Clock } from '../../../src/base/clock.ts';
+import type { MemberItem } from '../../../src/channel/facts.ts';
+import { FenceGate } from '../../../src/channel/fence.ts';
 import {
   type AgentConnection,
   type AgentHandlers,
   type ConnectOptions,
   connectAgent,
-} from '../../../src/channel/client.ts';
-import type { MemberItem } from '../../../src/channel/facts.ts';
-import { FenceGate } from '../../../src/channel/fence.ts';
+} from '../../../src/channel/index.ts';
 import { type AgentServer, type AgentServerOptions, createAgentServer } from '../../../src/channel/server.ts';
 import type { OperationFacts } from '../../../src/mongodb/plan/facts.ts';
 import { realClock } from './clock.ts';

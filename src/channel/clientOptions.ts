@@ -1,0 +1,60 @@
+/** What an agent supplies to its side of the channel. */
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log.ts';
+import type { Millis } from '../base/units.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { HostOperation, Precondition } from './agents.ts';
+import type { MemberItem } from './facts.ts';
+import type { FenceGate } from './fence.ts';
+
+/** Request handlers. A BelayError is returned to the caller with its code. */
+export interface AgentHandlers {
+  /** Resolves when the member config is durable. */
+  publish(serviceId: string, snapshot: MemberSnapshot, proviso: Precondition): Promise<void>;
+  run(
+    serviceId: string,
+    command: MemberCommand,
+    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
+  ): Promise<CommandOutcome>;
+  /** Resolves when the operation is journalled; it continues in the background. */
+  startOperation(operation: HostOperation): Promise<void>;
+  operation(id: string): OperationFacts;
+  preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
+  /** Renews and stores the certificate and trust bundle. */
+  renewIdentity(): Promise<void>;
+  observe(serviceId: string): Promise<MemberFacts>;
+  services(): readonly ServiceFacts[];
+}
+
+/** The source of reports, read just before sending. */
+export interface AgentState {
+  host(): HostFacts;
+  members(): readonly MemberItem[];
+  /** Null: the service is gone. */
+  member(serviceId: string): MemberItem | null;
+}
+
+/** PEM credentials. The private key is written only to the identity file. */
+export interface AgentIdentity {
+  readonly host: string;
+  readonly keyPem: string;
+  readonly certificatePem: string;
+  readonly caPem: string;
+}
+
+export interface ConnectOptions {
+  /** Base URLs of all control planes, such as `https://control:8443`. */
+  readonly urls: readonly string[];
+  /** Called for every connection, to pick up a renewed certificate. */
+  readonly identity: () => AgentIdentity;
+  readonly handlers: AgentHandlers;
+  readonly state: AgentState;
+  readonly fences: FenceGate;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Source of reconnect jitter. */
+  readonly random?: () => number;
+  readonly onConnected?: (url: string) => void;
+}
