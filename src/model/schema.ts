@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { findKind, flatMongodbSchema, KINDS } from './registry.ts';
+import { shareSchemas } from './sharedSchemas.ts';
 
 /** A JSON Schema as a plain object. */
 export type JsonSchema = Readonly<Record<string, unknown>>;
@@ -24,7 +25,7 @@ export function documentJsonSchema(): JsonSchema {
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     title: 'Belay',
     oneOf: KINDS.filter((info) => !info.readOnly).map((info) => ({ $ref: `#/$defs/${info.kind}` })),
-    $defs: definitions,
+    $defs: shareSchemas(definitions, '#/$defs/'),
   };
 }
 
@@ -36,7 +37,7 @@ export function openApiComponents(): { readonly schemas: Readonly<Record<string,
     schemas[`${info.kind}List`] = listSchema(info.kind);
   }
   schemas['Problem'] = PROBLEM;
-  return { schemas };
+  return { schemas: shareSchemas(schemas, '#/components/schemas/') };
 }
 
 function toJson(schema: z.ZodType): JsonSchema {

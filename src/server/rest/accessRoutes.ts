@@ -12,20 +12,13 @@ import { caRoutes } from './caRoutes.ts';
 import { connectionOf } from './connection.ts';
 import { DOCUMENT_TYPES } from './objectRoutes.ts';
 import { presentList } from './present.ts';
-import type { Body, Call, Json, Route } from './routes.ts';
+import { type Call, jsonBody, type Route } from './routes.ts';
 
 /** Default and maximum lifetime of a join token. */
 const JOIN_TOKEN_LIFE = HOUR;
 const JOIN_TOKEN_LIMIT = 30 * DAY;
 /** Maximum lifetime of an expiring API token. */
 const API_TOKEN_LIMIT = 10 * 365 * DAY;
-
-const body = (check: z.ZodType, required = true): Body => ({
-  check,
-  required,
-  types: ['application/json'],
-  schema: z.toJSONSchema(check, { io: 'input' }) as Json,
-});
 
 const seconds = (limit: number) =>
   z
@@ -81,7 +74,7 @@ function connectionRoutes(deps: ApiDeps): readonly Route[] {
       id: 'readConnectionWithPassword',
       summary: 'Get a connection string with a user’s password',
       role: 'admin',
-      body: body(CONNECTION),
+      body: jsonBody(CONNECTION),
       handle: (call) => give(call, (call.body as z.infer<typeof CONNECTION>).user),
     },
   ];
@@ -177,7 +170,7 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       path: '/api/v1/tokens',
       id: 'createToken',
       summary: 'Create an API token; it is shown only once',
-      body: body(NEW_TOKEN),
+      body: jsonBody(NEW_TOKEN),
       answers: { 200: { description: 'id, token, expiresAt' } },
       handle: async (call) => {
         const { name, role, ttlSeconds } = call.body as z.infer<typeof NEW_TOKEN>;
@@ -242,7 +235,7 @@ const joinRoute = (deps: ApiDeps): Route => ({
   tag: 'access',
   summary: 'Create a one-time join token',
   role: 'admin',
-  body: body(JOIN, false),
+  body: jsonBody(JOIN, false),
   answers: {
     200: { description: 'token, expiresAt, urls and caFingerprint' },
   },

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { ObjectMetadata } from '../../engine/store.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { Call, Json, Route } from './routes.ts';
+import { type Call, jsonBody, type Route } from './routes.ts';
 
 const STEP = z.strictObject({
   step: z
@@ -72,12 +72,7 @@ function rotationRoutes(
       id: `rotate${id}`,
       summary: `Start a rotation of ${subject}, or make the new CA the issuer`,
       role: 'admin',
-      body: {
-        check: STEP,
-        required: true,
-        types: ['application/json'],
-        schema: z.toJSONSchema(STEP, { io: 'input' }) as Json,
-      },
+      body: jsonBody(STEP),
       handle: async (call) =>
         (call.body as z.infer<typeof STEP>).step === 'introduce'
           ? deps.caRotation.introduce(await database(call))

@@ -1,5 +1,5 @@
 /** Routes for maintenance tasks, nodes, hosts and topology health. */
-import { z } from 'zod';
+import type { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { memberIds, ORIGINAL, type TaskReply } from '../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
@@ -21,22 +21,8 @@ import {
   taskJson,
   throwUnlessDone,
 } from './maintenanceSchemas.ts';
-import type { Body, Call, Json, Parameter, Route } from './routes.ts';
+import { type Call, type Json, jsonBody, query, type Route } from './routes.ts';
 import { recordHealth } from './topologyHealth.ts';
-
-const body = (check: z.ZodType): Body => ({
-  check,
-  required: true,
-  types: ['application/json'],
-  schema: z.toJSONSchema(check, { io: 'input' }) as Json,
-});
-
-const query = (name: string, description: string): Parameter => ({
-  name,
-  in: 'query',
-  description,
-  schema: { type: 'string' },
-});
 
 const TASKS = '/api/v1/maintenance/tasks';
 const ONE = `${TASKS}/{name}`;
@@ -77,7 +63,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       tag: TAG,
       summary: 'Request locks on hosts, nodes or disks',
       role: 'operator',
-      body: body(TASK),
+      body: jsonBody(TASK),
       answers: { 201: { description: 'The task with its granted and pending actions' } },
       handle: async (call) => call.reply.status(201).send(await make(call, false)),
     },
@@ -88,7 +74,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       tag: TAG,
       summary: 'Preview which actions would be granted',
       role: 'viewer',
-      body: body(TASK),
+      body: jsonBody(TASK),
       answers: {
         200: { description: 'The previewed task and the maintenance `switch`' },
       },
@@ -150,7 +136,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       path: `${ONE}/complete`,
       id: 'completeMaintenance',
       summary: 'Release the given locks atomically',
-      body: body(COMPLETE),
+      body: jsonBody(COMPLETE),
       answers: { 200: { description: 'The completed actions, and whether any remain' } },
       handle: (call) => complete(maintenance, call),
     },
@@ -159,7 +145,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       path: `${ONE}/extend`,
       id: 'extendMaintenance',
       summary: 'Extend the given locks atomically',
-      body: body(EXTEND),
+      body: jsonBody(EXTEND),
       answers: { 200: { description: 'The task' } },
       handle: (call) => extend(maintenance, call),
     },
@@ -180,7 +166,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       path: `${ONE}/progress`,
       id: 'progressMaintenance',
       summary: 'Report drain progress',
-      body: body(PROGRESS),
+      body: jsonBody(PROGRESS),
       answers: { 204: { description: 'HealthReceipt' } },
       handle: async (call) => {
         const { id, percent } = call.body as z.infer<typeof PROGRESS>;
@@ -208,7 +194,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       id: 'switchMaintenance',
       role: 'admin',
       summary: 'Switch new grants off or on; existing locks are kept',
-      body: body(SWITCH),
+      body: jsonBody(SWITCH),
       answers: { 200: { description: 'The new setting' } },
       handle: async (call) => {
         const { disabled } = call.body as z.infer<typeof SWITCH>;
@@ -351,7 +337,7 @@ function healthRoute(deps: ApiDeps): Route {
     tag: 'Topology',
     summary: 'Report the health of a topology’s nodes, disks and virtual disks',
     role: 'operator',
-    body: body(topologyHealthSchema),
+    body: jsonBody(topologyHealthSchema),
     answers: { 200: { description: 'The report time and the number of nodes with health data' } },
     handle: (call) => {
       const noted = turn.then(() => recordHealth(deps, call.param('name'), call.body as TopologyHealth));

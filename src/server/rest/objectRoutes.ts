@@ -17,14 +17,8 @@ import {
 } from './objectHandlers.ts';
 import { ref } from './openapi.ts';
 import { cancelOperation, createOperation } from './operationHandlers.ts';
-import { type Json, limitOf, PAGE_LIMIT, type Parameter, type Route } from './routes.ts';
+import { limitOf, PAGE_LIMIT, type Parameter, query, type Route } from './routes.ts';
 
-const query = (name: string, description: string, schema: Json = { type: 'string' }): Parameter => ({
-  name,
-  in: 'query',
-  description,
-  schema,
-});
 const header = (name: string, description: string): Parameter => ({
   name,
   in: 'header',

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
+import { inlineRefs } from '../../../test/support/jsonRefs.ts';
 import { type ApiRig, CA_PEM, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
 import { apiRoutes } from './api.ts';
 
@@ -91,17 +92,8 @@ test('a store that is away answers 503 with when to come back', async () => {
 
 test('/openapi.json is 3.1, every reference leads somewhere, every route of the app is described', async () => {
   const { call, app, deps } = await api();
-  const { body } = await call('GET', '/openapi.json', { as: null });
+  const body = inlineRefs((await call('GET', '/openapi.json', { as: null })).body);
   expect(body).toMatchObject({ openapi: '3.1.0', info: { version: '1.2.3' } });
-  const refs = [...JSON.stringify(body).matchAll(/"\$ref":"([^"]+)"/g)].map(([, to = '']) => to);
-  expect(refs.length).toBeGreaterThan(20);
-  for (const to of new Set(refs)) {
-    const found = to
-      .replace(/^#\//, '')
-      .split('/')
-      .reduce<unknown>((at, part) => (at as Record<string, unknown> | undefined)?.[part], body);
-    expect({ to, found: typeof found }).toEqual({ to, found: 'object' });
-  }
   const ids: string[] = [];
   for (const [path, item] of Object.entries<Record<string, Record<string, unknown>>>(body.paths)) {
     for (const [method, operation] of Object.entries(item)) {

@@ -1,6 +1,6 @@
 /** Route definitions, which drive registration, authorization, query validation and /openapi.json. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { z } from 'zod';
+import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { problemsFromIssues } from '../../model/index.ts';
@@ -24,6 +24,21 @@ export interface Body {
   readonly required: boolean;
   readonly check?: z.ZodType;
 }
+
+export const query = (name: string, description: string, schema: Json = { type: 'string' }): Parameter => ({
+  name,
+  in: 'query',
+  description,
+  schema,
+});
+
+/** A JSON body that one schema validates and describes. */
+export const jsonBody = (check: z.ZodType, required = true): Body => ({
+  check,
+  required,
+  types: ['application/json'],
+  schema: z.toJSONSchema(check, { io: 'input' }) as Json,
+});
 
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
