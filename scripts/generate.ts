@@ -43,7 +43,12 @@ function architecture(): string {
 }
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
-const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
+/** Indented JSON, with short objects and arrays on one line. */
+const json = (value: unknown): string =>
+  `${JSON.stringify(value, null, 2)}\n`.replace(/[[{]\n(?:.*[^[{\n]\n)+? *[\]}]/g, (block) => {
+    const line = block.replace(/\n */g, ' ');
+    return line.length <= 110 ? line : block;
+  });
 
 /** Routes are only described here; none is called. */
 const UNUSED = { version } as ApiDeps;
