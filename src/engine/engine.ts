@@ -57,6 +57,7 @@ export class Engine {
       onReconcile: (_, duration) => {
         this.metrics.passes++;
         this.metrics.passMillis += duration;
+        this.metrics.observer?.reconcile(duration);
       },
       onFailure: (key, failure, nextTryAt) => this.#failed(key, failure, nextTryAt),
     });

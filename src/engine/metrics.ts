@@ -17,6 +17,8 @@ export interface EngineMetrics {
   readonly waits: Map<string, number>;
   /** Count and total duration by step kind. */
   readonly steps: Map<string, { count: number; millis: Millis }>;
+  /** Receives each duration, for histograms. */
+  observer?: { reconcile(millis: Millis): void; step(kind: string, millis: Millis): void };
 }
 
 export const newMetrics = (): EngineMetrics => ({
@@ -40,4 +42,5 @@ export function countStep(metrics: EngineMetrics, kind: string, millis: Millis):
   step.count++;
   step.millis += millis;
   metrics.steps.set(kind, step);
+  metrics.observer?.step(kind, millis);
 }

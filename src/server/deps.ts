@@ -40,7 +40,7 @@ export interface ApiDeps {
   readonly ready: () => Promise<boolean>;
   readonly version: string;
   /** Records a completed request by its route pattern. */
-  readonly counted?: (method: string, route: string, status: number) => void;
+  readonly counted?: (method: string, route: string, status: number, millis: number) => void;
 }
 
 export interface JoinInvitation {

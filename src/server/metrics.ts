@@ -1,19 +1,24 @@
-/** Prometheus metrics: what the engine counts, what agents report, and the process itself. */
-import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+/** Prometheus metrics of the engine, the agents, the API and the process. */
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { type Millis, SECOND } from '../base/units.ts';
 import type { Agents } from '../channel/agents.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { EngineMetrics } from '../engine/metrics.ts';
 import type { Store } from '../engine/store.ts';
 import { PHASES } from '../model/index.ts';
 import { openStreams } from './rest/stream.ts';
 
 export interface Metrics {
   readonly text: () => Promise<string>;
-  /** Counts one answered request of the API. */
-  readonly counted: (method: string, route: string, status: number) => void;
+  /** Records a completed API request. */
+  readonly counted: (method: string, route: string, status: number, millis: Millis) => void;
 }
 
-/** A registry whose values are read when somebody asks; nothing is kept twice. */
+/** In seconds: from a cached reconcile to a slow step. */
+const BUCKETS = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
+
+/** Returns one value, or one per label value. Called on each scrape. */
+type Read = () => number | Iterable<readonly [string, number]>;
+
 export function makeMetrics(parts: {
   readonly engine: Pick<Engine, 'metrics' | 'informer'> & {
     readonly leases: Pick<Engine['leases'], 'renewals'>;
@@ -23,94 +28,75 @@ export function makeMetrics(parts: {
 }): Metrics {
   const { engine, agents, store } = parts;
   const registry = new Registry();
-  // A finer clock for the lag of the event loop would be most of what an idle control plane does.
+  const registers = [registry];
+  // Finer event loop sampling would dominate the CPU use of an idle control plane.
   collectDefaultMetrics({ register: registry, prefix: 'belay_', eventLoopMonitoringPrecision: 100 });
-  const add = adders(registry);
-  engineMetrics(engine.metrics, add);
-  add.several('belay_clusters', 'Databases by phase', 'phase', () => phases(engine.informer));
-  add.one('belay_store_writes', 'Write transactions since start', () => store.writes);
-  add.one('belay_lease_renewals', 'Writes that renewed leases since start', () => engine.leases.renewals);
-  add.one('belay_hosts', 'Hosts whose agents were seen', () => agents.hosts().length);
-  add.one(
-    'belay_hosts_connected',
-    'Hosts whose channel is open',
-    () => agents.hosts().filter((host) => host.connected).length,
-  );
-  add.one('belay_api_streams', 'Watches that are open', openStreams);
+  const collected = (name: string, help: string, read: Read, label = '') => ({
+    name,
+    help,
+    registers,
+    labelNames: label === '' ? [] : [label],
+    collect(this: Counter | Gauge): void {
+      this.reset();
+      const values = read();
+      if (typeof values === 'number') this.inc(values);
+      else for (const [key, value] of values) this.inc({ [label]: key }, value);
+    },
+  });
+  const gauge = (...args: Parameters<typeof collected>): Gauge => new Gauge(collected(...args));
+  /** Exports `NAME_total`, and the gauge `NAME` that Belay 0.1.0 had. */
+  const counter = (name: string, help: string, read: Read, label?: string): void => {
+    new Counter(collected(`${name}_total`, help, read, label));
+    gauge(name, `Deprecated: use ${name}_total`, read, label);
+  };
+  const histogram = (name: string, help: string, ...labelNames: string[]): Histogram =>
+    new Histogram({ name, help, labelNames, buckets: BUCKETS, registers });
+
+  const { metrics } = engine;
+  const steps =
+    (field: 'count' | 'millis'): Read =>
+    () =>
+      [...metrics.steps].map(([kind, step]) => [kind, step[field]] as const);
+  counter('belay_engine_passes', 'Reconciles', () => metrics.passes);
+  counter('belay_engine_pass_failures', 'Failed reconciles', () => metrics.passFailures);
+  counter('belay_engine_pass_writes', 'Store writes by reconciles', () => metrics.passWrites);
+  counter('belay_engine_effects', 'Steps by outcome', () => Object.entries(metrics.effects), 'outcome');
+  counter('belay_engine_refusals', 'Guard refusals by reason', () => metrics.refusals, 'reason');
+  counter('belay_engine_waits', 'Waits and blocks by reason', () => metrics.waits, 'reason');
+  counter('belay_engine_steps', 'Steps by kind', steps('count'), 'step');
+  counter('belay_store_writes', 'Write transactions', () => store.writes);
+  counter('belay_lease_renewals', 'Lease renewals', () => engine.leases.renewals);
+  gauge('belay_engine_pass_millis', 'Deprecated: total reconcile time', () => metrics.passMillis);
+  gauge('belay_engine_step_millis', 'Deprecated: total step time', steps('millis'), 'step');
+  gauge('belay_engine_converged', 'Converged databases', () => metrics.converged);
+  gauge('belay_clusters', 'Databases by phase', () => phases(engine.informer), 'phase');
+  gauge('belay_hosts', 'Hosts seen since start', () => agents.hosts().length);
+  gauge('belay_hosts_connected', 'Connected hosts', () => agents.hosts().filter((h) => h.connected).length);
+  gauge('belay_api_streams', 'Open watches', openStreams);
+
+  const reconcileTime = histogram('belay_engine_pass_duration_seconds', 'Reconcile duration');
+  const stepTime = histogram('belay_engine_step_duration_seconds', 'Step duration', 'step');
+  const requestTime = histogram('belay_api_request_duration_seconds', 'API latency', 'method', 'route');
+  metrics.observer = {
+    reconcile: (millis) => reconcileTime.observe(millis / SECOND),
+    step: (step, millis) => stepTime.observe({ step }, millis / SECOND),
+  };
   const requests = new Counter({
     name: 'belay_api_requests_total',
-    help: 'Requests the API answered, by method, route and status',
+    help: 'API requests',
     labelNames: ['method', 'route', 'status'],
-    registers: [registry],
+    registers,
   });
   return {
     text: () => registry.metrics(),
-    counted: (method, route, status) => requests.inc({ method, route, status: String(status) }),
-  };
-}
-
-interface Adders {
-  readonly one: (name: string, help: string, read: () => number) => void;
-  readonly several: (
-    name: string,
-    help: string,
-    label: string,
-    read: () => Iterable<readonly [string, number]>,
-  ) => void;
-}
-
-function adders(registry: Registry): Adders {
-  return {
-    one: (name, help, read) => {
-      new Gauge({
-        name,
-        help,
-        registers: [registry],
-        collect() {
-          this.set(read());
-        },
-      });
-    },
-    several: (name, help, label, read) => {
-      new Gauge({
-        name,
-        help,
-        labelNames: [label],
-        registers: [registry],
-        collect() {
-          this.reset();
-          for (const [value, number] of read()) this.set({ [label]: value }, number);
-        },
-      });
+    counted: (method, route, status, millis) => {
+      requests.inc({ method, route, status: String(status) });
+      requestTime.observe({ method, route }, millis / SECOND);
     },
   };
 }
 
-/** What the engine counts since its start, under the reasons that status, events and log name too. */
-function engineMetrics(metrics: EngineMetrics, add: Adders): void {
-  add.one('belay_engine_passes', 'Passes over a cluster', () => metrics.passes);
-  add.one('belay_engine_pass_failures', 'Passes that failed', () => metrics.passFailures);
-  add.one('belay_engine_pass_millis', 'Time spent in passes', () => metrics.passMillis);
-  add.one('belay_engine_pass_writes', 'Writes of passes to the store', () => metrics.passWrites);
-  add.one('belay_engine_converged', 'Databases whose last pass found nothing to do', () => metrics.converged);
-  add.several('belay_engine_effects', 'Effects by outcome', 'outcome', () => Object.entries(metrics.effects));
-  add.several('belay_engine_refusals', 'Refusals of the guard by reason', 'reason', () => metrics.refusals);
-  add.several(
-    'belay_engine_waits',
-    'Passes that ended in a wait or block, by reason',
-    'reason',
-    () => metrics.waits,
-  );
-  add.several('belay_engine_steps', 'Effects by kind of step', 'step', () => stepsBy(metrics, 'count'));
-  add.several('belay_engine_step_millis', 'Time of effects by kind of step', 'step', () =>
-    stepsBy(metrics, 'millis'),
-  );
-}
-
-const stepsBy = (metrics: EngineMetrics, what: 'count' | 'millis'): [string, number][] =>
-  [...metrics.steps].map(([kind, step]) => [kind, step[what]]);
-
-/** Phases nobody is in are 0, so that an alert on them has something to look at. */
+/** Includes empty phases, so that alerts always have a series. */
 function phases(informer: Pick<Engine['informer'], 'all'>): Map<string, number> {
   const counts = new Map<string, number>(PHASES.map((phase) => [phase, 0]));
   for (const { status } of informer.all('MongoDB')) {

@@ -49,7 +49,7 @@ export function buildApi(
   });
   app.addHook('onResponse', async (request, reply) => {
     const route = request.routeOptions.url ?? 'none';
-    deps.counted?.(request.method, route, reply.statusCode);
+    deps.counted?.(request.method, route, reply.statusCode, reply.elapsedTime);
     if (request.method !== 'GET' && request.method !== 'HEAD') audit(deps, request, reply.statusCode);
   });
   for (const route of apiRoutes(deps, caPem)) addRoute(app, deps, route);
