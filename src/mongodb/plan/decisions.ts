@@ -1,4 +1,4 @@
-/** What is decided: steps, why they are done, what is waited for, what blocks, and what became of them. */
+/** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
 import type { Millis } from '../../base/units.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
 import type { MembershipStep } from './membership/types.ts';
@@ -23,7 +23,7 @@ export type Step =
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
 
-/** Why something is done. A closed set: the same names in log, event, condition, metric and UI. */
+/** Why a step runs. Logs, events, conditions and metrics use the same codes. */
 export type Reason =
   | 'Creating'
   | 'Adopting'
@@ -46,7 +46,7 @@ export type Reason =
   | 'CertificateExpiring'
   | 'AuthorityChanged'
   | 'ShardMissing'
-  /** A person's maintenance task waits for it. */
+  /** A maintenance task waits for the step. */
   | 'HostMaintenance'
   | 'BalancerRests'
   | 'BalancerResumes'
@@ -59,7 +59,7 @@ export type Reason =
   | 'Suspending'
   | 'Deleting';
 
-/** Why we wait for the world. */
+/** Conditions that end without intervention. */
 export type WaitReason =
   | 'AgentNotConnected'
   | 'OperationRunning'
@@ -77,17 +77,16 @@ export type WaitReason =
   | 'WouldLoseMajority'
   | 'DisruptionInProgress'
   | 'NoElectableSecondary'
-  /** Clients do not know yet that the members that could take over are back. */
+  /** Drivers have not rediscovered the restarted secondaries yet. */
   | 'ClientsLookAgain'
-  /** A13.6: an operation runs, and this waits for its end. */
   | 'OperationInProgress'
   | 'MaintenanceWindow'
-  /** C6.4: somebody works on a member's machine, and nobody reports it meanwhile. */
+  /** The member is unreachable during host maintenance. */
   | 'InMaintenance'
-  /** C3.2: somebody else's maintenance, or the state of the fleet, stands in the way; mostly the engine says it. */
+  /** A maintenance lock has not been granted. */
   | 'MaintenanceGrant';
 
-/** Why we can't go on without somebody. */
+/** Conditions that need intervention. */
 export type BlockReason =
   | 'Paused'
   | 'PortTaken'
@@ -100,14 +99,14 @@ export type BlockReason =
   | 'ProcessFailing'
   | 'SnapshotRejected'
   | 'OwnershipUnreadable'
-  /** Less than a majority of a set's voters is left; only a person may go on without the others (QRM-03). */
+  /** Fewer than a majority of the voting members remain. */
   | 'QuorumLost'
-  /** A member's volume is not on its host any more; it is never made anew under the same name (S6). */
+  /** The volume is missing from its host. It is never recreated under the same name. */
   | 'VolumeLost'
   | 'DiskFull'
   | 'WouldInterrupt'
   | 'FcvTooOld'
-  /** The database or a host refused a step for good, in its own words. */
+  /** The database or an agent rejected a step permanently. */
   | 'Refused'
   | 'VersionStep';
 
@@ -134,7 +133,7 @@ export type Decision =
     }
   | { readonly kind: 'converged' };
 
-/** All a pass decided: at most one `act`, and every wait and block that stands beside it. */
+/** The decisions of one reconcile: at most one action, and all waits and blocks. */
 export interface Plan {
   readonly act: Extract<Decision, { kind: 'act' }> | null;
   readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
@@ -146,7 +145,7 @@ export interface Plan {
   readonly retryAt?: Millis;
 }
 
-/** What became of a step; `unknown` (sent, no answer) is followed by observing, never by a blind retry. */
+/** `unknown` means sent without a reply; Belay observes before it retries. */
 export type StepOutcome =
   | { readonly kind: 'done'; readonly result: StepResult }
   | {
@@ -157,17 +156,17 @@ export type StepOutcome =
     }
   | { readonly kind: 'unknown'; readonly message: string };
 
-/** What an effect brings back for the state. */
+/** The values that an effect returns for `onSuccess`. */
 export interface StepResult {
-  /** Infrastructure steps: what to observe from now on. */
+  /** Infrastructure steps: the platform operation to observe. */
   readonly operationId?: string;
   readonly snapshot?: ActivatedSnapshot;
   readonly usersHash?: string;
-  /** stopBalancer: what it was right before. */
+  /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;
-  /** reconfig: the one the server gave the configuration, whatever was asked for. */
+  /** reconfig: the term that the server assigned. */
   readonly term?: number;
-  /** setSuspend: the document's generation from then on. */
+  /** setSuspend: the resulting generation. */
   readonly generation?: number;
 }

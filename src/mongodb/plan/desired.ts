@@ -17,8 +17,7 @@ import { withMechanisms } from '../../model/mechanisms.ts';
 import { booleanAt, isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
-import type { Desired, DesiredComponent, DesiredMember, DesiredShards } from './types.ts';
-import type { DesiredWindow } from './windows.ts';
+import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './types.ts';
 
 /** What of an object's metadata counts. */
 export interface DesiredSource {

@@ -16,8 +16,8 @@ import { notOfSeries } from './rollout/fcv.ts';
 import { spaceOf } from './space.ts';
 import { initialState, retryOf, withFailure, withMember } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
-import type { Desired, DesiredUser, MemberState, Observed } from './types.ts';
-import { type DesiredWindow, type WindowState, windowAt } from './windows.ts';
+import type { Desired, DesiredUser, DesiredWindow, MemberState, Observed } from './types.ts';
+import { type WindowState, windowAt } from './windows.ts';
 
 const steps = (set: Play, state = set.state): readonly Step[] =>
   plan(set.reading(), set.desired, state, set.now).act?.steps ?? [];

@@ -1,4 +1,4 @@
-/** What the record learns from readings. Pure reducers; they replace every field they own (A2.5, A7.5). */
+/** Pure updates of the persisted state from an observation. */
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from './facts.ts';
 import {
@@ -49,43 +49,39 @@ import type { Desired, Goal, MemberState, Observed, PendingOperation, State } fr
 import { learnScramSha1 } from './users/mechanisms.ts';
 import { newestRunOf } from './versions.ts';
 
-/**
- * What the record learns from a reading, before anything is planned: finished infrastructure operations, members that
- * became healthy, the set's identity, the phase. Pure; an unchanged world gives the same object back, so nothing is written.
- */
+/** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
 export function advance(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
-  // One thing learnt leads to the next: a reading is used up before anything is planned on it, so that no plan is called
-  // converged on half of what is known.
-  for (let turn = 0; turn < LEARNING_TURNS; turn++) {
-    const learnt = learn(next, desired, observed, now);
-    if (learnt === next) break;
-    next = learnt;
+  // One update can enable another, so repeat until the state is stable.
+  for (let turn = 0; turn < MAX_ROUNDS; turn++) {
+    const updated = update(next, desired, observed, now);
+    if (updated === next) break;
+    next = updated;
   }
   return next;
 }
 
-/** A member's longest way through its stages on one reading. */
-const LEARNING_TURNS = 6;
+/** The most stages that a member can pass on one observation. */
+const MAX_ROUNDS = 6;
 
-function learn(state: State, desired: Desired, observed: Observed, now: Millis): State {
+function update(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
-  for (const pending of state.pending) next = learnOperation(next, pending, observed, now);
-  next = learnSizes(next, desired);
-  next = learnVanished(next, observed);
-  next = learnMembers(next, desired, observed, now);
-  next = learnReplicaSets(next, observed);
+  for (const pending of state.pending) next = trackPending(next, pending, observed, now);
+  next = fillVolumeSizes(next, desired);
+  next = clearLostRuntimes(next, observed);
+  next = updateStages(next, desired, observed, now);
+  next = updateReplicaSets(next, observed);
   next = learnReplacements(next, observed);
-  next = learnGoal(next, desired, observed);
+  next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
   next = learnScramSha1(next, desired);
-  next = learnPhase(next, desired, observed);
+  next = updatePhase(next, desired, observed);
   next = learnOperations(next, desired, observed, now);
   next = learnRefusals(next, desired, observed);
-  return learnGone(learnMembership(next, desired, observed), observed);
+  return pruneRemoved(updateScale(next, desired, observed), observed);
 }
 
-function learnOperation(state: State, pending: PendingOperation, observed: Observed, now: Millis): State {
+function trackPending(state: State, pending: PendingOperation, observed: Observed, now: Millis): State {
   const facts: OperationFacts | undefined =
     observed.operations[pending.stepId] ??
     (pending.operationId === null ? undefined : observed.operations[pending.operationId]);
@@ -94,7 +90,7 @@ function learnOperation(state: State, pending: PendingOperation, observed: Obser
     const cleared = withoutRetry(withoutPending(state, pending.member), pending.action, pending.member);
     return STEPS[pending.action].onCompletion(cleared, pending, facts.result);
   }
-  // A4.6: the platform has no memory of it: look at the services again and do what is missing.
+  // The platform does not know the operation; the planner repeats any missing work.
   if (facts.kind === 'unknown') return withoutPending(state, pending.member);
   const code = facts.kind === 'failed' ? facts.code : 'Cancelled';
   return withFailure(
@@ -107,11 +103,8 @@ function learnOperation(state: State, pending: PendingOperation, observed: Obser
   );
 }
 
-/**
- * A runtime that its connected host neither reports nor lists is gone, whoever took it (A4.6): it is made anew at its
- * place on its volume. Silence alone proves nothing.
- */
-function learnVanished(state: State, observed: Observed): State {
+/** A runtime that its connected host neither reports nor lists is recreated on its volume. */
+function clearLostRuntimes(state: State, observed: Observed): State {
   const { services } = observed;
   if (services === null) return state;
   let next = state;
@@ -132,8 +125,8 @@ function learnVanished(state: State, observed: Observed): State {
   return next;
 }
 
-/** A volume of which no size is known was made with the one that was wanted then: changes of it had no effect before. */
-function learnSizes(state: State, desired: Desired): State {
+/** A volume without a recorded size is assumed to have the spec's. */
+function fillVolumeSizes(state: State, desired: Desired): State {
   let next = state;
   for (const member of state.members) {
     const wanted = componentOf(desired, member.role)?.volumeBytes ?? null;
@@ -144,7 +137,7 @@ function learnSizes(state: State, desired: Desired): State {
   return next;
 }
 
-function learnMembers(state: State, desired: Desired, observed: Observed, now: Millis): State {
+function updateStages(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
   const all = views(state, observed);
   for (const view of all) {
@@ -161,15 +154,15 @@ function learnMembers(state: State, desired: Desired, observed: Observed, now: M
       next = withMember(next, view.member.name, { stage: 'active' });
     const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
     if ((stage === 'healthy' || stage === 'syncing') && set?.stage === 'ready')
-      next = learnJoining(next, desired, view, all, now);
-    // Somebody took it out of the set, or a change of places was given up too late: it comes back like a new one.
+      next = updateJoining(next, desired, view, all, now);
+    // Removed by hand or by a late-cancelled replacement: the member rejoins like a new one.
     const settled = stage === 'active' || stage === 'reloading' || stage === 'upgrading';
     if (settled && set?.stage === 'ready' && wasLeftOut(state, view, all)) {
       next = withMember(next, view.member.name, { stage: 'healthy', caughtUpSince: null });
       continue;
     }
-    if ((stage === 'reloading' || stage === 'upgrading') && isBack(view, all)) {
-      // One on its way to another's place goes on with that; it may have been given its vote already.
+    if ((stage === 'reloading' || stage === 'upgrading') && hasRecovered(view, all)) {
+      // A replacement member continues to join; it may already vote.
       const onItsWay = isRouter(view.member) ? 'healthy' : 'syncing';
       const back = isSubstitute(state, view.member) ? onItsWay : 'active';
       next = withMember(next, view.member.name, { stage: back, unanswered: [], unproven: false });
@@ -178,17 +171,14 @@ function learnMembers(state: State, desired: Desired, observed: Observed, now: M
   return next;
 }
 
-/** It says so itself, and the primary too: a reading from before it joined would show one of them only. */
+/** The member and the primary must agree, because either report may predate the join. */
 const wasLeftOut = (state: State, view: MemberView, all: readonly MemberView[]): boolean =>
   (view.database?.state === 'REMOVED' || view.database?.initiated === false) &&
   isOut({ all, state }, view.member) &&
   !isBeingReplaced(state, view.member);
 
-/**
- * A6.3: a member that is in the set's configuration without its vote is syncing; one that has what the spec gives it is
- * active. While it syncs, since when it has kept up is remembered.
- */
-function learnJoining(
+/** A member in the configuration is `syncing` until it has the spec's votes, then `active`. */
+function updateJoining(
   state: State,
   desired: Desired,
   view: MemberView,
@@ -199,37 +189,30 @@ function learnJoining(
   const wanted = wantedMember(state, desired, view.member);
   if (row === null) return state;
   const { name, stage, caughtUpSince } = view.member;
-  // One the spec has no place for any more was a full member; it leaves when the set runs.
+  // A surplus member counts as active until it can be removed.
   if (wanted === null || (row.votes === wanted.votes && !isSubstitute(state, view.member)))
     return withMember(state, name, { stage: 'active', caughtUpSince: null, voteSent: false });
   const since = isHealthy(view, all) ? (caughtUpSince ?? now) : null;
-  // Its vote was seen: what was sent needs not be remembered.
   const sent = view.member.voteSent === true && row.votes === 1 ? { voteSent: false } : {};
   if (stage === 'syncing' && since === caughtUpSince && sent.voteSent === undefined) return state;
   return withMember(state, name, { stage: 'syncing', caughtUpSince: since, ...sent });
 }
 
-/**
- * A6.3, A6.4: too few members of a group get new ones with new indexes; too many are marked from the highest place down.
- * A new shard is a new set (A6.5).
- */
-function learnMembership(state: State, desired: Desired, observed: Observed): State {
-  if (desired.suspend && desired.deleting === null) return stayForNow(state, observed);
+/** Adds members and shards with new indexes, and marks surplus members from the last position down. */
+function updateScale(state: State, desired: Desired, observed: Observed): State {
+  if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
   if (desired.deleting !== null) return state;
-  // A13.6: a change of scale waits for the end of a replacement.
+  // Scaling waits for a replacement to finish.
   const replacing =
     state.operation?.work.kind === 'Replace' ||
     state.members.some((m) => m.replacement !== undefined && m.stage !== 'removing');
   if (replacing) return withMoreRouters(state, desired);
   return groupsOf(desired)
     .filter(({ name }) => !holdsMembership(state, desired, name))
-    .reduce((next, group) => learnGroup(next, group, observed), learnTakenBack(state, desired));
+    .reduce((next, group) => scaleGroup(next, group, observed), dropRevertedShards(state, desired));
 }
 
-/**
- * A config server that was replaced leaves when the routers know the new one, and the only router takes no new list before
- * there is another: more of them do not wait for the end of a replacement that may wait for them.
- */
+/** Routers are added even during a replacement: a sole router cannot restart with the new config server list. */
 function withMoreRouters(state: State, desired: Desired): State {
   const routers = groupsOf(desired).find(({ role }) => role === 'router');
   const own = state.members.filter((m) => m.replicaSet === routers?.name);
@@ -239,13 +222,10 @@ function withMoreRouters(state: State, desired: Desired): State {
   return missing > 0 ? withNewMembers(state, routers, missing) : state;
 }
 
-/**
- * A6.5, A6.7: a shard that was taken back before anything of it was made is forgotten. What an import on its way still makes
- * of it is taken down first; nothing ever joined.
- */
-function learnTakenBack(state: State, desired: Desired): State {
+/** Drops a shard that was removed from the spec before any of its members was provisioned. */
+function dropRevertedShards(state: State, desired: Desired): State {
   const wanted = new Set(groupsOf(desired).map(({ name }) => name));
-  const isGoing = (m: MemberState): boolean => m.stage === 'removing' || isUnmade(m);
+  const isGoing = (m: MemberState): boolean => m.stage === 'removing' || isUnprovisioned(m);
   const backed = state.replicaSets
     .filter((set) => !wanted.has(set.name) && untouched(set) && !set.registered)
     .map(({ name }) => ({ name, members: everyMember(state).filter((m) => m.replicaSet === name) }))
@@ -257,20 +237,16 @@ function learnTakenBack(state: State, desired: Desired): State {
   return { ...next, replicaSets: next.replicaSets.filter(({ name }) => !gone.has(name)) };
 }
 
-/** It was never heard to be placed, and holds nothing from before: nobody needs what an import may have left of it (`learnGone`). */
-const isUnmade = ({ stage, host, serviceId, volumeId }: MemberState): boolean =>
+const isUnprovisioned = ({ stage, host, serviceId, volumeId }: MemberState): boolean =>
   stage === 'planned' && host === null && serviceId === null && volumeId === null;
 
-/**
- * Who is to leave and has not left goes to sleep with the others: on the way back the set may need its vote, and only one
- * that runs can let it go.
- */
-function stayForNow(state: State, observed: Observed): State {
+/** A member that has not left yet is suspended with the others, because resuming may need its vote. */
+function deferRemovals(state: State, observed: Observed): State {
   const all = views(state, observed);
   const stays = (m: MemberState): boolean =>
     m.stage === 'removing' && m.serviceId !== null && !isOut({ all, state }, m);
   if (!state.members.some(stays)) return state;
-  // Its place is that of another who stays: it is the first to be one too many on the way back (A13.3).
+  // A member whose position is taken is the first to be removed after resuming.
   const isTaken = (m: MemberState): boolean =>
     state.members.some(
       (o) => o.stage !== 'removing' && o.replicaSet === m.replicaSet && placeOf(o) === placeOf(m),
@@ -278,24 +254,23 @@ function stayForNow(state: State, observed: Observed): State {
   const staying = ({ replacement: _, ...member }: MemberState): MemberState => ({
     ...member,
     ...(isTaken(member) ? { place: Number.MAX_SAFE_INTEGER } : {}),
-    // What it is in its set, if anything, is seen when the set is.
+    // The next observation of the replica set determines the later stages.
     stage: member.activated !== null ? 'healthy' : member.deployedVersion !== null ? 'deployed' : 'imported',
   });
   return { ...state, members: state.members.map((m) => (stays(m) ? staying(m) : m)) };
 }
 
-function learnGroup(state: State, group: Group, observed: Observed): State {
+function scaleGroup(state: State, group: Group, observed: Observed): State {
   const staying = state.members.filter((m) => m.stage !== 'removing' && m.replicaSet === group.name);
   const missing = group.component.members.length - staying.length;
   if (missing > 0) return withNewMembers(state, group, missing);
   const set = state.replicaSets.find((r) => r.name === group.name);
-  // After a suspension all members come back first: only a set that runs can let one go (A6.4, S4).
-  // A suspension that was taken back half way leaves some without a runtime, and the phase as it was.
+  // Only a running replica set can remove a member. A cancelled suspension leaves the phase `running`.
   const isThere = (m: MemberState): boolean =>
     m.activated !== null && pendingOf(state, m.name)?.action !== 'deleteRuntime';
   const runs = state.phase === 'running' && staying.every(isThere);
-  if (!runs && set !== undefined && !untouched(set)) return withoutUnmade(state, staying, -missing);
-  // S2: what was begun with a member is seen to its end first, or another one would be taken down beside it.
+  if (!runs && set !== undefined && !untouched(set)) return withoutUnprovisioned(state, staying, -missing);
+  // Let a restart finish first, or a second member could be stopped during it.
   const all = views(state, observed);
   const busy = new Set(
     all.filter((v) => isHealthy(v, all) && isAboutToRestart(v, state)).map((v) => v.member.name),
@@ -314,13 +289,10 @@ function learnGroup(state: State, group: Group, observed: Observed): State {
   };
 }
 
-/**
- * A6.7: who was to come and is not wanted any more, before anything was sent for it, is not made first. One whose import is on its
- * way is made, and leaves like any other (S10).
- */
-function withoutUnmade(state: State, staying: readonly MemberState[], surplus: number): State {
+/** Cancels surplus members whose provisioning has not started. */
+function withoutUnprovisioned(state: State, staying: readonly MemberState[], surplus: number): State {
   const unmade = staying
-    .filter((m) => isUnmade(m) && pendingOf(state, m.name) === null)
+    .filter((m) => isUnprovisioned(m) && pendingOf(state, m.name) === null)
     .sort((a, b) => placeOf(b) - placeOf(a))
     .slice(0, surplus);
   return unmade.reduce((next, { name }) => withMember(next, name, { stage: 'removing' }), state);
@@ -338,11 +310,8 @@ function withNewMembers(state: State, group: Group, missing: number): State {
   };
 }
 
-/**
- * A removed member of which nothing is left is forgotten with everything kept about it. One that was never heard to be placed may
- * have been all the same: the answer of its import may be lost, and what lies on the platform with its marker is taken down.
- */
-function learnGone(state: State, observed: Observed): State {
+/** Drops removed members that have no runtime or volume. Services left by a lost reply are recorded for deletion. */
+function pruneRemoved(state: State, observed: Observed): State {
   const { services } = observed;
   const gone = everyMember(state).filter(
     (m) =>
@@ -370,8 +339,8 @@ function learnGone(state: State, observed: Observed): State {
   return names.length === 0 ? kept : forgetMembers(kept, new Set(names));
 }
 
-/** A8.1, A9.4: it runs the binary and the snapshot it was given, has caught up, and its peers count on it. */
-function isBack(view: MemberView, all: readonly MemberView[]): boolean {
+/** The member is healthy and runs its assigned binary, config and certificate. */
+function hasRecovered(view: MemberView, all: readonly MemberView[]): boolean {
   const members = all.filter((v) => v.member.replicaSet === view.member.replicaSet);
   const binary =
     view.member.deployedVersion === null || view.database?.binaryVersion === view.member.deployedVersion;
@@ -384,13 +353,13 @@ function isBack(view: MemberView, all: readonly MemberView[]): boolean {
   );
 }
 
-/** The goal of this spec and phase; a new one gets a new version (A9.1). */
-function learnGoal(state: State, desired: Desired, observed: Observed): State {
+/** A changed goal gets a new config version. */
+function updateGoal(state: State, desired: Desired, observed: Observed): State {
   const all = views(state, observed);
   const isDown = (v: MemberView): boolean =>
     v.facts !== null && (v.facts.process.kind === 'exited' || v.facts.configError !== null);
   const stuck = all.some((v) => v.member.stage === 'reloading' && isDown(v));
-  // What a member was given is not yet what it runs with; others speak to it as soon as the set knows it.
+  // Peers connect to a member as soon as it is in the configuration, so it must run its config first.
   const settling = all.some(
     (v) => v.member.activated !== null && configRowOf(v, all) !== null && !runsItsSnapshot(v) && !isDown(v),
   );
@@ -405,7 +374,7 @@ function learnGoal(state: State, desired: Desired, observed: Observed): State {
 
 const sameRoles = (a: Goal, b: Goal): boolean => JSON.stringify(a.roles) === JSON.stringify(b.roles);
 
-function learnReplicaSets(state: State, observed: Observed): State {
+function updateReplicaSets(state: State, observed: Observed): State {
   let next = state;
   const all = views(state, observed);
   for (const set of state.replicaSets) {
@@ -428,12 +397,12 @@ function learnReplicaSets(state: State, observed: Observed): State {
   return next;
 }
 
-function learnPhase(state: State, desired: Desired, observed: Observed): State {
+function updatePhase(state: State, desired: Desired, observed: Observed): State {
   const running =
     state.replicaSets.every((r) => r.stage === 'ready' && (r.role !== 'shardServer' || r.registered)) &&
     state.members.every((m) => m.stage === 'active');
   const atRest = (m: MemberState): boolean => m.stage === 'planned' || m.stage === 'removing';
-  // What is left of replaced members goes too, where it can be reached (A13.3).
+  // Reachable runtimes of replaced members are stopped too.
   const left = (state.retired ?? []).some(
     (m) => m.serviceId !== null && observed.hosts.some((h) => h.name === m.host && h.connected),
   );

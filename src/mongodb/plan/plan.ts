@@ -1,7 +1,4 @@
-/**
- * The planner: what is seen, wanted and remembered goes in, the next safe steps come out. The ordered list below is the
- * table of contents of the product. Pure: no clock, no I/O.
- */
+/** Decides the next safe steps from the observation, the spec and the persisted state. No clock, no I/O. */
 
 import type { Millis } from '../../base/units.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
@@ -35,7 +32,7 @@ import type { Desired, Observed, State } from './types.ts';
 import { planLogins } from './users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 
-/** In order: the first that acts wins; a barrier hides everything after it; other waits and blocks stand beside. */
+/** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
 const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['pending', planPending],
   ['deletion', planDeletion],
@@ -68,10 +65,10 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['health', planHealth],
 ];
 
-/** The next steps. S11: a paused cluster gets none. `state` must have learned from this reading already (`advance`). */
+/** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */
 export function plan(observed: Observed, desired: Desired, state: State, now: Millis): Plan {
   const scene: Scene = { observed, desired, state, now, all: views(state, observed) };
-  if (desired.paused && desired.deleting === null) return collect([hands(desired)]);
+  if (desired.paused && desired.deleting === null) return collect([pausedBlock(desired)]);
   const decisions: Decision[] = [];
   for (const [, planner] of PLANNERS) {
     const verdict = planner(scene);
@@ -85,7 +82,7 @@ export function plan(observed: Observed, desired: Desired, state: State, now: Mi
   };
 }
 
-const hands = (desired: Desired): Decision =>
+const pausedBlock = (desired: Desired): Decision =>
   blocked(
     'Paused',
     'person',
@@ -93,7 +90,7 @@ const hands = (desired: Desired): Decision =>
     `set spec.paused to false: belay apply, or edit ${desired.name}`,
   );
 
-/** At most one act stands (the first); equal waits are said once. */
+/** Keeps the first action and removes duplicate waits and blocks. */
 function collect(decisions: readonly Decision[]): Plan {
   const acts = decisions.filter((d) => d.kind === 'act');
   const waits = unique(decisions.filter((d) => d.kind === 'wait'));

@@ -1,4 +1,4 @@
-/** What every planner gets and gives. */
+/** Planner input and output. */
 import type { Millis } from '../../base/units.ts';
 import type { BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
@@ -6,7 +6,7 @@ import { REQUEUE_PENDING, RETRY_CAP } from './limits.ts';
 import { retryOf } from './state.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
-/** One reading with everything derived from it once. */
+/** The planner input. `all` is `views(state, observed)`. */
 export interface Scene {
   readonly observed: Observed;
   readonly desired: Desired;
@@ -15,10 +15,7 @@ export interface Scene {
   readonly all: readonly MemberView[];
 }
 
-/**
- * A planner looks at one concern. It returns nothing when its concern is settled. `barrier`: later planners must not
- * act while this one is not settled. A wait without a barrier hides nothing (house rules, section 3).
- */
+/** A planner handles one concern and returns null when it has converged. `barrier` skips all later planners. */
 export interface Verdict {
   readonly decisions: readonly Decision[];
   readonly barrier: boolean;
@@ -53,14 +50,14 @@ export const blocked = (
   fix,
 });
 
-/** Until when to wait for something that an event will most likely announce sooner (A7.2). */
+/** The requeue time of a wait that an event will probably end sooner. */
 export const soon = (scene: Scene): Millis => scene.now + REQUEUE_PENDING;
 
-/** No wait is longer than the cap: one that seems to be was begun on a clock that was set back since. */
+/** A delay above the cap means that the clock was set back. */
 export const isDue = ({ nextTryAt }: { readonly nextTryAt: Millis }, now: Millis): boolean =>
   nextTryAt <= now || nextTryAt - now > RETRY_CAP;
 
-/** A3: the wait for an action's next try, or null when it may be tried now. */
+/** The wait or block until the action's next retry; null if it may run now. */
 export function backingOff(scene: Scene, action: string, target: string): Decision | null {
   const retry = retryOf(scene.state, action, target);
   if (retry === null || isDue(retry, scene.now)) return null;
@@ -69,14 +66,14 @@ export function backingOff(scene: Scene, action: string, target: string): Decisi
   return wait('Backoff', retry.nextTryAt, `${action} of ${target} ${times}: ${saidOf(retry)}`, target);
 }
 
-/** What went wrong, behind words that name the member already. */
+/** The failure message, for a sentence that already names the member. */
 export const saidOf = ({ member, message }: Pick<RetryState, 'member' | 'message'>): string =>
   message.startsWith(`${member} `) ? `it${message.slice(member.length)}` : message;
 
-/** `runs for 3 s` would change the status with every look. */
+/** Removes elapsed times, which would change the status on every reconcile. */
 export const withoutClock = (text: string): string => text.replace(/ runs for [^:]*/, ' runs');
 
-/** Said once for good; asked again when something looks different (`refusals.ts`). */
+/** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
 const refusedFor = (retry: RetryState): Decision =>
   blocked(
     'Refused',
@@ -85,7 +82,7 @@ const refusedFor = (retry: RetryState): Decision =>
     'correct the spec or what it is about; it is tried again at any change, at the latest in ten minutes',
   );
 
-/** Failures with these codes need somebody, though we go on trying: what is said of them. */
+/** Failures that need intervention. Retries continue. */
 const NEEDS_HELP: Readonly<
   Record<
     string,
@@ -130,16 +127,15 @@ const NEEDS_HELP: Readonly<
   },
 };
 
-/** The way out of a failure with this code. */
 export const fixOf = (code: 'DiskFull'): string => NEEDS_HELP[code]?.fix ?? '';
 
-/** The block that a failing action amounts to, when its code says that waiting alone will not help. */
+/** The block for a failing action that retries alone will not fix. */
 export function helpNeeded(scene: Scene, action: string, target: string): Decision | null {
   const retry = retryOf(scene.state, action, target);
   return retry === null ? null : helpFor(scene, retry.code, target, retry.message);
 }
 
-/** The same for a failure that is seen and was no action of ours. */
+/** The same for an observed failure. */
 export function helpFor(scene: Scene, code: string, target: string, detail: string): Decision | null {
   const help = NEEDS_HELP[code];
   if (help === undefined) return null;
@@ -147,7 +143,7 @@ export function helpFor(scene: Scene, code: string, target: string, detail: stri
   return blocked(help.by, help.needs, detail, `${help.fix}${verb}`);
 }
 
-/** Several acts that do not touch each other as one: sets of a cluster come up side by side. */
+/** Merges independent actions, so that replica sets start in parallel. */
 export function together(decisions: readonly (Decision | null)[]): readonly (Decision | null)[] {
   const acts = decisions.filter((d) => d?.kind === 'act');
   const first = acts[0];
@@ -160,12 +156,12 @@ export function together(decisions: readonly (Decision | null)[]): readonly (Dec
   return [all, ...decisions.filter((d) => d?.kind !== 'act')];
 }
 
-/** A verdict when there is anything to say. */
+/** Null if there are no decisions. */
 export function verdict(decisions: readonly (Decision | null)[], barrier: boolean): Verdict | null {
   const some = decisions.filter((d): d is Decision => d !== null);
   return some.length === 0 ? null : { decisions: some, barrier };
 }
 
-/** The set took a configuration that no reading shows yet. */
+/** Waits for an observation of the latest reconfiguration. */
 export const behind = (scene: Scene, set: string): Decision =>
   wait('ObservationStale', soon(scene), `${set} has a newer configuration than the last reading shows`);

@@ -3,7 +3,6 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
-import type { DesiredWindow } from './windows.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -72,6 +71,15 @@ export interface Desired {
   readonly deleting: null | { readonly keepVolumes: boolean };
   /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
   readonly earlierRevision?: { readonly warnings: readonly string[] };
+}
+
+/** A maintenance window. */
+export interface DesiredWindow {
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly durationMillis: Millis;
+  /** For messages: `Sat 02:00 for 2 h, Europe/Prague`. */
+  readonly text: string;
 }
 
 export interface DesiredRole {

@@ -7,8 +7,8 @@ import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
 import { status } from './status.ts';
-import type { State } from './types.ts';
-import { closedWindow, type DesiredWindow, windowAt } from './windows.ts';
+import type { DesiredWindow, State } from './types.ts';
+import { closedWindow, windowAt } from './windows.ts';
 
 const HOUR = 3_600_000;
 const at = (text: string): number => Date.parse(text);

@@ -1,16 +1,7 @@
 /** Maintenance windows (C7.1): when voluntary disruption may happen, and when it may next. */
 import { Cron } from 'croner';
 import type { Millis } from '../../base/units.ts';
-import type { Desired, State, WindowOverride } from './types.ts';
-
-/** One window of the spec: it opens by a cron line in its zone and stays open for so long. */
-export interface DesiredWindow {
-  readonly cron: string;
-  readonly timeZone: string;
-  readonly durationMillis: Millis;
-  /** As people say it: `Sat 02:00 for 2 h, Europe/Prague`. */
-  readonly text: string;
-}
+import type { Desired, DesiredWindow, State, WindowOverride } from './types.ts';
 
 /** `open`: until then. `closed`: the window that opens next, and when. */
 export type WindowState =

@@ -1,4 +1,4 @@
-/** Commands to a member, and what their answers mean. */
+/** Runs commands on a member and converts the replies to outcomes. */
 import { unreachable } from '../../../base/error.ts';
 import type { CommandOutcome, Login, MemberCommand, StepOutcome } from '../../plan/index.ts';
 import type { Effect } from '../effect.ts';
@@ -20,7 +20,7 @@ export function run(work: Work, via: string, what: MemberCommand): Promise<Comma
   return agents.run(ref(member(work, via)), what, { timeoutMillis: COMMAND_LIMIT, stepId, fence });
 }
 
-/** Under a system user's login; while its password changes, whichever of the old and the new one works (A13.4). */
+/** Runs as a system user, falling back to the staged password during a rotation. */
 export async function runAs(
   work: Work,
   via: string,
@@ -43,7 +43,6 @@ export async function commandAs(
   return { outcome: outcomeOf(await runAs(work, via, user, what), {}) };
 }
 
-/** A5.4: credentials need a person, everything else heals by itself or is tried again with growing waits. */
 export function outcomeOf(
   answer: CommandOutcome,
   result: Extract<StepOutcome, { kind: 'done' }>['result'],
@@ -64,6 +63,6 @@ export function outcomeOf(
   }
 }
 
-/** A user's own login that fails is that user's trouble: tried again, never a case for the cluster's repair. */
+/** Marks a failed login check as retryable. */
 export const notConfirmed = (outcome: StepOutcome): StepOutcome =>
   outcome.kind === 'failed' ? { ...outcome, code: 'LoginNotConfirmed', retry: 'later' } : outcome;

@@ -19,10 +19,7 @@ export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
   forget,
 };
 
-/**
- * The document asks from now on, as if a person had applied it; one that asks already is left alone. What somebody changed
- * since it was planned is looked at first, so that a controller that stood still turns nothing back (S9).
- */
+/** Fails if the spec changed after planning, so that a stalled control plane reverts nothing. */
 async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
   const latest = await store.get(keyOf(object));
   if (latest === null || latest.metadata.uid !== object.metadata.uid)
@@ -38,7 +35,7 @@ async function setSuspend({ store, informer, object }: Work, suspend: boolean): 
   return done({ generation: changed?.metadata.generation ?? latest.metadata.generation });
 }
 
-/** The record goes in the same transaction as the finalizer: afterwards nothing of the cluster is left. */
+/** Deletes the state and the finalizer in one transaction. */
 async function forget(work: Work): Promise<Effect> {
   const { object } = work;
   await forgetOperations(work);
@@ -53,7 +50,7 @@ async function forget(work: Work): Promise<Effect> {
   };
 }
 
-/** What was asked for of a cluster goes with it: a later one of the same name must not inherit its history. */
+/** A later cluster with the same name must not inherit these operations. */
 async function forgetOperations({ informer, store, object }: Work): Promise<void> {
   for (const operation of informer.all('Operation')) {
     if (!isAbout(operation, object)) continue;

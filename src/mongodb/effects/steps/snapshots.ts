@@ -1,4 +1,4 @@
-/** Effects on what an agent is given: configuration, certificates, logins. */
+/** Sends member configs, with their certificates and credentials, to agents. */
 
 import type { Precondition } from '../../../channel/agents.ts';
 import {
@@ -14,7 +14,7 @@ import type { SystemUsername } from '../users.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import { done, member, notPlaced, ref, type Work } from './work.ts';
 
-interface Giving {
+interface PublishOptions {
   readonly certificatesOnline?: boolean;
   readonly proviso?: Precondition;
 }
@@ -23,7 +23,7 @@ export async function publish(
   work: Work,
   name: string,
   configVersion: number,
-  { certificatesOnline = false, proviso = {} }: Giving = {},
+  { certificatesOnline = false, proviso = {} }: PublishOptions = {},
 ): Promise<Effect> {
   const { desired, state, agents, credentials, clock } = work;
   const target = member(work, name);
@@ -46,7 +46,7 @@ export async function publish(
   return done({ snapshot: activatedSnapshot(state, desired, name, configVersion, certificate.given) });
 }
 
-/** What an agent logs in with at this moment of a rotation (A13.4, S12). */
+/** The agent's credentials for the current phase of a rotation. */
 async function agentLogins({
   state,
   credentials,
@@ -57,7 +57,7 @@ async function agentLogins({
 }
 const MONITOR: SystemUsername = 'clusterMonitor';
 
-/** The snapshot it has with other passwords: nothing in it restarts a process (CRD-11). */
+/** Sends the current config with new passwords, which causes no restart. */
 export async function giveLogins(work: Work, name: string, configVersion: number): Promise<Effect> {
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
@@ -75,17 +75,18 @@ export async function giveLogins(work: Work, name: string, configVersion: number
     keyFile,
     ...logins,
   };
-  // S12: the new one alone only where the member's own data has it; a secondary may not have got there yet.
+  // Drop the old password only after the new one has replicated to this member.
   const proof =
     logins.nextMonitor === null ? await run(work, name, { kind: 'verifyLogin', as: logins.monitor }) : null;
   if (proof !== null && proof.kind !== 'done') return { outcome: notConfirmed(outcomeOf(proof, {})) };
   await agents.publish(ref(target), snapshot, work.fence);
   const { certificate: known, tlsMode } = target.activated;
   const { given } = certificate;
-  // What an effect before left half done comes along: it is taken too, or the process would not take over the rest either.
-  const comesAlong =
+  // An interrupted rotation may have left a new certificate, which the process must load too.
+  const certificateChanged =
     tlsMode !== 'disabled' && (given.fingerprint !== known?.fingerprint || given.trust !== known.trust);
-  if (!comesAlong) return done({ snapshot: activatedSnapshot(state, desired, name, configVersion, known) });
+  if (!certificateChanged)
+    return done({ snapshot: activatedSnapshot(state, desired, name, configVersion, known) });
   const taken = await takeCertificate(work, name, configVersion);
   return taken.kind === 'done'
     ? done({ snapshot: activatedSnapshot(state, desired, name, configVersion, given) })

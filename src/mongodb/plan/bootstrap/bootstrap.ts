@@ -16,10 +16,7 @@ import { pendingOf } from '../state.ts';
 import { initialConfig, memberHost } from '../topology.ts';
 import type { ReplicaSetState } from '../types.ts';
 
-/**
- * INI-06: a set is known by the id it got at its initiation. A member that shows another one is a stray set under our
- * name; nothing is done to either until a person has looked.
- */
+/** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
 export const planIdentity: Planner = (scene) => {
   for (const set of scene.state.replicaSets) {
     const members = scene.all.filter((v) => v.member.replicaSet === set.name);
@@ -56,10 +53,7 @@ export const planIdentity: Planner = (scene) => {
   return null;
 };
 
-/**
- * A5.1, S6: all configured members are initiated at once, by the same member every time, and only when each of them is
- * up with its snapshot and says it belongs to no set. One that says otherwise means the answer of an earlier try was lost.
- */
+/** Initiates with all members at once, always through the same member, when all are running and uninitiated. */
 export const planInitiate: Planner = (scene) => {
   const decisions = together(bootstrapping(scene).map((set) => initiate(scene, set)));
   return verdict(
@@ -75,9 +69,9 @@ const bootstrapping = (scene: Scene): readonly ReplicaSetState[] =>
 
 function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
   const members = scene.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
-  // One that was taken back before it began has none left.
+  // The shard was removed from the spec before initiation.
   if (members.length === 0 || initiated(members) === true) return null;
-  // Who is being given another binary restarts when the platform comes to it, be the set a shard by then.
+  // A pending deployment would restart the member after initiation.
   const missing = members.filter(
     (v) => !runsItsSnapshot(v) || pendingOf(scene.state, v.member.name) !== null,
   );
@@ -116,7 +110,7 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
   );
 }
 
-/** The first user by the localhost exception of the elected primary, whoever that is (INI-02). */
+/** Creates the first user through the primary's localhost exception. */
 export const planFirstUser: Planner = (scene) => {
   const decisions = together(bootstrapping(scene).map((set) => firstUser(scene, set)));
   return verdict(

@@ -8,25 +8,23 @@ import { untouched } from '../topology.ts';
 import type { MemberState, ReplicaSetState } from '../types.ts';
 import { firstVersion } from '../versions.ts';
 
-const isUnbegun = (scene: Scene, set: ReplicaSetState): boolean =>
+const isUninitiated = (scene: Scene, set: ReplicaSetState): boolean =>
   untouched(set) &&
   !scene.all.some((v) => v.member.replicaSet === set.name && v.database?.initiated === true);
 
-/**
- * A changed configuration before the set was initiated goes to all members directly: nothing can be hurt, and a wrong
- * first spec must be correctable (STK-11, STK-04). Afterwards, and as soon as the
- * initiation was sent, members are changed one at a time (`planRollout`).
- */
+/** Until initiation is sent, a change goes to all members at once, so that a wrong first spec can be corrected. */
 export const planChangedBeforeBootstrap: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
   const { goal } = scene.state;
   if (goal === null) return null;
-  const fresh = new Set(scene.state.replicaSets.filter((set) => isUnbegun(scene, set)).map((r) => r.name));
+  const fresh = new Set(
+    scene.state.replicaSets.filter((set) => isUninitiated(scene, set)).map((r) => r.name),
+  );
   const versionOf = (m: MemberState): string => firstVersion(scene.desired, scene.state, m);
   const given = scene.state.members.filter(
     (m) => m.activated !== null && m.stage !== 'removing' && fresh.has(m.replicaSet),
   );
-  // S7: a set begins with one version. Binaries first, so that no member starts twice.
+  // A replica set starts on one version. Binaries come first, so that no member starts twice.
   const redeploy = given.filter((m) => m.deployedVersion !== versionOf(m));
   const stale = given.filter((m) => isUnanswered(m) || m.activated?.configHash !== goalHash(goal, m.role));
   const action = redeploy.length > 0 ? 'deploy' : 'publish';

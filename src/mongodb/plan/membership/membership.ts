@@ -44,20 +44,15 @@ import {
 } from '../topology.ts';
 import type { MemberState, ReplicaSetState, State } from '../types.ts';
 
-/*
- * Who is in the set. One change a time, each built on the configuration the primary has now (STK-09):
+/**
+ * Makes one reconfiguration at a time, based on the primary's configuration and changing at most one vote:
+ * - leave: last position first; a primary steps down first.
+ * - join: with no vote and priority 0 during initial sync.
+ * - adjust: votes, priority, hidden, tags and delay.
+ * - promote: a member that is caught up in two observations gets the spec's settings.
  *
- *   leave    highest place first; a primary hands over first (S3); the old and the new majority are counted (A6.4)
- *   join     without vote and priority: a member that syncs must not count (A6.3)
- *   adjust   votes, priority, hidden, tags and delay of members that are there; one vote a time (S5)
- *   promote  a member seen caught up in two readings gets what the spec gives it, one vote a time
- *
- * While a member takes another's place (A13.3), only what that needs is done (A13.6): the new one joins without vote and
- * copies the data; once it has caught up the old one leaves, a primary after it handed over; then the new one gets what
- * the place had. Votes go down by one and up again, so there is never an eighth. Where the old one is the only member that
- * could be primary, the new one gets its vote first.
- *
- * A member that has left is taken down afterwards: runtime first, then its volume (A6.4, S4).
+ * In a replacement the new member syncs, the old one leaves, and the new one is promoted, so there is never an
+ * eighth voter. If only the old member is electable, the new one is promoted first.
  */
 export const planMembership: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
@@ -78,10 +73,10 @@ function change(scene: Scene, set: ReplicaSetState): readonly Decision[] {
   const work = config === null ? null : workOn(scene, members, config);
   if (work === null || config === null || primary === null) return [];
   if (work.kind === 'wait') return [work.decision];
-  // Before a hand-over too: an election is in vain when what it is for has to wait.
+  // Checked before a step-down too, to avoid a pointless election.
   const unsafe = majorities(scene, members, config, work.members);
   if (unsafe !== null) return [unsafe];
-  if (work.kind === 'handOver') return [handOver(scene, set, primary, members, work.because)];
+  if (work.kind === 'handOver') return [stepDown(scene, set, primary, members, work.because)];
   const held = backingOff(scene, 'reconfig', set.name);
   if (held !== null) return [held];
   const step: Step = {
@@ -96,22 +91,22 @@ function change(scene: Scene, set: ReplicaSetState): readonly Decision[] {
 }
 
 function workOn(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
-  // Who is there stays (A13.6), and has what it should have: an operation may wait for a vote that somebody took away.
+  // Settings are corrected even during an operation, which may be waiting for a vote.
   const { state, desired } = scene;
   const group = members[0]?.member.replicaSet ?? '';
   if (holdsMembership(state, desired, group)) return settle(scene, members, config);
   const moving = leave(scene.state, members, config) ?? join(scene, members, config);
   const substitute = members.find((v) => v.member.replacement && v.member.stage !== 'removing');
   if (moving === null && substitute === undefined) return settle(scene, members, config);
-  // Who stays may first have to be given what makes one of them a successor.
+  // A remaining member may have to become electable first.
   if (moving?.kind === 'handOver' && !hasSuccessor(members, config)) {
     const ways = [adjust, join, promote].map((way) => way(scene, members, config));
     return ways.find((way) => way?.kind === 'reconfig') ?? moving;
   }
-  return moving ?? takePlace(scene, members, config, substitute as MemberView);
+  return moving ?? replaceMember(scene, members, config, substitute as MemberView);
 }
 
-/** Everybody gets what the spec says. Before a primary hands over those who are to vote do: one could take over, others stay. */
+/** Applies the spec's member settings. Promotions come before a step-down. */
 function settle(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const adjusted = adjust(scene, members, config);
   if (adjusted?.kind === 'reconfig') return adjusted;
@@ -128,7 +123,7 @@ type Work =
       readonly because: Reason;
       readonly copies?: Bytes;
     }
-  /** `members`: the configuration that is to follow. */
+  /** `members`: the configuration after the step-down. */
   | { readonly kind: 'handOver'; readonly members: readonly ConfigMember[]; readonly because: Reason }
   | { readonly kind: 'wait'; readonly decision: Decision };
 
@@ -140,22 +135,19 @@ const votes = (before: ReplSetConfig, after: readonly ConfigMember[]): string =>
   return a === b ? '' : `: votes ${a} → ${b}, majority ${majority(a)} → ${majority(b)}`;
 };
 
-// ── leave ──────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** Highest place first; one that is down goes before it where the set could not do without those that are well. */
-function leave(state: State, members: readonly MemberView[], config: ReplSetConfig): TakenOut | null {
+/** Removes the last member whose removal keeps a healthy majority. */
+function leave(state: State, members: readonly MemberView[], config: ReplSetConfig): Removal | null {
   const leaving = members
     .filter((v) => v.member.stage === 'removing' && rowOf(config, v.member) !== undefined)
     .sort((a, b) => placeOf(b.member) - placeOf(a.member))
-    .map((v) => takenOut(v, config, v.member.replacement?.because ?? 'ScaleDown'));
-  const isSafe = (work: TakenOut): boolean => healthyMajorities(state, members, config.members, work.members);
+    .map((v) => removal(v, config, v.member.replacement?.because ?? 'ScaleDown'));
+  const isSafe = (work: Removal): boolean => healthyMajorities(state, members, config.members, work.members);
   return leaving.find(isSafe) ?? leaving[0] ?? null;
 }
 
-type TakenOut = Exclude<Work, { readonly kind: 'wait' }>;
+type Removal = Exclude<Work, { readonly kind: 'wait' }>;
 
-/** Out of the configuration; a primary hands over first (S3). */
-function takenOut(view: MemberView, config: ReplSetConfig, because: Reason): TakenOut {
+function removal(view: MemberView, config: ReplSetConfig, because: Reason): Removal {
   const rest = config.members.filter((row) => row.host !== memberHost(view.member));
   if (stateOf(view) === 'PRIMARY') return { kind: 'handOver', members: rest, because };
   return {
@@ -166,7 +158,7 @@ function takenOut(view: MemberView, config: ReplSetConfig, because: Reason): Tak
   };
 }
 
-/** A member that stays and is not primary could be one, by the configuration of now. */
+/** A remaining secondary is electable in the current configuration. */
 const hasSuccessor = (members: readonly MemberView[], config: ReplSetConfig): boolean =>
   members.some(
     (v) =>
@@ -175,7 +167,7 @@ const hasSuccessor = (members: readonly MemberView[], config: ReplSetConfig): bo
       config.members.some((r) => r.host === memberHost(v.member) && r.votes === 1 && r.priority > 0),
   );
 
-function handOver(
+function stepDown(
   scene: Scene,
   set: ReplicaSetState,
   primary: MemberView,
@@ -183,7 +175,7 @@ function handOver(
   because: Reason,
 ): Decision {
   const { name } = primary.member;
-  // Its grant is given back only when it has had what it was given, and two members of a set are never out at once (S2).
+  // A restarting member holds its lock until it has recovered.
   const busy = members.find((v) => isUnderWay(scene, v.member) && isHealthy(v, members));
   const who = busy === primary ? 'it' : busy?.member.name;
   if (busy !== undefined)
@@ -206,16 +198,13 @@ function handOver(
   );
 }
 
-// ── join ───────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** Members that are up and not in the set yet: all at once, since none of them counts (votes stay as they are). */
+/** Adds all new members at once, since no vote changes. */
 function join({ state }: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
-      // Whose place is taken has no more business in the set.
       !isBeingReplaced(state, v.member) &&
-      // One that a forced reconfiguration left out knows so, and comes back like a new one (QRM-03).
+      // A member removed by a forced reconfiguration rejoins like a new one.
       (v.database?.initiated === false || stateOf(v) === 'REMOVED') &&
       rowOf(config, v.member) === undefined,
   );
@@ -234,7 +223,7 @@ function join({ state }: Scene, members: readonly MemberView[], config: ReplSetC
   };
 }
 
-/** What the fullest member of the set holds. */
+/** The largest data size among the members. */
 function copiesFrom(members: readonly MemberView[], config: ReplSetConfig): { readonly copies?: Bytes } {
   const held = members
     .filter((v) => rowOf(config, v.member) !== undefined)
@@ -243,13 +232,11 @@ function copiesFrom(members: readonly MemberView[], config: ReplSetConfig): { re
   return copies === 0 ? {} : { copies };
 }
 
-/** The index where it is free; a person may have used it. */
+/** A manual reconfiguration may have used the index as an id. */
 function freeId(config: ReplSetConfig, index: number): number {
   const used = new Set(config.members.map((m) => m._id));
   return used.has(index) ? Math.max(...used) + 1 : index;
 }
-
-// ── adjust and promote ─────────────────────────────────────────────────────────────────────────────────────────────
 
 function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const settled = members.filter(
@@ -257,24 +244,24 @@ function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetCon
   );
   let rows = config.members;
   const changed: string[] = [];
-  let [voteChanged, handsOver] = [false, false];
+  let [voteChanged, stepsDown] = [false, false];
   for (const view of settled) {
     const [row, wanted] = [rowOf(config, view.member), wantedMember(scene.state, scene.desired, view.member)];
     if (row === undefined || wanted === null) continue;
     const next = { ...row, ...settings(configRow(view.member, wanted, row.host)) };
     if (same(row, next)) continue;
-    if (row.votes !== next.votes && voteChanged) continue; // its turn comes in a later one (S5)
+    if (row.votes !== next.votes && voteChanged) continue; // one vote change at a time
     if (next.votes > row.votes && votersOf(rows) >= MAX_VOTERS) continue; // first another loses its vote
-    // A primary gives its priority up when it has handed over, and others may first have to be given theirs.
+    // A primary must step down before it gets priority 0.
     if (stateOf(view) === 'PRIMARY' && next.priority === 0) {
-      handsOver = true;
+      stepsDown = true;
       continue;
     }
     voteChanged ||= row.votes !== next.votes;
     rows = rows.map((r) => (r.host === row.host ? next : r));
     changed.push(view.member.name);
   }
-  if (changed.length === 0 && handsOver)
+  if (changed.length === 0 && stepsDown)
     return { kind: 'handOver', members: config.members, because: 'MemberConfigChanged' };
   return changed.length === 0
     ? null
@@ -286,7 +273,7 @@ function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetCon
       };
 }
 
-/** The settings that are ours; identity and unknown fields of a row stay as they are. */
+/** The settings that Belay manages. Other fields are preserved. */
 const settings = (row: ConfigMember): Omit<ConfigMember, '_id' | 'host'> => ({
   priority: row.priority,
   votes: row.votes,
@@ -309,7 +296,7 @@ const same = (a: ConfigMember, b: ConfigMember): boolean => {
 function promote(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const joined = members
     .filter((v) => v.member.stage === 'syncing' && rowOf(config, v.member) !== undefined)
-    // One that is being changed restarts: it may do so only as long as it has no vote (S1).
+    // A member that is about to restart must not get a vote.
     .filter((v) => pendingOf(scene.state, v.member.name) === null && runsItsSnapshot(v))
     .sort((a, b) => a.member.index - b.member.index);
   const ready = joined.find((v) => mayVote(scene, v, members));
@@ -319,7 +306,7 @@ function promote(scene: Scene, members: readonly MemberView[], config: ReplSetCo
   return promotion(scene, next, config, 'ScaleUp');
 }
 
-/** A6.3: in two readings; the wall clock may have gone back between them. Whoever works on it was let as it has no vote (C2.5). */
+/** Caught up in two observations, and not under a lock that was granted because it had no vote. */
 const mayVote = (scene: Scene, view: MemberView, members: readonly MemberView[]): boolean =>
   holderOf(scene.observed, view.member.name) === null &&
   view.member.caughtUpSince !== null &&
@@ -339,7 +326,7 @@ function promotion(scene: Scene, view: MemberView, config: ReplSetConfig, becaus
   };
 }
 
-/** One that was seen caught up once is looked at again soon: nothing else will happen that tells. */
+/** No event triggers the second observation, so it is scheduled. */
 function syncing(scene: Scene, view: MemberView): Decision {
   const { name, caughtUpSince } = view.member;
   if (holderOf(scene.observed, name) !== null)
@@ -355,9 +342,7 @@ function syncText(view: MemberView): string {
   return `${view.member.name} ${how}; it votes once it is at most ${LAG_LIMIT / 1000} s behind in two readings`;
 }
 
-// ── replacement (A13.3) ────────────────────────────────────────────────────────────────────────────────────────────
-
-function takePlace(
+function replaceMember(
   scene: Scene,
   members: readonly MemberView[],
   config: ReplSetConfig,
@@ -366,19 +351,17 @@ function takePlace(
   const { member } = view;
   const { of, because } = member.replacement ?? { of: '', because: 'Replacing' as const };
   const row = rowOf(config, member);
-  if (row === undefined || member.stage !== 'syncing') return null; // it is on its way, and others say how far
+  if (row === undefined || member.stage !== 'syncing') return null; // other planners report its progress
   const settled = pendingOf(scene.state, member.name) === null && runsItsSnapshot(view);
   if (!settled || !mayVote(scene, view, members)) return { kind: 'wait', decision: syncing(scene, view) };
   const old = members.find((v) => v.member.name === of);
   const oldRow = old === undefined ? undefined : rowOf(config, old.member);
   const first = oldRow !== undefined && row.votes === 0 && isIrreplaceable(config, oldRow, row);
   if (oldRow === undefined || first) return promotion(scene, view, config, because);
-  return takenOut(old as MemberView, config, because);
+  return removal(old as MemberView, config, because);
 }
 
-// ── safety ─────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** A6.4: a majority of the old and of the new voters is healthy, else the set could not go on after the change. */
+/** Both the old and the new configuration have a healthy majority. */
 export function healthyMajorities(
   state: State,
   members: readonly MemberView[],
@@ -386,14 +369,14 @@ export function healthyMajorities(
   after: readonly ConfigMember[],
 ): boolean {
   const healthy = new Set(
-    members.filter((v) => isCountedOn(v, members, state)).map((v) => memberHost(v.member)),
+    members.filter((v) => isAvailable(v, members, state)).map((v) => memberHost(v.member)),
   );
   const enough = (rows: readonly ConfigMember[]): boolean =>
     rows.filter((r) => r.votes === 1 && healthy.has(r.host)).length >= majority(votersOf(rows));
   return enough(before) && enough(after);
 }
 
-const isCountedOn = (view: MemberView, members: readonly MemberView[], state: State): boolean =>
+const isAvailable = (view: MemberView, members: readonly MemberView[], state: State): boolean =>
   isHealthy(view, members) && !isAboutToRestart(view, state);
 
 function majorities(
@@ -403,47 +386,44 @@ function majorities(
   after: readonly ConfigMember[],
 ): Decision | null {
   if (healthyMajorities(scene.state, members, config.members, after)) return null;
-  const sick = members.filter((v) => !isCountedOn(v, members, scene.state)).map((v) => v.member.name);
+  const unhealthy = members.filter((v) => !isAvailable(v, members, scene.state)).map((v) => v.member.name);
   return wait(
     'WouldLoseMajority',
     soon(scene),
-    `the set's members are not changed while ${sick.join(', ')} cannot be counted on`,
+    `the set's members are not changed while ${unhealthy.join(', ')} cannot be counted on`,
   );
 }
 
-// ── members that have left ─────────────────────────────────────────────────────────────────────────────────────────
-
-/** Takes down what has left, or what never joined (A6.7): the runtime, its absence observed, then its volume. */
+/** Deletes the runtime, then the volume, of members that have left or never joined. */
 export const planRetirement: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
   const { members, retired = [] } = scene.state;
   const leaving = members.filter((m) => m.stage === 'removing');
-  // What is left where nobody can be reached waits in nobody's way (A13.3).
-  // One whose place is not taken yet is kept: the vote that takes it proves that a majority knows it is out (S4).
+  // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
   const left = retired
     .filter((m) => scene.observed.hosts.some((h) => h.name === m.host && h.connected))
     .filter((m) => !isBeingReplaced(scene.state, m))
     .filter((m) => m.serviceId !== null || strangeVolume(scene, m) === null);
-  // Whose runtime is gone is done with first: another may have to wait until that one counts no more.
+  // Finish members without a runtime first; others may be waiting for them.
   const decisions = [...leaving, ...left]
     .filter((m) => pendingOf(scene.state, m.name) === null && isOut(scene, m))
     .sort((a, b) => Number(a.serviceId !== null) - Number(b.serviceId !== null))
     .flatMap(
       (member) =>
-        afterTheLast(scene, member) ??
+        awaitLastRouter(scene, member) ??
         takeDown(scene, member, left.includes(member) ? 'Replacing' : 'ScaleDown'),
     );
   return verdict(decisions, false);
 };
 
-/** A router alone is not restarted (S1): what the one that stays is still to be given it gets while another serves. */
-function afterTheLast(scene: Scene, member: MemberState): readonly Decision[] | null {
+/** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
+function awaitLastRouter(scene: Scene, member: MemberState): readonly Decision[] | null {
   const { members } = scene.state;
   const staying = members.filter((m) => isRouter(m) && m.stage !== 'removing');
   const [last, ...others] = staying;
   const serves = scene.all.some((v) => v.member.name === member.name && isHealthy(v, scene.all));
   if (!isRouter(member) || !serves || last === undefined || others.length > 0) return null;
-  // Routers are given the list of config servers that have settled (A6.2).
+  // A change of config servers will change the routers' config.
   const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
   if (!moving && needOf(scene, last) === null) return null;
   const detail = `${member.name} leaves when ${last.name} has what it is to be given: a router alone is not restarted`;
@@ -458,7 +438,7 @@ function takeDown(scene: Scene, member: MemberState, because: Reason): readonly 
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
   const strange = kind === 'deleteVolume' ? strangeVolume(scene, member) : null;
   if (strange !== null) return [blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)];
-  const held = backingOff(scene, kind, member.name) ?? away(scene, member);
+  const held = backingOff(scene, kind, member.name) ?? awaitHost(scene, member);
   const help = helpNeeded(scene, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];
   return [
@@ -470,7 +450,7 @@ function takeDown(scene: Scene, member: MemberState, because: Reason): readonly 
   ];
 }
 
-function away(scene: Scene, member: MemberState): Decision | null {
+function awaitHost(scene: Scene, member: MemberState): Decision | null {
   const host = scene.observed.hosts.find((h) => h.name === member.host);
   if (member.host === null || host === undefined || host.connected) return null;
   return waitingToBeRemoved(scene, member);

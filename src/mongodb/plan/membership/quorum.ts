@@ -5,22 +5,19 @@ import { type MemberView, majority, primaryOf, stateOf } from '../interpret.ts';
 import { act, backingOff, blocked, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
 import { memberHost } from '../topology.ts';
 
-/** A set that cannot elect a primary any more, as far as its own members tell. */
+/** A replica set that cannot elect a primary. */
 export interface LostQuorum {
   readonly config: ReplSetConfig;
-  /** Members that answer, the one with the newest write first. */
+  /** Reachable members, newest write first. */
   readonly up: readonly MemberView[];
-  /** Voters that are lost, by name where we know one. */
+  /** Lost voters, by member name if known. */
   readonly down: readonly string[];
-  /** Those of them of which no agent tells: only the others have lost them. */
+  /** Lost voters with no agent report. */
   readonly silent: readonly string[];
   readonly voters: number;
 }
 
-/**
- * QRM-01, QRM-03: less than a majority of a set's voters is left. Silence is no proof: a voter counts as down only when its
- * agent says so, or when every member that answers has lost it. Null: there is a primary, a majority, or nobody to ask.
- */
+/** A voter is lost only if its agent reports it down or no reachable member can reach it. Null unless a majority is lost. */
 export function lostQuorum(members: readonly MemberView[]): LostQuorum | null {
   const up = members.filter(isUp).sort(byNewestWrite);
   const config = up[0]?.database?.config ?? null;
@@ -35,7 +32,6 @@ export function lostQuorum(members: readonly MemberView[]): LostQuorum | null {
   return { config, up, down: down.map(nameOf), silent, voters: rows.length };
 }
 
-/** It answers and takes part in elections. */
 const isUp = (view: MemberView): boolean =>
   view.database?.initiated === true && ['SECONDARY', 'RECOVERING', 'ROLLBACK'].includes(stateOf(view) ?? '');
 
@@ -45,11 +41,12 @@ const byNewestWrite = (a: MemberView, b: MemberView): number =>
 function isLost(row: ConfigMember, members: readonly MemberView[], up: readonly MemberView[]): boolean {
   const own = members.find((v) => memberHost(v.member) === row.host);
   if (own !== undefined && up.includes(own)) return false;
-  const told = own !== undefined && own.facts !== null && own.database === null;
-  return told || up.every((v) => v.database?.peers.some((p) => p.host === row.host && !p.healthy) === true);
+  const reportedDown = own !== undefined && own.facts !== null && own.database === null;
+  return (
+    reportedDown || up.every((v) => v.database?.peers.some((p) => p.host === row.host && !p.healthy) === true)
+  );
 }
 
-/** What is said of it, with the way out that nobody takes by himself (S5). */
 export function quorumLost(scene: Scene, set: string, lost: LostQuorum): Decision {
   const [freshest] = lost.up;
   const newest = freshest?.database?.lastAppliedAt;
@@ -66,7 +63,6 @@ export function quorumLost(scene: Scene, set: string, lost: LostQuorum): Decisio
   );
 }
 
-/** Silence is no proof of an end: who is only not heard of is told apart from who is down. */
 function lostText({ down, silent }: LostQuorum): string {
   const ended = down.filter((name) => !silent.includes(name));
   return [
@@ -75,11 +71,11 @@ function lostText({ down, silent }: LostQuorum): string {
   ].join(', ');
 }
 
-/** In whole hours, so that the sentence does not change with every look. */
+/** Whole hours keep the status message stable. */
 const roundedAge = (scene: Scene, at: number): number =>
   Math.floor(Math.max(0, scene.now - at) / 3_600_000) * 3_600_000;
 
-/** The configuration of those that are left; the first of them can become primary. */
+/** The surviving members, with the first made electable. */
 export function survivorsOnly(config: ReplSetConfig, keep: readonly string[]): readonly ConfigMember[] {
   return config.members
     .filter((row) => keep.includes(row.host))
@@ -89,11 +85,10 @@ export function survivorsOnly(config: ReplSetConfig, keep: readonly string[]): r
     });
 }
 
-/** Whether a configuration holds nobody but these. */
 export const isReduced = (config: ReplSetConfig | null, keep: readonly string[]): boolean =>
   config?.members.every((row) => keep.includes(row.host)) === true;
 
-/** Carries a forced reconfiguration out that a person acknowledged (A13.1); never otherwise (S5). */
+/** Runs a forced reconfiguration, only after a user has acknowledged it. */
 export const planForcedReconfig: Planner = (scene) => {
   const { operation } = scene.state;
   if (operation?.work.kind !== 'ForceReconfig' || scene.desired.deleting !== null || scene.desired.suspend)

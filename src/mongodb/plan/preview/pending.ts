@@ -1,4 +1,4 @@
-/** What is under way as if it had come to its end, so that a plan can be read on from there. */
+/** Completes work in progress in the model, so that a preview can continue past it. */
 import type { Millis } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
 import type { ProcessFacts } from '../facts.ts';
@@ -12,24 +12,18 @@ import { majorStep, newestRunOf, tellsItsRuns } from '../versions.ts';
 import { type Model, withStarted } from './model.ts';
 import { recovered } from './recovery.ts';
 
-/**
- * The model when all that is waited for has come: members of sets are well, pending operations of the platform have succeeded, and
- * members that were given their first configuration have started with it. Null: nothing of that can be told.
- */
+/** Assumes that members recover, pending operations succeed and new members start. Null if nothing can be predicted. */
 export function afterWaits(model: Model, now: Millis): Model | null {
-  const well = recovered(model.observed, model.state);
-  const base = well === null ? model : { ...model, observed: well };
-  const come = finished(base, now);
-  if (come === null) return null;
-  const done = withEnded(come, unproven(model));
-  const up = awaited(done).reduce((next, name) => withStarted(next, name), done);
-  return well === null && up === model ? null : up;
+  const healthy = recovered(model.observed, model.state);
+  const base = healthy === null ? model : { ...model, observed: healthy };
+  const completed = finished(base, now);
+  if (completed === null) return null;
+  const done = withExited(completed, unproven(model));
+  const up = startingMembers(done).reduce((next, name) => withStarted(next, name), done);
+  return healthy === null && up === model ? null : up;
 }
 
-/**
- * Members with a binary of a newer series that is taken back and has not run on their data, as far as is known (S7). What their
- * plan waits for is that it does not run.
- */
+/** Members of a reverted upgrade whose newer binary has not run on their data. The planner waits for them to exit. */
 const unproven = ({ state, observed, desired }: Model): readonly MemberView[] =>
   views(state, observed).filter((view) => {
     const given = pendingOf(state, view.member.name)?.version ?? view.member.deployedVersion;
@@ -42,7 +36,7 @@ const unproven = ({ state, observed, desired }: Model): readonly MemberView[] =>
     );
   });
 
-function withEnded(model: Model, ended: readonly MemberView[]): Model {
+function withExited(model: Model, ended: readonly MemberView[]): Model {
   if (ended.length === 0) return model;
   const process = { kind: 'exited', since: 0, exitCode: null, signal: null, failures: 1, nextStartAt: null };
   const members = model.observed.members.map((m): ObservedMember => {
@@ -56,7 +50,7 @@ function withEnded(model: Model, ended: readonly MemberView[]): Model {
   return { ...model, observed: { ...model.observed, members } };
 }
 
-/** Null: there is no place any more for what is being made. */
+/** Null if a member being provisioned can no longer be placed. */
 function finished(model: Model, now: Millis): Model | null {
   const { pending } = model.state;
   const places = placesOf(model, now);
@@ -67,7 +61,7 @@ function finished(model: Model, now: Millis): Model | null {
   }, model);
 }
 
-/** Where imports were sent is not in the record: places as they would be chosen now. */
+/** The state does not hold pending placements, so they are computed again. */
 function placesOf({ state, observed, desired }: Model, now: Millis): ReadonlyMap<string, Placement> | null {
   const sent = new Set(state.pending.filter((p) => p.action === 'import').map((p) => p.member));
   const importing = state.members.filter((m) => sent.has(m.name));
@@ -77,7 +71,7 @@ function placesOf({ state, observed, desired }: Model, now: Millis): ReadonlyMap
   return places.ok && places.value.size === sent.size ? places.value : null;
 }
 
-/** The step that began it, as far as the record has it. */
+/** Reconstructs the step that started the operation. */
 function stepOf(
   { action, member, version, volumeBytes }: PendingOperation,
   desired: Desired,
@@ -96,8 +90,7 @@ function stepOf(
   }
 }
 
-/** Members that have their first configuration and are not up with it yet. */
-const awaited = ({ state, observed }: Model): readonly string[] =>
+const startingMembers = ({ state, observed }: Model): readonly string[] =>
   views(state, observed)
     .filter((v) => v.member.stage === 'deployed' && v.member.activated !== null && v.database === null)
     .map((v) => v.member.name);

@@ -1,4 +1,4 @@
-/** The world as it will be when what is waited for has come: so that a plan can be read to its end while a member is down. */
+/** Predicts recovery, so that a preview can continue while a member is down. */
 import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../facts.ts';
 import { configOf, primaryOf, views } from '../interpret.ts';
 import { clusterFcv } from '../rollout/fcv.ts';
@@ -9,19 +9,19 @@ import { startedRouter } from './routers.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-/** Every member of each set is up, in the set and caught up, and every router serves. Null: nobody tells what its set is like. */
+/** The observation with every member healthy. Null if no member of a replica set reports its configuration. */
 export function recovered(observed: Observed, state: State): Observed | null {
   let members = observed.members;
   for (const { name } of state.replicaSets) {
-    const well = wellSet(members, { ...observed, members }, state, name);
-    if (well === null) return null;
-    members = well;
+    const healthy = recoveredSet(members, { ...observed, members }, state, name);
+    if (healthy === null) return null;
+    members = healthy;
   }
   const settled = withVersion({ ...observed, members }, state);
   return { ...observed, members: withRouters(settled, { ...observed, members: settled }, state) };
 }
 
-/** A registered shard has its cluster's compatibility version, which its members tell some seconds later. */
+/** A registered shard has the cluster's FCV, which its members report a few seconds later. */
 function withVersion(observed: Observed, state: State): readonly ObservedMember[] {
   const { members } = observed;
   const version = clusterFcv(views(state, observed), state);
@@ -38,7 +38,6 @@ function withVersion(observed: Observed, state: State): readonly ObservedMember[
   });
 }
 
-/** One that serves stays as it is. */
 function withRouters(
   members: readonly ObservedMember[],
   observed: Observed,
@@ -55,7 +54,7 @@ function withRouters(
   });
 }
 
-function wellSet(
+function recoveredSet(
   members: readonly ObservedMember[],
   observed: Observed,
   state: State,
@@ -66,8 +65,8 @@ function wellSet(
   const one = (primaryOf(all) ?? all.find((v) => v.database?.initiated === true))?.database ?? null;
   if (config === null || one === null) return null;
   const inSet = all.filter((v) => config.members.some((row) => row.host === memberHost(v.member)));
-  const leader = (primaryOf(all) ?? inSet.find((v) => v.facts !== null) ?? inSet[0])?.member;
-  if (leader === undefined) return null;
+  const primary = (primaryOf(all) ?? inSet.find((v) => v.facts !== null) ?? inSet[0])?.member;
+  if (primary === undefined) return null;
   return members.map((m): ObservedMember => {
     const member = inSet.find((v) => v.member.name === m.name)?.member;
     if (member === undefined || member.serviceId === null || member.activated === null) return m;
@@ -75,19 +74,19 @@ function wellSet(
       ...m,
       connected: true,
       observedAt: observed.at,
-      facts: well(m.facts, member, leader, { one, config }),
+      facts: healthy(m.facts, member, primary, { one, config }),
     };
   });
 }
 
-function well(
+function healthy(
   facts: MemberFacts | null,
   member: MemberState,
-  leader: MemberState,
+  primary: MemberState,
   { one, config }: { readonly one: Reachable; readonly config: ReplSetConfig },
 ): MemberFacts {
-  const leads = member.name === leader.name;
-  const state = leads ? 'PRIMARY' : 'SECONDARY';
+  const isPrimary = member.name === primary.name;
+  const state = isPrimary ? 'PRIMARY' : 'SECONDARY';
   const own = facts?.database?.kind === 'reachable' ? facts.database : one;
   return {
     serviceId: member.serviceId ?? member.name,
@@ -101,10 +100,10 @@ function well(
       ...own,
       binaryVersion: member.deployedVersion ?? own.binaryVersion,
       state,
-      writablePrimary: leads,
-      primary: memberHost(leader),
+      writablePrimary: isPrimary,
+      primary: memberHost(primary),
       config,
-      peers: config.members.map((row) => healthyPeer(row._id, row.host, row.host === memberHost(leader))),
+      peers: config.members.map((row) => healthyPeer(row._id, row.host, row.host === memberHost(primary))),
     },
   };
 }

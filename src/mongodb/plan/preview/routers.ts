@@ -1,9 +1,9 @@
-/** Routers in the model of a plan. */
+/** Routers in the preview model. */
 import type { DatabaseFacts, MemberFacts, RouterFacts } from '../facts.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
 
-/** A database that has just started and knows nothing yet. */
+/** A mongod that has started on an empty data directory. */
 export const UNINITIATED: Extract<DatabaseFacts, { kind: 'reachable' }> = {
   kind: 'reachable',
   binaryVersion: '',
@@ -22,13 +22,13 @@ export const UNINITIATED: Extract<DatabaseFacts, { kind: 'reachable' }> = {
   usersExist: false,
 };
 
-/** A router that is up finds what its config servers know: as another one tells it, or as the record has it. */
+/** A new router reports the same cluster metadata as its peers, or else that of the persisted state. */
 export function startedRouter(
   { state, observed }: { readonly state: State; readonly observed: Observed },
   member: MemberState,
   configVersion: number,
 ): MemberFacts {
-  const router: RouterFacts = toldByAnother(state, observed) ?? {
+  const router: RouterFacts = reportedByPeer(state, observed) ?? {
     configReachable: true,
     shards: state.replicaSets
       .filter((r) => r.registered)
@@ -55,12 +55,12 @@ export function startedRouter(
   };
 }
 
-function toldByAnother(state: State, { members }: Observed): RouterFacts | null {
+function reportedByPeer(state: State, { members }: Observed): RouterFacts | null {
   const routers = new Set(state.members.filter(isRouter).map((m) => m.name));
-  const told = members.flatMap(({ name, facts, connected }) =>
+  const reported = members.flatMap(({ name, facts, connected }) =>
     routers.has(name) && connected && facts?.database?.kind === 'reachable'
       ? (facts.database.router ?? [])
       : [],
   );
-  return told.find((router) => router.configReachable) ?? null;
+  return reported.find((router) => router.configReachable) ?? null;
 }

@@ -17,18 +17,15 @@ import { everyMember, pendingOf } from '../state.ts';
 import { serviceHostname } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 
-/**
- * Deletion in its order (A14, DEL-06): runtimes, their absence observed, then volumes (only with our marker), then
- * secrets, then the record. Nothing before it blocks it: failed provisioning is simply taken down (A3.6, DEL-04).
- */
+/** Deletes runtimes, then owned volumes, then secrets, then the state. Failed provisioning does not block it. */
 export const planDeletion: Planner = (scene) => {
   const deleting = scene.desired.deleting;
   if (deleting === null) return null;
   const runtimes = removeRuntimes(scene, 'Deleting');
-  if (runtimes !== null) return only(runtimes);
+  if (runtimes !== null) return exclusive(runtimes);
   if (!deleting.keepVolumes) {
     const volumes = removeVolumes(scene);
-    if (volumes !== null) return only(volumes);
+    if (volumes !== null) return exclusive(volumes);
   }
   if (!deleting.keepVolumes && !scene.state.secretsDeleted) {
     return verdict([act('Deleting', [{ kind: 'deleteSecrets' }], 'credentials and certificates')], true);
@@ -36,14 +33,14 @@ export const planDeletion: Planner = (scene) => {
   return verdict([act('Deleting', [{ kind: 'forget' }], 'nothing is left')], true);
 };
 
-/** A14.2: runtimes go, volumes and credentials stay. Asked for by a person, so it may take the set down (S1). */
+/** Suspension deletes runtimes and keeps volumes and credentials. */
 export const planSuspend: Planner = (scene) => {
   if (!scene.desired.suspend) return null;
-  return only(removeRuntimes(scene, 'Suspending') ?? []);
+  return exclusive(removeRuntimes(scene, 'Suspending') ?? []);
 };
 
-/** Whoever comes later in the order has nothing to say of what goes, also while all of it is under way already. */
-const only = (decisions: readonly Decision[]): Verdict => ({ decisions, barrier: true });
+/** Skips later planners even when there are no decisions. */
+const exclusive = (decisions: readonly Decision[]): Verdict => ({ decisions, barrier: true });
 
 function removeRuntimes(scene: Scene, because: Reason): readonly Decision[] | null {
   const services = scene.observed.services;
@@ -52,13 +49,13 @@ function removeRuntimes(scene: Scene, because: Reason): readonly Decision[] | nu
   const strays = adoptions(scene, services);
   if (strays.length > 0) return [act('Adopting', strays, 'services of ours that an interrupted pass made')];
   const there = everyMember(scene.state).filter((m) => m.serviceId !== null);
-  const left = firstToGo(there.filter((m) => !isInNobodysWay(scene, m)));
+  const left = firstToGo(there.filter((m) => !isSkippable(scene, m)));
   const importing = scene.state.pending.filter((p) => p.action === 'import' || p.action === 'deploy');
   if (left.length === 0 && importing.length === 0 && scene.state.pending.length === 0) return null;
   return each(scene, left, 'deleteRuntime', because, (m) => ({ kind: 'deleteRuntime', member: m.name }));
 }
 
-/** Routers go before the shards they write to, and config servers last: nobody is left asking for what is gone. */
+/** Routers stop first, then shards, then config servers. */
 function firstToGo(members: readonly MemberState[]): readonly MemberState[] {
   for (const role of ['router', 'shardServer', 'configServer'] as const) {
     const some = members.filter((m) => m.role === role);
@@ -67,8 +64,8 @@ function firstToGo(members: readonly MemberState[]): readonly MemberState[] {
   return members;
 }
 
-/** What is left of a member that was replaced holds up no suspension; a deletion waits for it, since nothing may stay. */
-const isInNobodysWay = (scene: Scene, member: MemberState): boolean =>
+/** An unreachable replaced member delays deletion, but not suspension. */
+const isSkippable = (scene: Scene, member: MemberState): boolean =>
   scene.desired.deleting === null &&
   (scene.state.retired ?? []).includes(member) &&
   unreachable(scene, member) !== null;
@@ -79,7 +76,7 @@ function removeVolumes(scene: Scene): readonly Decision[] | null {
   return each(scene, left, 'deleteVolume', 'Deleting', (m) => ({ kind: 'deleteVolume', member: m.name }));
 }
 
-/** Runtimes that carry our marker but are not in the record: the answer of their import was lost. */
+/** Owned runtimes that are missing from the state because a reply was lost. */
 function adoptions(scene: Scene, services: readonly ServiceFacts[]): readonly Step[] {
   const steps: Step[] = [];
   for (const service of services) {
@@ -141,7 +138,6 @@ function unreachable(scene: Scene, member: MemberState): Decision | null {
   return waitingToBeRemoved(scene, member);
 }
 
-/** Its runtime or its volume is on a host whose agent is away. */
 export const waitingToBeRemoved = (scene: Scene, { name, host }: MemberState): Decision =>
   wait(
     'AgentNotConnected',

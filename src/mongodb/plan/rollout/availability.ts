@@ -16,44 +16,41 @@ import { blocked, type Scene, soon, wait } from '../planner.ts';
 import { groupsOf, isRouter } from '../topology.ts';
 import type { DesiredMember, MemberRole } from '../types.ts';
 
-/** Without a primary nobody tells who votes, so anybody may. Of routers each counts. */
+/** Without a known configuration, assume that every member votes. Every router counts. */
 const hasVote = (view: MemberView, members: readonly MemberView[]): boolean =>
   configOf(members) === null || configRowOf(view, members)?.votes === 1;
 
-/** However well all others are, the set has no majority without it: it is one of one or two voters, or the only router (S1). */
+/** The member is one of at most two voters, or the only router. */
 export function isIndispensable(view: MemberView, members: readonly MemberView[]): boolean {
   const { voters, needed } = quorumOf(members);
   return hasVote(view, members) && voters - 1 < needed;
 }
 
-/** Nobody else of the set could be primary, whoever is well. */
+/** No other member is electable. */
 export function leadsAlone(view: MemberView, members: readonly MemberView[]): boolean {
   const [config, row] = [configOf(members), configRowOf(view, members)];
   return config !== null && row !== null && isIrreplaceable(config, row);
 }
 
-/** Healthy voters without this one, and whether that is enough. A member without a vote costs none. */
+/** The healthy voters that remain without this member. */
 export function votesWithout(view: MemberView, members: readonly MemberView[]) {
   const quorum = quorumOf(members);
   const left = quorum.healthyVoters - (isHealthy(view, members) && hasVote(view, members) ? 1 : 0);
   return { ...quorum, left, enough: left >= quorum.needed };
 }
 
-/**
- * Others that cannot be counted on now: unwell, or not seen to be well by one of their healthy peers (ROL-07). Who is not in the
- * set yet is counted on by nobody, and may be waiting for the end of just this (A13.6).
- */
+/** Other unhealthy members. Those outside the configuration are ignored: they may be waiting for this rollout. */
 export function unwellBeside(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
   const config = configOf(members);
   const isIn = (v: MemberView): boolean => config === null || configRowOf(v, members) !== null;
   return members.filter((v) => v !== view && isIn(v) && !isHealthy(v, members));
 }
 
-/** Who is waited for, each with what it lacks: among healthy voters a name alone would not say (L3). */
-export const lacking = (sick: readonly MemberView[], members: readonly MemberView[]): string =>
-  sick.map((view) => `${view.member.name} (${lackOf(view, members)})`).join(', ');
+/** Lists the members with their health problems. */
+export const lacking = (unhealthy: readonly MemberView[], members: readonly MemberView[]): string =>
+  unhealthy.map((view) => `${view.member.name} (${healthProblem(view, members)})`).join(', ');
 
-function lackOf(view: MemberView, members: readonly MemberView[]): string {
+function healthProblem(view: MemberView, members: readonly MemberView[]): string {
   if (view.facts === null) return 'not reported';
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
@@ -64,18 +61,15 @@ function lackOf(view: MemberView, members: readonly MemberView[]): string {
   return stateOf(view) === 'SECONDARY' ? 'not caught up' : (stateOf(view) ?? 'state unknown');
 }
 
-/**
- * S1, C2.5 strong: all others healthy, and a majority of voters stays. Where no majority can stay, whoever is well, waiting
- * does not help: the spec allows the interruption, or wants more voters, or a person has to decide.
- */
+/** Null if all other members are healthy and a majority remains, or the spec allows the interruption. */
 export function mayGoDown(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision | null {
   const { name } = view.member;
-  const sick = unwellBeside(view, members);
-  if (sick.length === 0 && isIndispensable(view, members))
+  const unhealthy = unwellBeside(view, members);
+  if (unhealthy.length === 0 && isIndispensable(view, members))
     return scene.desired.interruption ? null : interruption(scene, view, members);
   const { left, enough, healthyVoters, voters, needed } = votesWithout(view, members);
-  if (sick.length === 0 && enough) return null;
-  const who = lacking(sick, members);
+  if (unhealthy.length === 0 && enough) return null;
+  const who = lacking(unhealthy, members);
   const why =
     who === '' ? `restart of ${name} would leave ${left} of them` : `restart of ${name} waits for ${who}`;
   return wait(
@@ -86,7 +80,6 @@ export function mayGoDown(scene: Scene, view: MemberView, members: readonly Memb
   );
 }
 
-/** How a group of one gets another. */
 const MORE: Readonly<Record<MemberRole, string>> = {
   replicaSet: 'add members',
   shardServer: 'raise spec.mongodsPerShardCount',
@@ -103,7 +96,7 @@ function interruption(scene: Scene, view: MemberView, members: readonly MemberVi
     const detail = `restart of ${name} waits until the set has ${wanted} voters: it has ${voters} and can spare none`;
     return wait('WouldLoseMajority', soon(scene), detail, name);
   }
-  const [what, cure] =
+  const [what, remedy] =
     members.length === 1
       ? [
           `${name} is the only ${isRouter(view.member) ? 'router' : 'member'}: working on it stops the database`,
@@ -112,10 +105,10 @@ function interruption(scene: Scene, view: MemberView, members: readonly MemberVi
       : voters === 1
         ? [`${name} is the only member with a vote: working on it stops the database`, 'add voting members']
         : [`${name} is one of ${voters} voters: without it nobody is elected`, 'add a voting member'];
-  return blocked('WouldInterrupt', 'spec', what, `set spec.maintenance.interruption: Allowed, or ${cure}`);
+  return blocked('WouldInterrupt', 'spec', what, `set spec.maintenance.interruption: Allowed, or ${remedy}`);
 }
 
-/** S3: who leads has nobody to hand over to now. Where nobody ever could, the spec has to say who else may. */
+/** Waits for an electable secondary, or blocks if the spec provides for none. */
 export function withoutHeir(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
   const { name } = view.member;
   const detail = `${name} is primary and no caught-up secondary could take over`;
@@ -135,7 +128,7 @@ function noSuccessor(scene: Scene, view: MemberView, members: readonly MemberVie
 
 type Blocked = Extract<Decision, { readonly kind: 'blocked' }>;
 
-/** Why this member can never be restarted as the spec is now; null: it can, be it later. */
+/** The block if this spec never allows the member to restart. */
 export function neverSpared(scene: Scene, view: MemberView, members: readonly MemberView[]): Blocked | null {
   if (!isIndispensable(view, members)) return noSuccessor(scene, view, members);
   const decision = scene.desired.interruption ? null : interruption(scene, view, members);

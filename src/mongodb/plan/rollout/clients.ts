@@ -5,10 +5,8 @@ import { CLIENTS_LOOK } from '../limits.ts';
 import { type Scene, wait } from '../planner.ts';
 
 /**
- * Drivers look for a member that was away only every `heartbeatFrequencyMS`, and hear of an election at once only from
- * members they know. A hand-over before that costs writes half a second more: the least time between two looks at one
- * server. So a primary stays until its secondaries have been up for that long. Null: nobody came back just now. Clocks of
- * hosts may differ from ours: a start in the future counts as long ago, since this is for comfort and not for safety.
+ * Drivers rediscover a restarted member only every `heartbeatFrequencyMS`; stepping down sooner pauses writes half a
+ * second longer. This is an optimization, so a start time in the future (clock skew) is ignored.
  */
 export function clientsMiss(
   scene: Scene,

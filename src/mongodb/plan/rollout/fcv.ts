@@ -6,11 +6,11 @@ import { act, backingOff, type Planner, type Scene, soon, verdict, wait } from '
 import { workingRouter } from '../sharding/routers.ts';
 import type { ReplicaSetState, RunningOperation, State } from '../types.ts';
 
-/** What a set's primary says its feature compatibility version is; null: unknown. */
+/** The feature compatibility version that the primary reports. */
 export const fcvOf = (all: readonly MemberView[], set: string): string | null =>
   primaryOf(all.filter((v) => v.member.replicaSet === set))?.database?.featureCompatibilityVersion ?? null;
 
-/** That of a sharded cluster, as its config servers have it or last had; null: unknown, or it is not sharded. */
+/** The config servers' current or last known FCV. */
 export function clusterFcv(
   all: readonly MemberView[],
   { replicaSets }: Pick<State, 'replicaSets'>,
@@ -19,7 +19,7 @@ export function clusterFcv(
   return config === undefined ? null : (fcvOf(all, config.name) ?? config.fcv ?? null);
 }
 
-/** A8.5, S7: who does not run this series, by what was deployed and by what was seen; null: everybody does. Unknown does not. */
+/** Describes the first member that is not known to run this series. */
 export function notOfSeries(all: readonly MemberView[], series: string): string | null {
   for (const { member, facts, database } of all) {
     const { name, deployedVersion } = member;
@@ -40,7 +40,7 @@ const REPORT_TIMEOUT: Millis = 30 * SECOND;
 export const awaitsReport = ({ toldAt }: { readonly toldAt?: Millis }, now: Millis): boolean =>
   toldAt !== undefined && Math.abs(now - toldAt) < REPORT_TIMEOUT;
 
-/** Raises the feature compatibility version when an operation asks for it (A8.5); never otherwise (S7). */
+/** Raises the FCV, only on request. */
 export const planFcv: Planner = (scene) => {
   const { operation, replicaSets } = scene.state;
   if (operation?.work.kind !== 'RaiseFCV' || scene.desired.deleting !== null || scene.desired.suspend)

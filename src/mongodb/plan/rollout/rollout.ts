@@ -55,54 +55,44 @@ import { clientsMiss } from './clients.ts';
 import { clusterFcv } from './fcv.ts';
 import { preflightHold } from './preflight.ts';
 
-/*
- * The roller: brings running members to a new configuration, TLS mode or binary, one at a time.
- *
- *   1. A member under way comes before anything else: until it was seen to run what it was given and to have caught up,
- *      no other member is touched (S2). A newer goal may be given to that same member (A9.2, STK-04).
- *   2. A member that is down already is next: working on it costs nothing, and it may be the cure (STK-07). So is a router
- *      that runs and answers nothing, as one does that looks for config servers where none are any more.
- *   3. Then secondaries, highest index first, each only while all others are healthy and a majority stays (S1).
- *   4. The primary last. It steps down to a caught-up electable member in a step of its own (S3, A7.3) and is then a
- *      secondary like the others.
- *
- * It stops at the first member that does not come back, by rule 1: a spec that cannot work takes one member down.
+/**
+ * Applies a new config, TLS mode or binary to one member at a time, in this order:
+ * 1. The member in progress, until it has recovered. It may get a newer goal, so a bad spec stops only one member.
+ * 2. Members that are down and unresponsive routers: the change may repair them.
+ * 3. Secondaries, highest index first, while all others are healthy and a majority remains.
+ * 4. The primary, after it has stepped down.
  */
 
-/** What a member still needs. */
 type Need = 'upgrade' | 'reload' | 'certificate' | null;
 
 export const planRollout: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
   const groups = groupsOf(scene.desired).filter((g) => isSetUp(scene, g));
-  // One member at a time in the whole cluster, and in the order of A8.2: a group begins when those before it are done.
+  // One member at a time in the whole cluster: config servers, then shards, then routers.
   const busy = groups.find((g) =>
     scene.state.members.some((m) => m.replicaSet === g.name && isUnderWay(scene, m)),
   );
   if (busy !== undefined) return verdict(roll(scene, busy), false);
-  const dead = scene.all.find((v) => lacksItsCure(scene, v));
+  const dead = scene.all.find((v) => needsRepair(scene, v));
   for (const group of groups) {
     const decisions = roll(scene, group);
-    const later = decisions.length === 0 ? placeBeingTaken(scene, group) : null;
+    const later = decisions.length === 0 ? awaitReplacement(scene, group) : null;
     if (decisions.length === 0 && later === null) continue;
     const first = dead !== undefined && dead.member.replicaSet !== group.name ? dead : null;
-    return verdict(first === null ? [...decisions, later] : [give(scene, first, 'reload')], false);
+    return verdict(first === null ? [...decisions, later] : [restart(scene, first, 'reload')], false);
   }
   return null;
 };
 
-/**
- * Rule 2 among groups: what is down already comes before what runs, whatever its group, but with the binary it has (A8.2). If
- * it is the only router, nobody else could be worked on anyway: a router tells and stops the balancer.
- */
-const lacksItsCure = (scene: Scene, view: MemberView): boolean =>
+/** A failed member gets its config out of group order, but keeps its binary. Stopping the balancer needs a router. */
+const needsRepair = (scene: Scene, view: MemberView): boolean =>
   view.member.stage === 'active' &&
-  (isDown(view) || (isSilentRouter(view) && servesBeside(scene, view))) &&
+  (isDown(view) || (isUnresponsiveRouter(view) && hasOtherRouter(scene, view))) &&
   needOf(scene, view.member) !== null &&
   lacksSnapshot(scene.state, view.member);
 
-/** A8.2: nobody is taken down for a binary it will not live to run, and yet those that come after its set wait for it to go. */
-function placeBeingTaken(scene: Scene, group: Group): Decision | null {
+/** A member being replaced is not upgraded, so later groups wait until it is gone. */
+function awaitReplacement(scene: Scene, group: Group): Decision | null {
   if (scene.desired.sharded === null) return null;
   const old = scene.state.members.find(
     (m) =>
@@ -120,12 +110,12 @@ const isSetUp = (scene: Scene, group: Group): boolean =>
   group.role === 'router' ||
   scene.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
 
-/** What this member needs to be as wanted. The binary first: its process restarts once for both where it can. */
+/** The member's next change. The binary comes first, so that it can be down only once for both. */
 export function needOf(scene: Scene, member: MemberState): Need {
   if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return null;
   const view = scene.all.find((v) => v.member.name === member.name);
   if (view !== undefined && isNewcomer(view, scene.all)) return null;
-  // Nobody is taken down for something it will not live to see (A13.3, A6.4).
+  // A member that is about to leave is not restarted.
   if (isBeingReplaced(scene.state, member)) return null;
   if (member.stage === 'removing' && isOut(scene, member)) return null;
   if (member.deployedVersion !== null && member.deployedVersion !== scene.desired.version) return 'upgrade';
@@ -133,7 +123,7 @@ export function needOf(scene: Scene, member: MemberState): Need {
   return certificateNeed(scene.state, scene.observed, member, scene.now) === null ? null : 'certificate';
 }
 
-/** It runs with another snapshot than it is to have, or nobody knows with which, or it was asked to restart. */
+/** The member's config is outdated or unknown, or a restart was requested. */
 export const lacksSnapshot = (state: State, member: MemberState): boolean =>
   member.activated !== null && (isUnanswered(member) || isStale(state, member));
 
@@ -146,25 +136,26 @@ function isStale(state: State, member: MemberState): boolean {
 
 function roll(scene: Scene, set: Group): readonly (Decision | null)[] {
   const members = scene.all.filter((v) => v.member.replicaSet === set.name);
-  const needy = members.filter((v) => needOf(scene, v.member) !== null);
+  const outdated = members.filter((v) => needOf(scene, v.member) !== null);
   const underWay = members.filter((v) => isUnderWay(scene, v.member));
-  if (underWay.length > 0) return continueWith(scene, set, underWay[0] as MemberView, needy, members);
-  if (needy.length === 0) return [];
+  if (underWay.length > 0) return continueWith(scene, set, underWay[0] as MemberView, outdated, members);
+  if (outdated.length === 0) return [];
   const state = scene.state.replicaSets.find((r) => r.name === set.name);
   if (state !== undefined && isBehind(state, members)) return [behind(scene, set.name)];
-  const refused = refusal(scene, set, members) ?? (needy.some(isDown) ? null : preflightHold(scene));
+  const refused =
+    versionObstacle(scene, set, members) ?? (outdated.some(isDown) ? null : preflightHold(scene));
   if (refused !== null) return [renewal(scene, members), refused];
-  // Nothing is done to a member nobody reports: unknown is not down.
-  const known = needy.filter((v) => v.facts !== null);
+  // An unreported member is not assumed to be down.
+  const known = outdated.filter((v) => v.facts !== null);
   const next =
-    known.find(isDown) ?? known.find(isSilentRouter) ?? highestSecondary(known) ?? primaryAmong(known);
+    known.find(isDown) ?? known.find(isUnresponsiveRouter) ?? highestSecondary(known) ?? primaryAmong(known);
   if (next !== undefined) return [stepFor(scene, set, next, members)];
-  return needy.map(({ member: { name } }) =>
+  return outdated.map(({ member: { name } }) =>
     wait('AgentNotConnected', soon(scene), `${name} gets its change when its agent reports it`, name),
   );
 }
 
-/** A member that is down or coming back because of us, or about to go. */
+/** Belay is stopping or restarting the member. */
 export const isUnderWay = ({ all, state }: Scene, member: MemberState): boolean =>
   member.stage === 'reloading' ||
   member.stage === 'upgrading' ||
@@ -172,19 +163,18 @@ export const isUnderWay = ({ all, state }: Scene, member: MemberState): boolean 
   losesItsRuntime(state, member) ||
   all.some((v) => v.member === member && takesOver(v, all));
 
-/** Known to be down: its agent says that nothing runs or answers. An unknown member is not touched. */
+/** The agent reports the member as down. */
 export const isDown = (view: MemberView): boolean =>
   view.facts !== null &&
   (view.facts.process.kind === 'exited' ||
     view.facts.process.kind === 'absent' ||
     view.facts.configError !== null);
 
-/** Another router serves, so that nobody is cut off when this one is just about to open its port. */
-const servesBeside = ({ all }: Scene, view: MemberView): boolean =>
+const hasOtherRouter = ({ all }: Scene, view: MemberView): boolean =>
   all.some((v) => v !== view && isRouter(v.member) && isHealthy(v, all));
 
-/** It runs, and has opened no port: nobody is served by it, and nothing is copied that a restart would begin anew. */
-const isSilentRouter = ({ member, facts, database }: MemberView): boolean =>
+/** The router has not opened its port, so a restart interrupts nothing. */
+const isUnresponsiveRouter = ({ member, facts, database }: MemberView): boolean =>
   isRouter(member) && facts?.process.kind === 'running' && database === null;
 
 function highestSecondary(views: readonly MemberView[]): MemberView | undefined {
@@ -193,56 +183,54 @@ function highestSecondary(views: readonly MemberView[]): MemberView | undefined 
 const primaryAmong = (views: readonly MemberView[]): MemberView | undefined =>
   views.find((v) => stateOf(v) === 'PRIMARY');
 
-// ── one member under way ───────────────────────────────────────────────────────────────────────────────────────────
-
 function continueWith(
   scene: Scene,
   set: Group,
   view: MemberView,
-  needy: readonly MemberView[],
+  outdated: readonly MemberView[],
   members: readonly MemberView[],
 ): readonly (Decision | null)[] {
   const { member } = view;
   if (pendingOf(scene.state, member.name) !== null) return []; // planPending says what runs
-  // It took a newer certificate and the answer was lost: the same one is given again, and this time it is known.
+  // The reply to a certificate rotation was lost: repeat it.
   const newer = (view.facts?.configVersion ?? 0) > (member.activated?.configVersion ?? 0);
   const lost = newer && !isDown(view) && !presentsItsCertificate(view);
   if (lost && takesOnline(scene.state, view)) {
     if (!lacksSnapshot(scene.state, member)) return [rotateOnline(scene, view, members)];
-    // Something else was wanted meanwhile, and it runs: to take it down for that is asked like for anybody (S1).
+    // The spec has changed since, and that restart needs the usual checks.
     if (!hasOlderBefore(scene, member))
-      return [refusal(scene, set, members) ?? stepFor(scene, set, view, members)];
+      return [versionObstacle(scene, set, members) ?? stepFor(scene, set, view, members)];
   }
-  // Nobody knows whether it has what it was sent: it is sent something again before anybody else is touched (S2).
+  // Delivery of the config is unknown: resolve that before changing another member.
   const need = needOf(scene, member);
   if (isUnanswered(member) && view.facts !== null && need !== 'upgrade' && !isStale(scene.state, member)) {
-    // What it was sent is not wanted any more. Where it has not taken it, what it runs is, and it need not restart.
-    const unheard = view.facts.configVersion <= (member.activated?.configVersion ?? 0) && !isDown(view);
+    // The change was reverted. If it was never delivered, no restart is needed.
+    const undelivered = view.facts.configVersion <= (member.activated?.configVersion ?? 0) && !isDown(view);
     return [
-      unheard && takesOnline(scene.state, view)
+      undelivered && takesOnline(scene.state, view)
         ? rotateOnline(scene, view, members)
-        : spared(scene, set, view, members, 'certificate'),
+        : stepDownOrRestart(scene, set, view, members, 'certificate'),
     ];
   }
-  // Another certificate is no cure for one that comes back; only for one that does not.
-  const cure = need !== 'certificate' || isDown(view);
-  // A8.2: it gets its binary when its group's turn has come, but for one that does not come up with what is taken back.
-  const early = need === 'upgrade' && hasOlderBefore(scene, member) && !isTakenBack(scene, view);
+  // A new certificate justifies another restart only if the member is down.
+  const restartHelps = need !== 'certificate' || isDown(view);
+  // Binaries change in group order, except to revert a failed upgrade.
+  const early = need === 'upgrade' && hasOlderBefore(scene, member) && !isRevertedUpgrade(scene, view);
   if (early)
     return [
       lacksSnapshot(scene.state, member)
-        ? spared(scene, set, view, members, 'reload')
-        : settling(scene, view, members),
+        ? stepDownOrRestart(scene, set, view, members, 'reload')
+        : awaitRecovery(scene, view, members),
     ];
-  if (needy.includes(view) && view.facts !== null && cure) {
-    // S7: its newer binary may be running by now, or have run.
-    const refused = need === 'upgrade' ? refusal(scene, set, members) : null;
-    return [refused ?? spared(scene, set, view, members)];
+  if (outdated.includes(view) && view.facts !== null && restartHelps) {
+    // The newer binary may have run by now.
+    const refused = need === 'upgrade' ? versionObstacle(scene, set, members) : null;
+    return [refused ?? stepDownOrRestart(scene, set, view, members)];
   }
-  return [settling(scene, view, members)];
+  return [awaitRecovery(scene, view, members)];
 }
 
-/** Somebody of a group that comes before this member's has not got the wanted binary yet. */
+/** A member of an earlier group does not have the target binary yet. */
 function hasOlderBefore({ desired, state }: Scene, member: MemberState): boolean {
   const groups = groupsOf(desired).map((g) => g.name);
   const place = groups.indexOf(member.replicaSet);
@@ -254,15 +242,14 @@ function hasOlderBefore({ desired, state }: Scene, member: MemberState): boolean
   );
 }
 
-/** Its binary is newer than the wanted one and has never served; what keeps it down is not its configuration. */
-const isTakenBack = ({ desired }: Scene, view: MemberView): boolean =>
+/** The member fails on a binary that is newer than the spec's and has never served. */
+const isRevertedUpgrade = ({ desired }: Scene, view: MemberView): boolean =>
   isDown(view) &&
   (view.member.unproven === true || view.member.stage === 'upgrading') &&
   view.facts?.configError === null &&
   desired.version.localeCompare(view.member.deployedVersion ?? '', 'en', { numeric: true }) < 0;
 
-/** What a member under way still lacks before the next may be touched. */
-function settling(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
+function awaitRecovery(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
   const { name, deployedVersion } = view.member;
   const others = 'no other member is touched meanwhile';
   if (view.facts === null)
@@ -298,10 +285,8 @@ function settling(scene: Scene, view: MemberView, members: readonly MemberView[]
   return wait('DisruptionInProgress', soon(scene), `${name} ${behind}; ${others}`, name);
 }
 
-// ── the next member ────────────────────────────────────────────────────────────────────────────────────────────────
-
 function stepFor(scene: Scene, set: Group, view: MemberView, members: readonly MemberView[]): Decision {
-  if (isDown(view)) return give(scene, view);
+  if (isDown(view)) return restart(scene, view);
   if (needOf(scene, view.member) === 'certificate' && takesOnline(scene.state, view))
     return rotateOnline(scene, view, members);
   const busy = stateOf(view);
@@ -320,11 +305,11 @@ function stepFor(scene: Scene, set: Group, view: MemberView, members: readonly M
     return wait('WaitingForPrimary', soon(scene), detail, view.member.name);
   }
   const safe = mayGoDown(scene, view, members);
-  return safe ?? spared(scene, set, view, members);
+  return safe ?? stepDownOrRestart(scene, set, view, members);
 }
 
-/** S3: a primary hands over before it is given anything, also one that was elected while it was under way. */
-function spared(
+/** A primary steps down first, even one elected during its own restart. */
+function stepDownOrRestart(
   scene: Scene,
   set: Group,
   view: MemberView,
@@ -333,9 +318,9 @@ function spared(
 ): Decision {
   const unchecked = isDown(view) ? null : preflightHold(scene);
   if (unchecked !== null) return unchecked;
-  if (stateOf(view) !== 'PRIMARY' || members.length === 1) return give(scene, view, lacks);
-  // The spec allows the interruption, which a hand-over to nobody would not make shorter.
-  if (isIndispensable(view, members) && leadsAlone(view, members)) return give(scene, view, lacks);
+  if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(scene, view, lacks);
+  // The spec allows the interruption, and no other member is electable.
+  if (isIndispensable(view, members) && leadsAlone(view, members)) return restart(scene, view, lacks);
   if (heirOf(view, members) === null) return withoutHeir(scene, view, members);
   const held = backingOff(scene, 'stepDown', set.name) ?? clientsMiss(scene, view, members);
   const because = reasonOf(scene, view.member);
@@ -349,7 +334,7 @@ function spared(
   );
 }
 
-/** C7.1: what is voluntary waits for the next window; a member that is down already is repaired at once. */
+/** Voluntary restarts wait for a maintenance window. */
 function outsideWindow(scene: Scene, { member }: MemberView): Decision | null {
   const closed = closedWindow(scene.desired, scene.state, scene.now);
   if (closed === null) return null;
@@ -358,7 +343,7 @@ function outsideWindow(scene: Scene, { member }: MemberView): Decision | null {
   return wait('MaintenanceWindow', closed.opensAt, detail, member.name);
 }
 
-/** S3: somebody electable who lacks nothing of what the primary acknowledged to a majority. */
+/** A healthy, caught-up secondary that can become primary. */
 export function heirOf(primary: MemberView, members: readonly MemberView[]): MemberView | null {
   const config = primary.database?.config ?? null;
   const electable = (v: MemberView): boolean => {
@@ -368,7 +353,7 @@ export function heirOf(primary: MemberView, members: readonly MemberView[]): Mem
   return members.find(electable) ?? null;
 }
 
-function give(scene: Scene, view: MemberView, lacks = needOf(scene, view.member)): Decision {
+function restart(scene: Scene, view: MemberView, lacks = needOf(scene, view.member)): Decision {
   const { member } = view;
   const need = lacks === 'upgrade' ? 'upgrade' : 'reload';
   const configVersion =
@@ -392,13 +377,12 @@ function give(scene: Scene, view: MemberView, lacks = needOf(scene, view.member)
   return act(reasonOf(scene, member), [step], `${member.name} (${role}): ${what}`);
 }
 
-/** Which TLS mode a member gets along with its configuration; nothing where it has that mode. */
 function tlsText({ goal }: State, { activated }: MemberState): string {
   if (goal === null || activated === null || activated.tlsMode === goal.tlsMode) return '';
   return `, TLS ${activated.tlsMode} → ${goal.tlsMode}`;
 }
 
-/** STK-04: a goal newer than the failed try is tried at once. */
+/** A newer goal skips the backoff of the failed one. */
 const supersedes = (scene: Scene, member: MemberState): boolean =>
   (retryOf(scene.state, 'reload', member.name)?.tried ?? 0) < scene.state.configVersion;
 
@@ -412,9 +396,7 @@ function reasonOf(scene: Scene, member: MemberState): Reason {
   return member.activated?.tlsMode !== scene.state.goal?.tlsMode ? 'TlsChanged' : 'ConfigurationChanged';
 }
 
-// ── certificates ───────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** A9.4, A13.5: taken by the running process, so nothing goes down; asked for one at a time and among healthy members all the same. */
+/** Rotates the certificate without a restart, one member at a time. */
 function rotateOnline(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
   const { member } = view;
   const safe = hasExpired(member, scene.now) ? null : amongHealthy(scene, view, members);
@@ -425,18 +407,18 @@ function rotateOnline(scene: Scene, view: MemberView, members: readonly MemberVi
   return safe ?? held ?? act(certificateReason(scene, member), [step], what);
 }
 
-/** Nothing goes down by it, so no vote is lost; what it may break must not meet what is broken already. */
+/** A failed rotation must not coincide with another failure. */
 function amongHealthy(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision | null {
-  const sick = unwellBeside(view, members);
-  if (sick.length === 0) return null;
+  const unhealthy = unwellBeside(view, members);
+  if (unhealthy.length === 0) return null;
   const { name } = view.member;
-  const detail = `another certificate for ${name} waits for ${lacking(sick, members)}`;
+  const detail = `another certificate for ${name} waits for ${lacking(unhealthy, members)}`;
   return wait('WouldLoseMajority', soon(scene), detail, name);
 }
 
-/** An upgrade that is refused must not let certificates run out. */
+/** A blocked upgrade must not let certificates expire. */
 function renewal(scene: Scene, members: readonly MemberView[]): Decision | null {
-  // What else has changed would come along, and restart it.
+  // Any other pending change would be delivered too, and restart the member.
   const due = (v: MemberView): boolean =>
     certificateNeed(scene.state, scene.observed, v.member, scene.now) !== null &&
     takesOnline(scene.state, v) &&
@@ -457,14 +439,11 @@ function certificateReason(scene: Scene, member: MemberState): Reason {
   }
 }
 
-// ── versions ───────────────────────────────────────────────────────────────────────────────────────────────────────
-
 /**
- * S7: an upgrade that never came to run is put back, since no data can be newer: each member runs the wanted series, or has
- * ended and its agent vouches that nothing newer ever answered with its data; and the compatibility version is still that of
- * the series. `unsure`: a member is just starting, and may answer yet. What is not known runs, for all we know.
+ * An upgrade can be reverted if the FCV is unchanged and each member either runs the old series or has exited
+ * without the new one ever serving its data. `unsure`: a member is still starting.
  */
-function takesBack(
+function canRevert(
   wanted: string,
   fcv: string | null,
   members: readonly MemberView[],
@@ -482,19 +461,19 @@ function takesBack(
   return verdict;
 }
 
-/** S7, A8.4: one major at a time, and only from the old major's FCV; never down across majors. */
-function refusal(scene: Scene, set: Group, members: readonly MemberView[]): Decision | null {
+/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
+function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[]): Decision | null {
   const { desired, state } = scene;
   const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
   if (from === null || from === undefined) return null;
   const step = majorStep(from, desired.version);
-  // A router has no compatibility version of its own; it follows the sets that were looked at before it.
+  // A router has no FCV of its own.
   if (step === 'same' || set.role === 'router') return null;
   const primary = primaryOf(members);
-  // It is in the data, whether or not anybody is there to tell it.
+  // Without a primary, use the last recorded FCV.
   const known = primary?.database?.featureCompatibilityVersion ?? null;
   const fcv = known ?? state.replicaSets.find((r) => r.name === set.name)?.fcv ?? null;
-  const back = step === 'down' ? takesBack(desired.version, fcv, members) : 'no';
+  const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
   if (back === 'yes') return null;
   if (back === 'unsure') {
     const detail = `${set.name} is put back to ${desired.version} once it is known that ${from} does not run; once it has, there is no way back`;
@@ -522,7 +501,7 @@ function refusal(scene: Scene, set: Group, members: readonly MemberView[]): Deci
     );
   const series = seriesOf(from) ?? '';
   if (fcv === series) return null;
-  // A set is given its cluster's when it becomes a shard, and tells of it some seconds later.
+  // A new shard reports the cluster's FCV a few seconds late.
   if (set.role === 'shardServer' && clusterFcv(scene.all, state) === series)
     return wait(
       'WaitingForMembers',

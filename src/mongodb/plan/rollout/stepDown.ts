@@ -4,17 +4,14 @@ import { act, backingOff, type Planner, type Scene, soon, verdict, wait } from '
 import type { HandOverRequest } from '../types.ts';
 import { heirOf, isUnderWay } from './rollout.ts';
 
-/**
- * C6.1: primaries on what a person wants to work on hand over before it is granted (`--step-down`). A person asked for it
- * now, so no window is waited for.
- */
+/** Steps down primaries for maintenance tasks with `--step-down`, regardless of maintenance windows. */
 export const planHandOver: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const decisions = (scene.observed.handOvers ?? []).flatMap((asked) => handOver(scene, asked) ?? []);
+  const decisions = (scene.observed.handOvers ?? []).flatMap((asked) => stepDown(scene, asked) ?? []);
   return decisions.length === 0 ? null : verdict(decisions, false);
 };
 
-function handOver(scene: Scene, { member, task, owner }: HandOverRequest): Decision | null {
+function stepDown(scene: Scene, { member, task, owner }: HandOverRequest): Decision | null {
   const view = scene.all.find((v) => v.member.name === member);
   if (view === undefined) return null;
   const members = scene.all.filter((v) => v.member.replicaSet === view.member.replicaSet);

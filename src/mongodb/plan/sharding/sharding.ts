@@ -11,18 +11,13 @@ import { memberHost } from '../topology.ts';
 import type { BalancerRest, MemberState, ReplicaSetState, State } from '../types.ts';
 import { workingRouter } from './routers.ts';
 
-/*
- * What only a sharded cluster has: shards that are registered through a router, and a balancer that rests while members
- * are worked on.
- */
-
 /** `set/host:port,…` as addShard takes it: full members only. */
 export function shardAddress(state: Pick<State, 'members'>, set: string): string {
   const members = state.members.filter((m) => m.replicaSet === set && m.stage === 'active');
   return `${set}/${members.flatMap((m) => memberHost(m) ?? []).join(',')}`;
 }
 
-/** A5.3, A6.5: each shard is registered once, when it is a set with users and a primary (SHD-05, SHD-08). */
+/** Adds each shard once it has users and a primary. */
 export const planShards: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
   const todo = scene.state.replicaSets.filter(
@@ -59,11 +54,7 @@ function register(scene: Scene, set: ReplicaSetState, router: MemberView): Decis
   );
 }
 
-/**
- * S7: registering gives the set the compatibility version of the config servers. Members that are too old for it, because the
- * version was changed while the cluster was being made, get their binary first; one that was replaced hears of it as long as it
- * runs.
- */
+/** addShard gives the shard the cluster's FCV, so older binaries, even on replaced members, must be gone first. */
 function behindCluster(scene: Scene, set: string, members: readonly MemberView[]): string | null {
   const config = scene.state.replicaSets.find((r) => r.role === 'configServer');
   const fcv = config === undefined ? null : fcvOf(scene.all, config.name);
@@ -87,32 +78,31 @@ function behindCluster(scene: Scene, set: string, members: readonly MemberView[]
 }
 
 /**
- * A8.3, S14: the balancer is stopped once before the first member of a set is worked on, its former state is remembered,
- * and it is brought back to that when nothing is left to be worked on, whoever stopped in between. It does not rest for what
- * waits for a maintenance window, for somebody else's lock or for a person.
+ * Stops the balancer before a rollout and restores it afterwards. It keeps running while the rollout is blocked
+ * or waits for a maintenance window or a lock.
  */
 export const planBalancer: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend || scene.desired.sharded === null) return null;
-  const rests = scene.state.balancer;
+  const stopped = scene.state.balancer;
   const { work, first } = isRolling(scene) ? workOf(scene) : NO_WORK;
   const begins = first !== undefined;
-  const wish = switched(scene);
-  // It rests for members after that, and before it does nobody is worked on.
-  if (wish !== null) return verdict(wish, begins);
-  if (rests === null && !begins) return null;
+  const requested = switched(scene);
+  // The user's request comes first, and holds the rollout.
+  if (requested !== null) return verdict(requested, begins);
+  if (stopped === null && !begins) return null;
   const router = workingRouter(scene.all);
   const mode = router?.database?.router?.balancer ?? null;
   if (router === null || mode === null) {
     const detail = !work
       ? 'the balancer is brought back when a router reaches the config servers'
       : 'members are worked on when a router can tell and stop the balancer';
-    // Nobody is worked on before the balancer is known to rest; what has begun goes on.
-    return verdict([wait('WaitingForRouter', soon(scene), detail)], begins && rests?.confirmed !== true);
+    // No restart begins until the stop is confirmed.
+    return verdict([wait('WaitingForRouter', soon(scene), detail)], begins && stopped?.confirmed !== true);
   }
-  return work ? rest(scene, router, mode, first) : wake(scene, router);
+  return work ? keepStopped(scene, router, mode, first) : restore(scene, router);
 };
 
-/** What the roller does: `first` takes a member of a set down next; without it, something is under way or waits for the world. */
+/** Whether the rollout is active, and its next step if that disrupts a replica set. */
 interface Work {
   readonly work: boolean;
   readonly first?: DisruptiveRolloutStep;
@@ -129,7 +119,6 @@ function workOf(scene: Scene): Work {
   return { work: busy || waits || steps.length > 0 };
 }
 
-/** Working on one that is down already takes nothing along. */
 function takesSetDown({ all }: Scene, step: Step): step is DisruptiveRolloutStep {
   if (step.kind === 'stepDown') return true;
   if (step.kind !== 'reload' && step.kind !== 'upgrade') return false;
@@ -142,7 +131,7 @@ const isBusy = (scene: Scene, member: MemberState): boolean =>
   member.stage === 'upgrading' ||
   pendingOf(scene.state, member.name)?.action === 'upgrade';
 
-/** A person's operation; nothing else is under way while it runs (A13.6). */
+/** Enables or disables the balancer for an operation. */
 function switched(scene: Scene): readonly Decision[] | null {
   const work = scene.state.operation?.work;
   if (work?.kind !== 'SwitchBalancer' || work.told) return null;
@@ -157,23 +146,23 @@ function switched(scene: Scene): readonly Decision[] | null {
   return [backingOff(scene, 'switchBalancer', 'balancer') ?? step];
 }
 
-function rest(
+function keepStopped(
   scene: Scene,
   router: MemberView,
   mode: 'full' | 'off',
   before: DisruptiveRolloutStep | undefined,
 ): ReturnType<Planner> {
   const via = router.member.name;
-  const rests = scene.state.balancer;
-  if (rests?.confirmed === true && isWokenUp(scene, rests, mode)) {
-    // The AutoMerger went on along; where it alone was off before, it is to be off again.
-    const autoMerge = rests.wasEnabled ? rests.autoMerge : undefined;
+  const stopped = scene.state.balancer;
+  if (stopped?.confirmed === true && wasRestarted(scene, stopped, mode)) {
+    // Starting the balancer also started the AutoMerger; keep its earlier setting.
+    const autoMerge = stopped.wasEnabled ? stopped.autoMerge : undefined;
     const text = 'somebody switched the balancer on; it stops until members were worked on';
     return stop(scene, { via, wasEnabled: true, autoMerge, before }, text);
   }
-  if (rests?.confirmed !== true) {
+  if (stopped?.confirmed !== true) {
     const set = lastKnown(scene);
-    const wasEnabled = rests?.wasEnabled ?? set?.on ?? mode === 'full';
+    const wasEnabled = stopped?.wasEnabled ?? set?.on ?? mode === 'full';
     const autoMerge = set?.autoMerge ?? router.database?.router?.autoMerge;
     const text = wasEnabled
       ? 'the balancer stops while members are worked on'
@@ -204,19 +193,19 @@ function stop(scene: Scene, stopping: Stop, text: string): ReturnType<Planner> {
   return verdict([backingOff(scene, 'stopBalancer', 'balancer') ?? step], true);
 }
 
-/** S14: while it rests because of us, only somebody else can have switched it on; a reading may be of before our stop. */
-const isWokenUp = ({ now }: Scene, { at }: BalancerRest, mode: 'full' | 'off'): boolean =>
+/** A user has started the balancer. An observation soon after the stop may predate it. */
+const wasRestarted = ({ now }: Scene, { at }: BalancerRest, mode: 'full' | 'off'): boolean =>
   mode === 'full' && (at === undefined || Math.abs(now - at) >= BALANCER_KNOWN);
 
-/** S14: a reading may be of before what we or a person through us did to it a moment ago. */
+/** A recent change, which the observation may not show yet. */
 function lastKnown({ state, now }: Scene): State['balancerSet'] | null {
   const { balancerSet } = state;
   return balancerSet !== undefined && Math.abs(now - balancerSet.at) < BALANCER_KNOWN ? balancerSet : null;
 }
 
-function wake(scene: Scene, router: MemberView): ReturnType<Planner> {
+function restore(scene: Scene, router: MemberView): ReturnType<Planner> {
   const { wasEnabled: enable = false, autoMerge } = scene.state.balancer ?? {};
-  // The server makes it what the balancer is.
+  // By default the AutoMerger follows the balancer.
   const apart = autoMerge === undefined || autoMerge === enable ? {} : { autoMerge };
   const step = act(
     'BalancerResumes',
@@ -226,11 +215,11 @@ function wake(scene: Scene, router: MemberView): ReturnType<Planner> {
   return verdict([backingOff(scene, 'startBalancer', 'balancer') ?? step], false);
 }
 
-/** Some member of a set is being worked on or will be; once the balancer rests, the routers' turn is waited for too. */
+/** A mongod has a change pending or in progress. Routers count once the balancer is stopped. */
 function isRolling(scene: Scene): boolean {
-  const rests = scene.state.balancer !== null;
+  const stopped = scene.state.balancer !== null;
   return scene.all.some(({ member }) => {
-    if (member.role === 'router' && !rests) return false;
+    if (member.role === 'router' && !stopped) return false;
     return isBusy(scene, member) || needOf(scene, member) !== null;
   });
 }

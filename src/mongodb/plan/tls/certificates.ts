@@ -1,23 +1,17 @@
-/**
- * The life of members' certificates (A9.4, A13.5, S12): which member needs another one, and whether its server can take it
- * without a restart. Who does it, when, and under which questions is the roller's business.
- */
+/** Decides which members need a new certificate, and whether they can load it without a restart. */
 import { DAY, type Millis } from '../../../base/units.ts';
 import type { MemberView } from '../interpret.ts';
 import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import { retryOf } from '../state.ts';
 import type { GivenCertificate, MemberState, Observed, State } from '../types.ts';
 
-/**
- * Why a member needs another certificate. `rotation`: somebody asked · `issuer`: its authority is being replaced ·
- * `trust`: it must trust another set of authorities · `renewal`: its end comes near.
- */
+/** `rotation`: requested. `issuer`: the CA changed. `trust`: the CA bundle changed. `renewal`: it expires soon. */
 export type CertificateNeed = 'rotation' | 'issuer' | 'trust' | 'renewal';
 
-/** A renewed one must live at least so much longer: an authority near its own end makes none that do (TLS-05). */
+/** The least lifetime that a renewal must add. A certificate cannot outlive its CA. */
 const WORTH_RENEWING: Millis = DAY;
 
-/** Null: it has what it should. Without TLS nothing is served, and the next snapshot brings what is needed. */
+/** Null if the certificate is current or TLS is disabled. */
 export function certificateNeed(
   state: Pick<State, 'operation' | 'goal'>,
   observed: Pick<Observed, 'authority'>,
@@ -30,7 +24,7 @@ export function certificateNeed(
   if (isAskedFor(state, member)) return 'rotation';
   const { authority } = observed;
   if (authority === null) return null;
-  // What was given before authorities were remembered counts as new while nothing about them changes.
+  // An unrecorded certificate counts as current unless the CA is being rotated.
   if (given === null) return authority.rotating ? 'trust' : null;
   if (given.issuer !== authority.issuer) return 'issuer';
   if (given.trust !== authority.trust) return 'trust';
@@ -38,17 +32,17 @@ export function certificateNeed(
   return ends && authority.notAfter - given.notAfter > WORTH_RENEWING ? 'renewal' : null;
 }
 
-/** A13.5: the running operation wants another certificate for it, and it still has the one it had then. */
+/** The running RotateTLS operation has yet to replace this member's certificate. */
 export function isAskedFor({ operation }: Pick<State, 'operation'>, member: MemberState): boolean {
   if (operation?.work.kind !== 'RotateTLS') return false;
   const before = operation.work.before[member.name];
   return before !== undefined && (member.activated?.certificate?.fingerprint ?? null) === before;
 }
 
-/** Codes of a refusal after which only a restart brings the new certificate into the process. */
+/** Failures after which only a restart loads the certificate. */
 const NOT_ONLINE: ReadonlySet<string> = new Set(['CertificateNotTaken', 'ProtocolError']);
 
-/** The process can take it while it runs: `rotateCertificates`, from 5.0 on, and it was not refused before. */
+/** The server supports `rotateCertificates` (5.0 and later) and has not rejected it. */
 export function takesOnline(state: State, view: MemberView): boolean {
   const { member, database } = view;
   const major = Number(database?.binaryVersion.split('.')[0] ?? 0);
@@ -60,7 +54,7 @@ export function takesOnline(state: State, view: MemberView): boolean {
   );
 }
 
-/** What it presents on its port, as far as its agent tells, is what it was given. */
+/** False if the agent reports a certificate other than the assigned one. */
 export function presentsItsCertificate({ member, facts }: MemberView): boolean {
   const given = member.activated?.certificate ?? null;
   const shown = facts?.certificate ?? null;
@@ -68,15 +62,14 @@ export function presentsItsCertificate({ member, facts }: MemberView): boolean {
   return shown.fingerprint.replace(/^sha256:/, '') === given.fingerprint;
 }
 
-/** Past its end: peers refuse it already, so that waiting for healthy peers would be waiting for ever. */
 export const hasExpired = (member: MemberState, now: Millis): boolean =>
   (member.activated?.certificate?.notAfter ?? Number.POSITIVE_INFINITY) <= now;
 
-/** The version of a member's next snapshot: another one than it has, since equal versions mean equal content (A9.1). */
+/** A config version that the member does not have yet. */
 export const nextVersion = (state: Pick<State, 'configVersion'>, member: MemberState): number =>
   member.activated?.configVersion === state.configVersion ? state.configVersion + 1 : state.configVersion;
 
-/** What a member has after a new snapshot, for models of what steps do: another certificate exactly when it needed one. */
+/** For previews: the member's certificate after its next config. */
 export function modelCertificate(
   state: State,
   observed: Pick<Observed, 'authority'>,

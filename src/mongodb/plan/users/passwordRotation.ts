@@ -20,34 +20,34 @@ import { nextVersion } from '../tls/certificates.ts';
 import type { MemberState, ReplicaSetState } from '../types.ts';
 
 /**
- * The steps of a rotation of system users (A13.4), in the order in which every agent always has a password that works
- * (S12): made and kept, given to agents beside the old ones, changed set by set, kept as the cluster's, given alone.
+ * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each
+ * replica set, commit them, send agents only the new ones.
  */
 export const planLogins: Planner = (scene) => {
   const { desired, state } = scene;
   const work = rotationUnderWay(state);
   if (work === null || desired.deleting !== null || desired.suspend) return null;
   const { users } = work;
-  if (!work.staged) return doing(scene, { kind: 'stageLogins', users }, 'new passwords are made');
-  const given = giveNext(scene);
+  if (!work.staged) return clusterStep(scene, { kind: 'stageLogins', users }, 'new passwords are made');
+  const given = updateNextAgent(scene);
   if (given !== null) return verdict([given], false);
   const set = state.replicaSets.find((r) => !work.sets.includes(r.name));
   if (set !== undefined) return verdict([change(scene, set, users)], false);
   if (!work.kept)
-    return doing(scene, { kind: 'keepLogins', users }, 'the new passwords become the cluster’s');
+    return clusterStep(scene, { kind: 'keepLogins', users }, 'the new passwords become the cluster’s');
   return null;
 };
 
-const doing = (scene: Scene, step: Step, detail: string): ReturnType<Planner> =>
+const clusterStep = (scene: Scene, step: Step, detail: string): ReturnType<Planner> =>
   verdict([backingOff(scene, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
 
-/** One agent after the other; the next when the one before said that it has them. */
-function giveNext(scene: Scene): Decision | null {
+/** Updates one agent at a time, after the previous one has acknowledged. */
+function updateNextAgent(scene: Scene): Decision | null {
   const logins = loginsNow(scene.state);
   if (logins === null) return null;
   const running = scene.all.filter((v) => v.member.activated !== null);
   const has = (v: (typeof running)[number]): boolean => v.member.activated?.loginToken === logins.token;
-  // One whose process is down has them on its disk and takes them up when it starts: it holds nobody up (STK-06).
+  // A stopped member loads them from disk when it starts.
   const isDown = (v: (typeof running)[number]): boolean => v.facts?.process.kind === 'exited';
   const silent = running.find((v) => has(v) && !runsItsSnapshot(v) && !isDown(v));
   if (silent !== undefined) {
@@ -60,10 +60,9 @@ function giveNext(scene: Scene): Decision | null {
     );
   }
   const lacking = running.filter((v) => !has(v));
-  // What is to be restarted gets them with its next snapshot: nothing else may reach it without the roller's questions. One
-  // that is being made, changed or taken away is left alone until that has ended (A2.4).
+  // A member with a pending restart gets them through the rollout.
   const isFree = ({ member }: (typeof running)[number]): boolean =>
-    pendingOf(scene.state, member.name) === null && !NEEDS_ROLLER.has(needOf(scene, member));
+    pendingOf(scene.state, member.name) === null && !NEEDS_RESTART.has(needOf(scene, member));
   const next = lacking.find(isFree);
   if (next === undefined) {
     const who = lacking.map((v) => v.member.name).join(', ');
@@ -83,19 +82,18 @@ function giveNext(scene: Scene): Decision | null {
     configVersion: nextVersion(scene.state, next.member),
   };
   const what = logins.both ? 'the new password besides the old one' : 'the new password alone';
-  const held = notTakenYet(scene, next.member) ?? backingOff(scene, 'giveLogins', name);
+  const held = awaitPropagation(scene, next.member) ?? backingOff(scene, 'giveLogins', name);
   return held ?? act('PasswordRotation', [step], `${name} is given ${what}`);
 }
 
-/** Nothing is wrong yet: the set has the new password, and this one hears of it a little later. */
-function notTakenYet({ state, now }: Scene, { name, role }: MemberState): Decision | null {
+function awaitPropagation({ state, now }: Scene, { name, role }: MemberState): Decision | null {
   const retry = retryOf(state, 'giveLogins', name);
   if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
   const why = role === 'router' ? 'routers keep users for a while' : 'it reaches secondaries a little later';
   const detail = `${name} does not take the new password yet, since ${why}; it is asked again: ${saidOf(retry)}`;
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
-const NEEDS_ROLLER: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload']);
+const NEEDS_RESTART: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload']);
 
 function change(scene: Scene, set: ReplicaSetState, users: readonly string[]): Decision {
   const members = scene.all.filter((v) => v.member.replicaSet === set.name);

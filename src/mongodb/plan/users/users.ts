@@ -11,16 +11,16 @@ import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
 import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
 
-/** The oldest binary among the members: what users and roles must fit while an upgrade is under way. */
+/** The oldest deployed version, which users and roles must be compatible with. */
 export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desired, 'version'>): string {
   const deployed = state.members.flatMap((m) => (m.deployedVersion === null ? [] : [m.deployedVersion]));
   return deployed.sort(byNumbers.compare)[0] ?? desired.version;
 }
 
-/** Made once: a comparison with options makes one of these for every call. */
+/** Shared, because creating a collator is slow. */
 const byNumbers = new Intl.Collator('en', { numeric: true });
 
-/** Roles of the system users and the user's own roles, as one fingerprint; a change is applied by the next pass. */
+/** A fingerprint of the system users' roles and the custom roles. */
 export const systemUsersHash = (scene: Pick<Scene, 'desired' | 'state'>): string =>
   JSON.stringify({
     schema: 1,
@@ -28,13 +28,10 @@ export const systemUsersHash = (scene: Pick<Scene, 'desired' | 'state'>): string
     roles: scene.desired.roles,
   });
 
-/**
- * A5.2, A5.4, CRD-01: system users are made, and made again whenever an agent finds that its own login does not work.
- * Transient failures wait and are tried again; wrong credentials need a person, since no login is left that could repair them.
- */
+/** Creates the system users, and repairs them when an agent cannot authenticate. */
 export const planSystemUsers: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  // Made equal to what is kept they would lose the passwords that are on their way (A13.4).
+  // Reconciling during a rotation would restore the old passwords.
   if (rotationUnderWay(scene.state)?.begun === true && !rotationUnderWay(scene.state)?.kept) return null;
   const decisions = together(
     scene.state.replicaSets.filter((r) => r.stage !== 'bootstrap').map((set) => systemUsers(scene, set)),
@@ -71,10 +68,7 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
   );
 }
 
-/**
- * What identifies an applied user: names, roles, the password's fingerprint, and where clients connect: a set that grew
- * or changed its TLS mode gets its users' connection secrets written anew.
- */
+/** A fingerprint of the user. It includes the connection string, so that connection secrets stay current. */
 export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desired'>): string =>
   JSON.stringify([
     user.username,
@@ -82,7 +76,7 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
     [...user.roles].map((r) => `${r.db}.${r.role}`).sort(),
     user.passwordFingerprint,
     connectionString(cluster.state, cluster.desired),
-    // Only where there is one: users that were applied before stay applied.
+    // Optional parts are omitted, so that existing fingerprints stay valid.
     ...(user.connectionSecret === undefined ? [] : [user.connectionSecret]),
     ...(user.options === undefined ? [] : [stable(user.options)]),
     ...(cluster.state.scramSha1 === true ? ['SCRAM-SHA-1'] : []),
@@ -93,11 +87,7 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
       .sort(),
   ]);
 
-/**
- * MongoDBUser documents (B3, USR-08, USR-10): changed ones are applied; a changed name is a new user first and the old
- * one dropped after; removed ones are dropped. Users nobody declared are never touched. A user that cannot
- * be applied adds no wait or block to the plan: its own status reports the problem.
- */
+/** Applies and drops MongoDBUsers; undeclared users are not touched. A failure shows only in that user's status. */
 export const planUsers: Planner = (scene) => {
   if (
     scene.desired.deleting !== null ||
@@ -112,10 +102,9 @@ export const planUsers: Planner = (scene) => {
   const changed = scene.observed.users.filter((u) => needsApply(scene, u) && mayTry('applyUser', u.uid));
   const removed = drops(scene).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
   if (changed.length + removed.length === 0) return null;
-  // A sharded cluster keeps its users on the config servers and speaks of them through its routers.
-  const door = scene.desired.sharded === null ? primaryOf(scene.all) : workingRouter(scene.all);
-  if (door === null) return verdict([noDoor(scene)], false);
-  const via = door.member.name;
+  const endpoint = scene.desired.sharded === null ? primaryOf(scene.all) : workingRouter(scene.all);
+  if (endpoint === null) return verdict([noEndpoint(scene)], false);
+  const via = endpoint.member.name;
   const steps = [
     ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, scene) })),
     ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
@@ -139,7 +128,7 @@ export function userWork(
   };
 }
 
-const noDoor = (scene: Scene): Decision =>
+const noEndpoint = (scene: Scene): Decision =>
   scene.desired.sharded === null
     ? noPrimary(scene, scene.state.replicaSets[0]!, scene.all)
     : wait('WaitingForRouter', soon(scene), 'users are changed when a router reaches the config servers');
