@@ -1,5 +1,6 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
 
+import { delimiter } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -18,6 +19,7 @@ import { readJson, writeJson } from './files.ts';
 import { readHostFacts } from './hostFacts.ts';
 import { type IdentityKeeper, identityFacts, keepRenewed, loadOrJoin, type Membership } from './identity.ts';
 import type { Installer } from './install/installer.ts';
+import { findPbm, installPbm, type PbmBuild } from './install/pbm.ts';
 import { Inventory } from './inventory.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
@@ -26,6 +28,7 @@ import { Member } from './member.ts';
 import { Operations } from './operations.ts';
 import { Preflights } from './preflight.ts';
 import { quiesceMillis } from './quiesce.ts';
+import { runStorageCommand } from './storage/run.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */
@@ -44,6 +47,8 @@ export interface AgentOptions {
   readonly binDir?: string | null;
   /** Installs missing versions; the agent closes it. Without one, the installation cache is not used either. */
   readonly installer?: Installer | null;
+  /** The agent closes it. Absent for the simulator, which has no backups. */
+  readonly pbmInstaller?: Installer | null;
   /** Addresses members listen on when their snapshot says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
@@ -197,6 +202,7 @@ class Agent implements RunningAgent {
       clock: this.#clock,
     });
     return {
+      storage: runStorageCommand,
       preflight: (inputs) => preflights.ask(inputs),
       publish: async (serviceId, snapshot, { unlessPrimary = false }) => {
         const member = this.#member(serviceId);
@@ -229,6 +235,7 @@ class Agent implements RunningAgent {
         ...this.#executables,
         find: (product, version) => this.#findOrRestore(product, version),
       },
+      installPbm: (progress) => this.#installPbm(progress),
       bindIp: this.#options.bindIp ?? null,
       clock: this.#clock,
       log: this.#log,
@@ -267,6 +274,16 @@ class Agent implements RunningAgent {
     if (!installer?.sources.length || (await this.#executables.found())[product]?.includes(version)) return;
     this.#log.info('installed', { version, directory: await installer.install(version, progress) });
     await this.#readHost();
+  }
+
+  async #installPbm(progress: (message: string) => void): Promise<PbmBuild> {
+    const { pbmInstaller, binDir } = this.#options;
+    if (!pbmInstaller)
+      throw new BelayError('Unsupported', 'backups need real MongoDB, and this host runs the simulator');
+    return (
+      (await findPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter))) ??
+      installPbm(pbmInstaller, progress)
+    );
   }
 
   /** If the cache was deleted, this start fails and a later one finds the binary installed again. */
@@ -323,7 +340,11 @@ class Agent implements RunningAgent {
       },
       this.#host,
     );
-    const host = this.#membership === null ? read : { ...read, identity: identityFacts(this.#membership) };
+    const host: HostFacts = {
+      ...read,
+      backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
+      ...(this.#membership && { identity: identityFacts(this.#membership) }),
+    };
     if (JSON.stringify(host) === JSON.stringify(this.#host)) return;
     this.#host = host;
     this.#connection?.hostChanged();
@@ -341,6 +362,7 @@ class Agent implements RunningAgent {
     for (const cancel of this.#cancels.splice(0)) cancel();
     this.#connection?.close();
     await this.#options.installer?.close();
+    await this.#options.pbmInstaller?.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     for (const member of members) member.close();

@@ -1,6 +1,6 @@
 /** Starting and ending one process so that it outlives this one. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, openSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import type { Bytes } from '../base/units.ts';
 
 export interface LaunchSpec {
@@ -51,7 +51,9 @@ export function serviceManager(
  */
 export function launch(spec: LaunchSpec, manager: Manager = serviceManager()): ChildProcess {
   const [program, ...args] = manager === null ? [spec.executable, ...spec.args] : scoped(spec, manager);
-  const output = openSync(spec.output, 'w', 0o600);
+  // Append mode lets the agent truncate the file while the process writes to it.
+  const { O_WRONLY, O_CREAT, O_TRUNC, O_APPEND } = constants;
+  const output = openSync(spec.output, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0o600);
   try {
     const child = spawn(program as string, args, {
       detached: true,

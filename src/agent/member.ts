@@ -8,8 +8,14 @@ import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
+import { isPbmCommand } from '../mongodb/plan/backup/pbm.ts';
 import type { MemberFacts, VolumeFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type {
+  CommandOutcome,
+  DatabaseCommand,
+  MemberCommand,
+  MemberSnapshot,
+} from '../mongodb/plan/snapshot.ts';
 import { hostPort } from '../mongodb/plan/topology.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
@@ -33,6 +39,8 @@ import { ANSWERS_KEPT, COUNT_EVERY, MAX_QUEUED_COMMANDS, USED_STEP } from './lim
 import { rotateLog } from './logRotation.ts';
 import { ClientPool } from './mongo.ts';
 import { Observer } from './observer.ts';
+import { MemberPbm } from './pbm/memberPbm.ts';
+import type { PbmProcessOptions } from './pbm/process.ts';
 import { withProbedPeers } from './peers.ts';
 import { listenerFor, portHolder } from './procfs.ts';
 import { quiesceMillis } from './quiesce.ts';
@@ -47,6 +55,7 @@ export interface MemberOptions {
   readonly paths: ServicePaths;
   readonly inventory: Inventory;
   readonly executables: Executables;
+  readonly installPbm: PbmProcessOptions['install'];
   /** What "all addresses" means on this host; null: all. */
   readonly bindIp: readonly string[] | null;
   readonly clock: Clock;
@@ -60,6 +69,7 @@ export class Member {
   readonly #observer: Observer;
   readonly #clients: ClientPool;
   readonly #firstElection: FirstElection;
+  readonly #pbm: MemberPbm;
   readonly #answers = new Map<string, Promise<CommandOutcome>>();
   #snapshot: MemberSnapshot | null = null;
   #certificate: MemberFacts['certificate'] = null;
@@ -90,6 +100,17 @@ export class Member {
       portHolder: () => this.#portHolder(),
       beforeRestart: () => this.#redirectSecondaries(),
     });
+    this.#pbm = new MemberPbm({
+      directory: `${paths.folder}/pbm`,
+      install: options.installPbm,
+      mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
+      mongodVersion: () => this.#supervisor.version,
+      config: () => this.#snapshot,
+      database: () => this.#observer.facts,
+      changed: () => this.#report(),
+      released: () => this.reload(true),
+      log,
+    });
     this.#observer = new Observer({
       clock,
       changed: () => this.#databaseChanged(),
@@ -113,6 +134,7 @@ export class Member {
     this.look();
     const { volumeId = '' } = this.#record ?? {};
     this.#newestRun = this.#options.inventory.volume(volumeId)?.newestRun ?? null;
+    this.#pbm.open();
     this.#supervisor.adopt();
     this.#processChanged();
     this.reload(false);
@@ -136,6 +158,7 @@ export class Member {
       certificate: this.#certificate,
       volume: this.#volume,
       newestRun: this.#newestRun,
+      ...this.#pbm.facts,
       ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
   }
@@ -278,6 +301,8 @@ export class Member {
       environment: record.environment,
       prepare: async () => {
         const executable = await this.#options.executables.find(snapshot.product, version);
+        if (this.#pbm.ownsMongod)
+          throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
         const problem = this.#volumeProblem(record);
         if (problem !== null) throw problem;
         this.#writeFiles(snapshot, record);
@@ -421,6 +446,7 @@ export class Member {
     command: MemberCommand,
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
+    if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
     // A step may ask for several things, a change and its proof for one.
     const asked = `${options.stepId} ${command.kind}`;
     const known = this.#answers.get(asked);
@@ -441,7 +467,7 @@ export class Member {
   }
 
   async #runNow(
-    command: MemberCommand,
+    command: DatabaseCommand,
     options: { readonly timeoutMillis: Millis; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
     const snapshot = this.#snapshot;
@@ -525,12 +551,13 @@ export class Member {
 
   /** Stops the process for good. */
   async stop(): Promise<void> {
-    await this.#supervisor.stop();
+    await Promise.all([this.#pbm.stop(), this.#supervisor.stop()]);
     this.close();
   }
 
   /** Lets go; the process runs on. */
   close(): void {
+    this.#pbm.close();
     this.#supervisor.close();
     this.#observer.stop();
     this.#clients.clear();

@@ -1,5 +1,6 @@
 import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
@@ -50,6 +51,12 @@ export interface Agents {
   services(host: string): Promise<readonly ServiceFacts[]>;
   /** Has the host install this version and check this configuration. Touches no member, and is repeated to poll. */
   preflight?(host: string, inputs: SnapshotInputs): Promise<OperationFacts>;
+  /** Accesses a backup storage from the host. */
+  storage?(
+    host: string,
+    command: StorageCommand,
+    options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
+  ): Promise<StorageResult>;
   /** Something about a host, a member or an operation changed. */
   onChange(listener: (change: AgentChange) => void): () => void;
 }

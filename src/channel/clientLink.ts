@@ -222,6 +222,11 @@ export class ControlPlaneLink {
           : fences.pass(ask.fence, async () => handlers.operation(ask.id));
       case 'preflight':
         return handlers.preflight?.(ask.inputs);
+      case 'storage': {
+        const run = async (signal?: AbortSignal): Promise<unknown> =>
+          handlers.storage?.(ask.command, ask.timeoutMillis, signal);
+        return ask.fence === undefined ? run() : fences.pass(ask.fence, run);
+      }
       case 'observe':
         return handlers.observe(ask.serviceId);
       case 'services':

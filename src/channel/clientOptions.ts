@@ -1,7 +1,9 @@
 /** What an agent supplies to its side of the channel. */
+
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
+import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
@@ -21,6 +23,7 @@ export interface AgentHandlers {
   /** Resolves when the operation is journalled; it continues in the background. */
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;
+  storage?(command: StorageCommand, timeoutMillis: Millis, signal?: AbortSignal): Promise<StorageResult>;
   preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
   /** Renews and stores the certificate and trust bundle. */
   renewIdentity(): Promise<void>;

@@ -1,4 +1,5 @@
 /** Schemas of the facts that an agent reports. */
+
 import { z } from 'zod';
 import type {
   DatabaseFacts,
@@ -9,6 +10,7 @@ import type {
   ServiceFacts,
 } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome } from '../mongodb/plan/snapshot.ts';
+import { pbmFacts } from './pbm.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 
 const STATES = [
@@ -88,6 +90,7 @@ const member = object({
     usedBytes: number.exactOptional(),
   }).nullable(),
   newestRun: text.nullable().exactOptional(),
+  pbm: pbmFacts.exactOptional(),
   enforced: object({ authenticationModes: flag, resourceLimits: flag }).exactOptional(),
 });
 
@@ -102,6 +105,7 @@ const host = object({
   diskFreeBytes: number,
   fingerprint: text.nullable(),
   executables: z.record(text, list(text)),
+  backups: z.enum(['supported', 'simulated']).exactOptional(),
   installable: list(text).nullable().exactOptional(),
   labels: z.record(text, text),
   identity: object({ notAfter: number, issuer: text.nullable(), trust: text }).exactOptional(),

@@ -5,15 +5,18 @@
  * Either side sends `ask` and receives `reply` or `error` with the same id. Requests with an effect carry a fencing
  * token, and the agent rejects stale epochs. Secrets are revealed only by `encodeAsk` and `revealSnapshot`.
  */
+
 import { z } from 'zod';
 import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import type { StorageCommand } from '../mongodb/plan/backup/pbm.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../mongodb/plan/facts.ts';
 import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
+import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
 import {
   decode,
   flag,
@@ -89,6 +92,12 @@ export type AgentAsk =
   | { readonly method: 'startOperation'; readonly operation: HostOperation; readonly fence: Fence }
   | { readonly method: 'operation'; readonly id: string; readonly fence?: Fence }
   | { readonly method: 'preflight'; readonly inputs: SnapshotInputs }
+  | {
+      readonly method: 'storage';
+      readonly command: StorageCommand;
+      readonly timeoutMillis: Millis;
+      readonly fence?: Fence;
+    }
   | { readonly method: 'observe'; readonly serviceId: string }
   | { readonly method: 'services' }
   /** CA rotation: the agent must call `renew` for a new certificate and trust bundle. */
@@ -162,6 +171,9 @@ const command = union<MemberCommand>('kind', {
     invalidateCache: flag.exactOptional(),
     drop: list(object({ user: text, db: text })),
   }),
+  pbmGoal: object({ goal: pbmGoal }),
+  pbmStart: object({ requestId: text, job: pbmJob }),
+  pbmCancel: object({ requestId: text }),
   verifyLogin: object({ as: login }),
   rotateCertificates: object({ as: login, configVersion: number }),
   reconfig: object({ as: login, config, maxTimeMillis: number, force: z.literal(true).exactOptional() }),
@@ -234,6 +246,7 @@ const ask = union<AgentAsk, 'method'>('method', {
   startOperation: object({ operation, fence }),
   operation: object({ id: text, fence: fence.exactOptional() }),
   preflight: object({ inputs: snapshotInputs }),
+  storage: object({ command: storageCommand, timeoutMillis: number, fence: fence.exactOptional() }),
   observe: object({ serviceId: text }),
   services: object({}),
   renewIdentity: object({}),

@@ -1,4 +1,5 @@
 /** The control plane's side of the channel: caches agent reports and sends requests. */
+
 import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Server } from 'node:https';
@@ -10,6 +11,7 @@ import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
 import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
@@ -33,10 +35,12 @@ import {
   PING_INTERVAL,
   RESPONSE_GRACE,
 } from './limits.ts';
+import { storageResult } from './pbm.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
 import { AgentLink, type RenewedIdentity } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
+import { decode } from './wire.ts';
 
 /** A client whose certificate was issued by the control-plane CA. */
 export interface PeerIdentity {
@@ -170,6 +174,19 @@ class ChannelServer implements AgentServer {
 
   async preflight(host: string, inputs: SnapshotInputs): Promise<OperationFacts> {
     return readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
+  }
+
+  async storage(
+    host: string,
+    command: StorageCommand,
+    options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
+  ): Promise<StorageResult> {
+    const limits = { timeoutMillis: options.timeoutMillis + RESPONSE_GRACE, unanswered: 'later' } as const;
+    return decode(
+      storageResult,
+      await this.#ask(host, { method: 'storage', command, ...options }, limits),
+      'result',
+    );
   }
 
   observe(ref: MemberRef): Promise<MemberFacts> {

@@ -1,4 +1,5 @@
 /** `belay demo`: the whole path on one machine. Only the installed MongoDB binaries are kept. */
+
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -7,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { MongoClient } from 'mongodb';
 import { INSTALL_TIMEOUT, type Installer } from '../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
+import { pbmInstaller } from '../agent/install/pbm.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { formatDuration } from '../base/units.ts';
@@ -85,6 +87,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       agentListen: '127.0.0.1:0',
       binDir: options.simulate ? simulatedBuilds(scratch) : null,
       installer,
+      pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),
     });

@@ -1,8 +1,10 @@
-/** `belay install`: puts a MongoDB build into this machine's cache. It needs no control plane. */
+/** `belay install`: puts a MongoDB or PBM build into this machine's cache. It needs no control plane. */
+
 import path from 'node:path';
 import { openExecutables } from '../agent/executables.ts';
 import type { Installer } from '../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
+import { installPbm, pbmInstaller } from '../agent/install/pbm.ts';
 import { BelayError } from '../base/error.ts';
 import { chooseBuild, resolveVersion } from '../model/index.ts';
 import { EXIT, Exit } from './exit.ts';
@@ -12,13 +14,19 @@ import { terminalOf } from './output.ts';
 /** Prints progress on stderr and the directory of the executables on stdout. */
 export async function install(wanted: string, flags: InstallFlags, io: Io): Promise<void> {
   const terminal = terminalOf(io, true);
-  const parsed = resolveVersion(wanted);
-  if (parsed.kind === 'refused')
+  const parsed = wanted === 'pbm' ? null : resolveVersion(wanted);
+  if (parsed?.kind === 'refused')
     throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
-  const installer = mongodbInstaller(flags, io.env);
+  const installer = (parsed === null ? pbmInstaller : mongodbInstaller)(flags, io.env);
   const interrupted = io.interrupted();
   interrupted.addEventListener('abort', () => void installer.close());
   try {
+    if (parsed === null) {
+      const build = await installPbm(installer, terminal.err);
+      terminal.err(`PBM ${build.version} is installed`);
+      terminal.out(build.directory);
+      return;
+    }
     const version = parsed.kind === 'exact' ? wanted : await bestBuild(installer, wanted);
     const directory = await installer.install(version, terminal.err);
     terminal.err(`MongoDB ${version} is installed`);

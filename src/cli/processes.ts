@@ -1,7 +1,9 @@
 /** `belay server` and `belay agent`: the processes on their own. Logs go to stderr as JSON lines. */
+
 import os from 'node:os';
 import { runAgent } from '../agent/index.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
+import { pbmInstaller } from '../agent/install/pbm.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
@@ -69,6 +71,7 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
     ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
     ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
     installer: mongodbInstaller(options, process.env, options.data),
+    pbmInstaller: pbmInstaller(options, process.env, options.data),
     labels: labelsOf(options.label),
     log,
   });

@@ -1,4 +1,5 @@
 /** `belay up`: control plane and a local agent in one process. Databases it started go on when it stops (fail-static). */
+
 import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -7,6 +8,7 @@ import { openExecutables } from '../agent/executables.ts';
 import { type RunningAgent, runAgent } from '../agent/index.ts';
 import type { Installer } from '../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
+import { pbmInstaller } from '../agent/install/pbm.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { CATALOG } from '../model/index.ts';
@@ -55,6 +57,7 @@ export interface LocalOptions {
   readonly binDir: string | null;
   /** Null for the simulator. */
   readonly installer: Installer | null;
+  readonly pbmInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
   readonly maintenance?: ServerOptions['maintenance'];
@@ -90,6 +93,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
         : { joinToken: new Secret(invitation.token), caFingerprint: invitation.caFingerprint }),
       binDir: options.binDir,
       installer: options.installer,
+      pbmInstaller: options.pbmInstaller ?? null,
       labels: {},
       log,
     });
@@ -131,7 +135,7 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<Pick<LocalOptions, 'binDir' | 'installer'>> {
+): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator, as asked (a stand-in, not MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -154,7 +158,7 @@ async function chooseBinaries(
   terminal.err(
     `MongoDB executables   ${installed}${sources === '' ? '' : `; missing versions are installed from ${sources}`}`,
   );
-  return { binDir, installer };
+  return { binDir, installer, pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')) };
 }
 
 /** A real mongod would start as an empty member on a volume that the simulator wrote. */

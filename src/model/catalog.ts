@@ -27,7 +27,8 @@ export interface PreparationCommand {
 /** Distribution suffix of all package pins (A1.2). */
 export const PACKAGE_SUFFIX = '.noble';
 /** Percona Backup for MongoDB that all clusters use (A1.2). */
-export const PBM_PACKAGE_VERSION = `2.16.0-1${PACKAGE_SUFFIX}`;
+export const PBM_VERSION = '2.16.0';
+export const PBM_PACKAGE_VERSION = `${PBM_VERSION}-1${PACKAGE_SUFFIX}`;
 /** Set while installing packages and when running the executables (A1.4). */
 export const TELEMETRY_ENV: Readonly<Record<string, string>> = { PERCONA_TELEMETRY_DISABLE: '1' };
 /** When the package indexes behind the pins were read. */

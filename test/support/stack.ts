@@ -370,12 +370,24 @@ export class Stack {
 
   /** Ids of this stack's mongod and mongos processes, ascending. Version and configuration checks are left out. */
   mongods(): readonly number[] {
+    return this.#supervised('/mongod.conf');
+  }
+
+  pbmAgents(): readonly number[] {
+    return this.#supervised('/pbm-agent.yaml');
+  }
+
+  #supervised(config = ''): readonly number[] {
     return readdirSync('/proc')
       .filter((name) => /^\d+$/.test(name))
       .map(Number)
       .filter((pid) => {
         const command = commandOf(pid).join(' ');
-        return command.includes(`--config ${this.dir}/`) && !command.includes('--outputConfig');
+        return (
+          command.includes(`--config ${this.dir}/`) &&
+          command.includes(config) &&
+          !command.includes('--outputConfig')
+        );
       })
       .sort((a, b) => a - b);
   }
@@ -384,7 +396,7 @@ export class Stack {
     for (const child of this.#processes) child.kill('SIGKILL');
     await new Promise((resolve) => setTimeout(resolve, 50));
     for (let round = 0; round < 5; round++) {
-      const left = this.mongods();
+      const left = this.#supervised();
       if (left.length === 0) break;
       for (const pid of left) kill(pid);
       await new Promise((resolve) => setTimeout(resolve, 100));

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
 import type { ConfigMember, ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 
@@ -35,7 +35,7 @@ function at(replies: Replies, ownsPort = true) {
   const context = { snapshot, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {
-    run: (command: MemberCommand): Promise<CommandOutcome> => runCommand(context, command, options),
+    run: (command: DatabaseCommand): Promise<CommandOutcome> => runCommand(context, command, options),
     /** The commands that begin with this word. */
     said: (word: string): readonly Document[] => said.map((s) => s.command).filter((c) => word in c),
     all: said,
@@ -61,7 +61,7 @@ const config = (version: number, members: readonly ConfigMember[] = [row(0), row
 });
 
 describe('feature compatibility version', () => {
-  const raise: MemberCommand = { kind: 'setFcv', as, version: '7.0' };
+  const raise: DatabaseCommand = { kind: 'setFcv', as, version: '7.0' };
   const stored = (version: string, more: Document = {}): Document => ({
     featureCompatibilityVersion: { version, ...more },
   });
@@ -98,7 +98,7 @@ describe('feature compatibility version', () => {
 
 describe('reconfiguration', () => {
   const has = (stored: ReplSetConfig): Document => ({ config: stored });
-  const install = (wanted: ReplSetConfig, force = false): MemberCommand => ({
+  const install = (wanted: ReplSetConfig, force = false): DatabaseCommand => ({
     kind: 'reconfig',
     as,
     config: wanted,
@@ -156,7 +156,7 @@ describe('reconfiguration', () => {
 });
 
 describe('step-down', () => {
-  const stepDown: MemberCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
+  const stepDown: DatabaseCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
 
   test('S3 S13 an heir gets time to catch up, and nothing is forced', async () => {
     const member = at({});
@@ -178,7 +178,7 @@ describe('step-down', () => {
 
 test('A5.4 S10 what found no server was never sent: it is no unknown outcome, and passes', async () => {
   const away = new MongoServerSelectionError('no server', {} as never);
-  const stepDown: MemberCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
+  const stepDown: DatabaseCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
   for (const command of [stepDown, { kind: 'reconfig', as, config: config(3), maxTimeMillis: 1 }] as const)
     expect(
       await at({
@@ -199,7 +199,7 @@ describe('initiation', () => {
     here = `127.0.0.1:${(listener.address() as { port: number }).port}`;
   });
   afterAll(() => new Promise((resolve) => listener.close(resolve)));
-  const initiate = (...members: readonly ConfigMember[]): MemberCommand => ({
+  const initiate = (...members: readonly ConfigMember[]): DatabaseCommand => ({
     kind: 'initiate',
     config: config(1, members),
   });
@@ -251,7 +251,9 @@ describe('initiation', () => {
 });
 
 describe('users and roles', () => {
-  const reconcile = (change: Partial<Extract<MemberCommand, { kind: 'reconcileUsers' }>>): MemberCommand => ({
+  const reconcile = (
+    change: Partial<Extract<DatabaseCommand, { kind: 'reconcileUsers' }>>,
+  ): DatabaseCommand => ({
     kind: 'reconcileUsers',
     as,
     roles: [],
@@ -328,7 +330,7 @@ describe('users and roles', () => {
 });
 
 describe('through a router', () => {
-  const addShard: MemberCommand = { kind: 'addShard', as, shard: 'events-0/db0:27018,db1:27018' };
+  const addShard: DatabaseCommand = { kind: 'addShard', as, shard: 'events-0/db0:27018,db1:27018' };
 
   test('A5.3 S10 a set becomes a shard under its own name, once', async () => {
     const member = at({ listShards: { shards: [{ _id: 'events-1' }] } });

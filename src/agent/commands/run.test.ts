@@ -2,19 +2,19 @@ import { type Document, MongoNetworkError } from 'mongodb';
 import { expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 
 const as = { user: 'userAdmin', db: 'admin', password: secret('p') };
-const write: MemberCommand = {
+const write: DatabaseCommand = {
   kind: 'reconcileUsers',
   as,
   roles: [],
   users: [{ user: 'app', db: 'admin', password: secret('p'), roles: [] }],
   drop: [],
 };
-const look: MemberCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
+const look: DatabaseCommand = { kind: 'stepDown', as, forSeconds: 60, catchUpSeconds: 10 };
 
 /** Runs a command at a member that answers like this. */
 function at(answer: (command: Document) => Promise<Document>) {
@@ -24,7 +24,7 @@ function at(answer: (command: Document) => Promise<Document>) {
   const clients = { get: () => ({ db: () => ({ command: answer }) }), clear: () => cleared++ };
   const snapshot = { port: 1, tlsMode: 'disabled' } as MemberSnapshot;
   const context = { snapshot, clients: clients as unknown as ClientPool, ownsPort: () => true };
-  const run = (command: MemberCommand): Promise<CommandOutcome> =>
+  const run = (command: DatabaseCommand): Promise<CommandOutcome> =>
     runCommand(context, command, { timeoutMillis: 15_000, signal: abort.signal, clock });
   return { run, clock, abort, cleared: () => cleared };
 }

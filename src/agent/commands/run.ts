@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/snapshot.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { rotateCertificates } from './certificates.ts';
 import { type CommandContext, tryLogin } from './context.ts';
@@ -19,7 +19,7 @@ import { createFirstUser, reconcileUsers } from './users.ts';
  */
 export async function runCommand(
   context: Omit<CommandContext, 'signal'>,
-  command: MemberCommand,
+  command: DatabaseCommand,
   options: { readonly timeoutMillis: Millis; readonly signal: AbortSignal; readonly clock: Clock },
 ): Promise<CommandOutcome> {
   const { clock, timeoutMillis } = options;
@@ -43,7 +43,7 @@ export async function runCommand(
   }
 }
 
-async function attempt(context: CommandContext, command: MemberCommand): Promise<CommandOutcome> {
+async function attempt(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
   try {
     // S6: nothing is said to a stranger on the port, who could take it for anything.
     if (!context.ownsPort()) {
@@ -61,9 +61,9 @@ async function attempt(context: CommandContext, command: MemberCommand): Promise
   }
 }
 
-const writes = (command: MemberCommand): boolean => command.kind === 'reconcileUsers';
+const writes = (command: DatabaseCommand): boolean => command.kind === 'reconcileUsers';
 
-function dispatch(context: CommandContext, command: MemberCommand): Promise<CommandOutcome> {
+function dispatch(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
   switch (command.kind) {
     case 'initiate':
       return initiate(context, command.config);

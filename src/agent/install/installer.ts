@@ -54,6 +54,16 @@ export class Installer {
     await this.#probing;
   }
 
+  /** The versions of the first source that offers any. Later sources are not contacted. */
+  async firstOffer(): Promise<readonly string[]> {
+    for (const source of this.sources) {
+      await this.#probe(source);
+      const versions = this.#offers.get(source)?.versions ?? [];
+      if (versions.length > 0) return versions;
+    }
+    return [];
+  }
+
   async #probe(source: Source): Promise<void> {
     if ((this.#offers.get(source)?.expires ?? 0) > Date.now()) return;
     try {

@@ -1,9 +1,7 @@
 /** The installer for MongoDB, configured from flags and the environment. */
 import { execFile } from 'node:child_process';
-import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { BelayError } from '../../base/error.ts';
 import { MINUTE } from '../../base/units.ts';
 import { resolveVersion } from '../../model/index.ts';
 import { PRODUCTS, VERSION_LINE } from '../executables.ts';
@@ -11,16 +9,11 @@ import { processEnvironment } from '../launch.ts';
 import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
 import { Installer } from './installer.ts';
-import { archiveSource, mirrorSource } from './mirror.ts';
-import type { Software, Source } from './source.ts';
+import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
+import type { Software } from './source.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
-export interface InstallFlags {
-  readonly installSources?: string;
-  readonly installMirror?: string;
-  /** Replaces all other sources. */
-  readonly archive?: string;
-}
+export type { InstallFlags };
 
 export const MONGODB: Software = {
   name: 'MongoDB',
@@ -53,41 +46,13 @@ const versionOf = (file: string): string | undefined =>
 
 /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
 export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
-  const cache = resolve(
-    env['BELAY_INSTALL_DIR'] ||
-      join(env['XDG_CACHE_HOME'] || join(env['HOME'] || home(), '.cache'), 'belay', 'mongodb'),
-  );
+  const cache = resolve(env['BELAY_INSTALL_DIR'] || join(cacheDirectory(env), 'mongodb'));
   const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'mongodb')])])];
-  return new Installer(MONGODB, directories, sourcesOf(flags, env, directories.find(isWritable) ?? cache));
-}
-
-function home(): string {
-  try {
-    return userInfo().homedir;
-  } catch {
-    // A container may run as a user without a passwd entry.
-    return '/nonexistent';
-  }
-}
-
-function sourcesOf(flags: InstallFlags, env: NodeJS.ProcessEnv, directory: string): readonly Source[] {
-  if (flags.archive !== undefined) return [archiveSource(flags.archive, versionOf)];
-  const list = (flags.installSources ?? (env['BELAY_INSTALL_SOURCES'] || 'mirror,conda,vendor')).trim();
-  if (list === 'none') return [];
-  const mirror = flags.installMirror ?? env['BELAY_INSTALL_MIRROR'];
-  if (list === 'mirror' && !mirror)
-    throw new BelayError('Usage', 'the only install source is a mirror, but none is configured', {
-      retry: 'never',
-      fix: 'set --install-mirror or BELAY_INSTALL_MIRROR',
-    });
-  return [...new Set(list.split(',').map((name) => name.trim()))].flatMap((name) => {
-    if (name === 'mirror') return mirror ? mirrorSource(mirror, versionOf) : [];
-    if (name === 'conda') return condaSource('mongodb', env, join(directory, '.conda'));
-    if (name === 'vendor')
-      return [perconaSource(), communitySource({ cachePath: join(directory, '.releases.json.gz') })];
-    throw new BelayError('Usage', `"${name}" is not an install source`, {
-      retry: 'never',
-      fix: 'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda and vendor, or to none',
-    });
+  const directory = directories.find(isWritable) ?? cache;
+  const sources = chooseSources(flags, env, versionOf, {
+    conda: [condaSource('mongodb', env, join(directory, '.conda'))],
+    vendor: [perconaSource(), communitySource({ cachePath: join(directory, '.releases.json.gz') })],
+    go: [],
   });
+  return new Installer(MONGODB, directories, sources);
 }

@@ -2,7 +2,9 @@
  * Raw facts: what agents and platforms report about the world, before anyone judges it. Agents produce them, the channel
  * carries them unchanged, `interpret` turns them into `Observed`. No secret may ever be in here (S8).
  */
+
 import type { Bytes, Millis } from '../../base/units.ts';
+import type { PbmFacts } from './backup/pbm.ts';
 
 /** The one process an agent supervises for a service. */
 export type ProcessFacts =
@@ -161,6 +163,7 @@ export interface MemberFacts {
    * an agent that cannot tell, for which nothing is proven (S7).
    */
   readonly newestRun?: string | null;
+  readonly pbm?: PbmFacts;
 }
 
 /** What binds a service or a volume to a member of ours (A4.3). `proof` is an HMAC by the cluster's owner key over the rest; not a secret. */
@@ -205,6 +208,8 @@ export interface HostFacts {
   readonly executables: Readonly<Record<string, readonly string[]>>;
   /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
   readonly installable?: readonly string[] | null;
+  /** Absent for older agents, which know no PBM or storage commands. */
+  readonly backups?: 'supported' | 'simulated';
   readonly labels: Readonly<Record<string, string>>;
   /** The agent's own certificate and whom it trusts; absent: an agent that cannot tell (S12). */
   readonly identity?: HostIdentity;

@@ -2,9 +2,11 @@
  * What an agent is given for one member: everything it needs to run it alone, for ever, when nobody answers (fail-static).
  * Secrets are `Secret` values here; the channel and the agent's 0600 cache are the only places that reveal them.
  */
+
 import type { Secret } from '../../base/secret.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { TlsMode } from '../../model/index.ts';
+import type { PbmCommand } from './backup/pbm.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { MemberRole } from './types.ts';
 
@@ -70,7 +72,7 @@ export interface ManagedRole {
 }
 
 /** What an agent can be asked to do with its member's database, over loopback with the official driver. All are idempotent. */
-export type MemberCommand =
+export type DatabaseCommand =
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
   | { readonly kind: 'createFirstUser'; readonly user: ManagedUser }
   | {
@@ -124,6 +126,8 @@ export type MemberCommand =
       readonly forSeconds: number;
       readonly catchUpSeconds: number;
     };
+
+export type MemberCommand = DatabaseCommand | PbmCommand;
 
 /** A command's answer. `unknown`: it was sent and no answer came; observe. */
 export type CommandOutcome =

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
+import { pbmInstaller } from '../../../src/agent/install/pbm.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
 import { findByConfig } from '../../../src/agent/procfs.ts';
 import { asBelayError } from '../../../src/base/error.ts';
@@ -102,6 +103,7 @@ export async function openBench(
       joinToken: secret('belay_join_x'),
       caFingerprint: caFingerprint(ca.caPem),
       binDir: options.binDir ?? BIN_DIR,
+      pbmInstaller: pbmInstaller({ installSources: 'none' }, process.env),
       log: options.log ?? quiet,
     });
   const bench: Bench = {

@@ -36,7 +36,10 @@ export type PbmStorage =
       readonly insecureSkipTLSVerify?: boolean;
       readonly caPem?: string;
       /** Absent: the identity of the host. */
-      readonly credentials?: { readonly accessKeyId: Secret<string>; readonly secretAccessKey: Secret<string> };
+      readonly credentials?: {
+        readonly accessKeyId: Secret<string>;
+        readonly secretAccessKey: Secret<string>;
+      };
       readonly serverSideEncryption?: { readonly algorithm: string; readonly kmsKeyId?: string };
     };
 
@@ -46,7 +49,11 @@ export type PbmJob =
       /** Replaces PBM's config. If the storage changes, or with `resync`, it ends when the resync has ended. */
       readonly kind: 'configure';
       readonly storage: PbmStorage;
-      readonly pitr: { readonly enabled: boolean; readonly oplogSpanMin?: number; readonly compression?: string };
+      readonly pitr: {
+        readonly enabled: boolean;
+        readonly oplogSpanMin?: number;
+        readonly compression?: string;
+      };
       readonly resync?: boolean;
     }
   /** Turning it off ends when oplog slicing has stopped. */
@@ -135,7 +142,11 @@ export interface PbmInventory {
     readonly error?: string;
   }[];
   /** Holders of PBM's locks, except oplog slicing. `stale`: the heartbeat is over 30 s old, and the lock blocks nothing. */
-  readonly operations: readonly { readonly type: string; readonly replicaSet: string; readonly stale: boolean }[];
+  readonly operations: readonly {
+    readonly type: string;
+    readonly replicaSet: string;
+    readonly stale: boolean;
+  }[];
   /** Newest first, whatever their replica set names. */
   readonly backups: readonly PbmBackup[];
   readonly pitr: {
@@ -207,3 +218,6 @@ export function storageLocation(
   const { endpointUrl, bucket, prefix } = storage;
   return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : 's3:/', bucket, prefix].filter(Boolean).join('/');
 }
+
+export const isPbmCommand = (command: { readonly kind: string }): command is PbmCommand =>
+  command.kind.startsWith('pbm');

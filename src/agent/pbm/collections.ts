@@ -1,0 +1,240 @@
+/**
+ * PBM's control collections on the primary. Reading them needs no process per poll, shows the heartbeats that the CLI
+ * hides, and works with the keyfile while a restore replaces the users.
+ */
+import type { Document, FindOptions, MongoClient, ObjectId, Timestamp } from 'mongodb';
+import { secret } from '../../base/secret.ts';
+import { SECOND } from '../../base/units.ts';
+import {
+  type PbmBackup,
+  type PbmInventory,
+  type PbmStorage,
+  storageLocation,
+} from '../../mongodb/plan/backup/pbm.ts';
+import { backupMetadata, backupOf, type Chunk, isStale, mergeChunks, rangesOf } from './metadata.ts';
+import type { Redactor } from './redact.ts';
+
+const BOUNDED = { timeoutMS: 10 * SECOND };
+const NEWEST = { sort: { $natural: -1 } } as const;
+const MAX_BACKUPS = 5_000;
+/** pbmLog has no index, so only its end is searched. */
+const LOG_WINDOW = 5_000;
+const ERRORS = { s: { $lte: 1 } };
+
+export interface SentCommand {
+  readonly _id: ObjectId;
+  readonly cmd: string;
+  readonly ts: number;
+  readonly backup?: { readonly name: string };
+  readonly restore?: { readonly name: string; readonly backupName: string };
+}
+
+interface Lock {
+  readonly type: string;
+  readonly replset: string;
+  readonly opid: string;
+  readonly hb: Timestamp;
+  readonly stale: boolean;
+}
+
+interface Config {
+  readonly name?: string;
+  readonly profile?: boolean;
+  readonly epoch?: Timestamp;
+  readonly pitr?: { readonly enabled?: boolean };
+  readonly storage?: {
+    readonly filesystem?: { readonly path: string };
+    readonly s3?: { readonly bucket: string; readonly credentials?: Readonly<Record<string, string>> };
+  };
+}
+
+type Node = PbmInventory['nodes'][number] & { readonly alive: boolean; readonly primary: boolean };
+
+function locationOf(config: Config | undefined): string | null {
+  const storage = config?.storage?.s3 ?? config?.storage?.filesystem;
+  return storage ? storageLocation(storage) : null;
+}
+
+export class PbmCollections {
+  readonly #primary: () => MongoClient;
+  readonly #redactor: Redactor;
+  #chunks: { readonly key: string; readonly merged: readonly Chunk[] } | null = null;
+
+  constructor(primary: () => MongoClient, redactor: Redactor) {
+    this.#primary = primary;
+    this.#redactor = redactor;
+  }
+
+  #find<T extends Document>(
+    name: string,
+    filter: Document = {},
+    options: FindOptions = {},
+    db = 'admin',
+  ): Promise<T[]> {
+    return this.#primary()
+      .db(db)
+      .collection(name)
+      .find<T>(filter, { ...BOUNDED, ...options })
+      .toArray();
+  }
+
+  /** The cluster time in seconds. */
+  async #now(): Promise<number> {
+    const hello = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
+    if (!hello['isWritablePrimary']) throw new Error('the replica set has no primary');
+    return hello['lastWrite'].opTime.ts.t;
+  }
+
+  async #configs(): Promise<readonly Config[]> {
+    const configs = await this.#find<Config>('pbmConfig');
+    for (const { storage } of configs)
+      this.#redactor.add(Object.values(storage?.s3?.credentials ?? {}).map(secret));
+    return configs;
+  }
+
+  /** Whether this is the main storage already, with the same keys. */
+  async usesStorage(storage: PbmStorage): Promise<boolean> {
+    const main = (await this.#configs()).find(({ profile }) => !profile);
+    const stored = main?.storage?.s3?.credentials;
+    const wanted = storage.type === 's3' ? storage.credentials : undefined;
+    return (
+      locationOf(main) === storageLocation(storage) &&
+      (stored?.['access-key-id'] || undefined) === wanted?.accessKeyId.reveal() &&
+      (stored?.['secret-access-key'] || undefined) === wanted?.secretAccessKey.reveal()
+    );
+  }
+
+  async hasProfile(name: string): Promise<boolean> {
+    return (await this.#configs()).some((config) => config.profile && config.name === name);
+  }
+
+  /** The replica set names of the shards. */
+  async shards(): Promise<readonly string[]> {
+    const shards = await this.#find<{ host: string }>('shards', {}, {}, 'config');
+    return shards.map(({ host }) => host.replace(/\/.*/, ''));
+  }
+
+  async nodes(): Promise<readonly Node[]> {
+    const now = await this.#now();
+    return (await this.#find('pbmAgents', {}, { sort: { rs: 1, n: 1 } })).map(
+      ({ rs, n, s, hb, pbms, nodes, stors }) => {
+        const alive = !isStale(hb, now);
+        const failing = [pbms, nodes, stors].filter((part) => !part?.ok);
+        const ok = alive && failing.length === 0;
+        const error = alive ? failing.map((part) => part?.e).join('; ') : 'pbm-agent sends no heartbeat';
+        return {
+          replicaSet: String(rs),
+          host: String(n),
+          alive,
+          primary: s === 1,
+          ok,
+          ...(ok ? {} : { error: this.#redactor.message(error) }),
+        };
+      },
+    );
+  }
+
+  async locks(): Promise<readonly Lock[]> {
+    const now = await this.#now();
+    const locks = [...(await this.#find<Lock>('pbmLock')), ...(await this.#find<Lock>('pbmLockOp'))];
+    return locks.map((lock) => ({ ...lock, stale: isStale(lock.hb, now) }));
+  }
+
+  /** The latest commands after the one with this id, oldest first. */
+  async commands(after = ''): Promise<readonly SentCommand[]> {
+    const commands = (await this.#find<SentCommand>('pbmCmd', {}, { ...NEWEST, limit: 100 })).reverse();
+    return commands.slice(commands.findIndex(({ _id }) => String(_id) === after) + 1);
+  }
+
+  /** Whether a pbm-agent has ever held a lock for this operation. */
+  async wasAcquired(opid: string): Promise<boolean> {
+    return (await this.#find('pbmOpLog', { opid }, { limit: 1 })).length > 0;
+  }
+
+  async lastLog(filter: Document): Promise<string | null> {
+    const [entry] = await this.#primary()
+      .db('admin')
+      .collection('pbmLog')
+      .aggregate([{ $limit: LOG_WINDOW }, { $match: filter }, { $limit: 1 }], {
+        ...BOUNDED,
+        hint: NEWEST.sort,
+      })
+      .toArray();
+    return entry ? this.#redactor.message(String(entry['msg'])) : null;
+  }
+
+  lastError(opid: string): Promise<string | null> {
+    return this.lastLog({ opid, ...ERRORS });
+  }
+
+  async progress(
+    kind: 'backup' | 'restore',
+    opid: string,
+  ): Promise<{ status: string; error?: string } | undefined> {
+    const name = kind === 'backup' ? 'pbmBackups' : 'pbmRestores';
+    return (await this.#find<{ status: string }>(name, { opid }, { projection: { status: 1, error: 1 } }))[0];
+  }
+
+  async backups(filter: { readonly name?: string } = {}): Promise<readonly PbmBackup[]> {
+    const now = await this.#now();
+    const projection = { conditions: 0, n: 0, 'store.s3': 0, 'replsets.conditions': 0, 'replsets.files': 0 };
+    const found = await this.#find('pbmBackups', filter, {
+      projection,
+      sort: { start_ts: -1 },
+      limit: MAX_BACKUPS,
+    });
+    return found.map((meta) => backupOf(backupMetadata.parse(meta), now, this.#redactor));
+  }
+
+  /** PBM refuses to delete a backup whose agent died, because its record still says that it is running. */
+  async markFailed(name: string): Promise<void> {
+    await this.#primary()
+      .db('admin')
+      .collection('pbmBackups')
+      .updateOne(
+        { name, status: { $ne: 'done' } },
+        { $set: { status: 'error' } },
+        { ...BOUNDED, writeConcern: { w: 'majority' } },
+      );
+  }
+
+  /** There may be many thousands of chunks, so they are read only after a change. */
+  async #mergedChunks(): Promise<readonly Chunk[]> {
+    const count = await this.#primary()
+      .db('admin')
+      .collection('pbmPITRChunks')
+      .estimatedDocumentCount(BOUNDED);
+    const [last] = await this.#find('pbmPITRChunks', {}, { ...NEWEST, limit: 1 });
+    const key = `${count} ${last?.['_id']}`;
+    if (this.#chunks?.key !== key) {
+      const projection = { _id: 0, rs: 1, start_ts: 1, end_ts: 1 };
+      this.#chunks = {
+        key,
+        merged: mergeChunks(await this.#find<Chunk>('pbmPITRChunks', {}, { projection })),
+      };
+    }
+    return this.#chunks.merged;
+  }
+
+  async inventory(): Promise<PbmInventory> {
+    const configs = await this.#configs();
+    const main = configs.find(({ profile }) => !profile);
+    const backups = await this.backups();
+    const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
+    const ranges = rangesOf(await this.#mergedChunks(), base);
+    const locks = await this.locks();
+    const enabled = main?.pitr?.enabled === true;
+    const running = locks.some(({ type, stale }) => type === 'pitr' && !stale);
+    const error = enabled && !running ? await this.lastLog({ e: 'pitr', ep: main.epoch, ...ERRORS }) : null;
+    return {
+      storage: locationOf(main),
+      profiles: configs.flatMap(({ profile, name }) => (profile && name ? name : [])),
+      nodes: (await this.nodes()).map(({ alive: _alive, primary: _primary, ...node }) => node),
+      operations: locks
+        .filter(({ type }) => type !== 'pitr')
+        .map(({ type, replset, stale }) => ({ type: String(type), replicaSet: String(replset), stale })),
+      backups,
+      pitr: { enabled, running, ...(error === null ? {} : { error }), ranges },
+    };
+  }
+}

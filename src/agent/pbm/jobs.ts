@@ -1,0 +1,97 @@
+/** PBM jobs that are safe to repeat after an interruption. */
+import { mkdir } from 'node:fs/promises';
+import { MINUTE } from '../../base/units.ts';
+import type { PbmJob, PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import { pbmTime, storageConfig, type TransferJob } from './cli.ts';
+import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
+
+const RESYNC = ['config', '--force-resync'];
+
+export async function runRepeatable(
+  context: JobContext,
+  job: Exclude<PbmJob, TransferJob>,
+): Promise<unknown> {
+  switch (job.kind) {
+    case 'configure':
+      return configure(context, job);
+    case 'setPitr':
+      await send(context, ['config', `--set=pitr.enabled=${job.enabled}`]);
+      return job.enabled || slicingStopped(context);
+    case 'addProfile':
+      await removeProfile(context, job.name);
+      await send(context, ['profile', 'add', job.name], { storage: await prepare(job.storage) });
+      return send(context, ['profile', 'sync', job.name]);
+    case 'removeProfile':
+      return removeProfile(context, job.name);
+    case 'resync':
+      return send(context, job.profile === undefined ? RESYNC : ['profile', 'sync', job.profile]);
+    case 'deleteBackup':
+      return deleteBackup(context, job.name);
+    case 'deletePitr':
+      return send(context, [
+        'delete-pitr',
+        '--yes',
+        job.olderThan === undefined ? '--all' : `--older-than=${pbmTime(job.olderThan)}`,
+      ]);
+  }
+}
+
+async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'configure' }>): Promise<void> {
+  const unchanged = await context.collections.usesStorage(job.storage);
+  const { enabled, oplogSpanMin, compression } = job.pitr;
+  const config = { storage: await prepare(job.storage), pitr: { enabled, oplogSpanMin, compression } };
+  const resynced = await send(context, ['config', '--file'], config);
+  // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
+  if (!resynced && (job.resync || context.retry || !unchanged)) await send(context, RESYNC);
+}
+
+/** PBM writes world-readable files, so a new directory is made private. */
+async function prepare(storage: PbmStorage): Promise<object> {
+  if (storage.type === 'filesystem') await mkdir(storage.path, { recursive: true, mode: 0o700 });
+  return storageConfig(storage);
+}
+
+async function removeProfile(context: JobContext, name: string): Promise<void> {
+  if (await context.collections.hasProfile(name)) await send(context, ['profile', 'remove', name]);
+}
+
+async function deleteBackup(context: JobContext, name: string): Promise<void> {
+  const { collections } = context;
+  const [backup] = await collections.backups({ name });
+  if (backup === undefined) return;
+  if (backup.state === 'failed') await collections.markFailed(name);
+  await send(context, ['delete-backup', '--yes', name]);
+  if ((await collections.backups({ name })).length > 0) throw new Error(`PBM did not delete backup ${name}`);
+}
+
+const slicingStopped = (context: JobContext): Promise<null> =>
+  poll(context, async () =>
+    (await context.collections.locks()).some(({ type, stale }) => type === 'pitr' && !stale)
+      ? { waiting: 'oplog slicing has not stopped', limit: 2 * MINUTE }
+      : { value: null },
+  );
+
+/** Runs pbm and waits for the commands it queued; returns whether there were any. `--wait` can return before they start. */
+async function send(context: JobContext, args: readonly string[], file?: object): Promise<boolean> {
+  const { collections } = context;
+  const after = await markSending(context);
+  await context.process.cli(args, file);
+  const commands = await collections.commands(after);
+  for (const { _id, cmd } of commands) {
+    const opid = String(_id);
+    const error = await poll(context, async () => {
+      const acquired = await collections.wasAcquired(opid);
+      const lock = (await collections.locks()).find((held) => held.opid === opid);
+      if (lock?.stale) return { waiting: `pbm-agent stopped responding during ${cmd}`, limit: STALE_TIMEOUT };
+      if (lock) return { waiting: `${cmd} is running` };
+      const logged = await collections.lastError(opid);
+      if (!acquired) return { waiting: logged ?? `no pbm-agent has started ${cmd}`, limit: PICKUP_TIMEOUT };
+      // A resync logs an error for a damaged backup and still succeeds.
+      return {
+        value: logged !== null && (await collections.lastLog({ opid, msg: 'succeed' })) ? null : logged,
+      };
+    });
+    if (error !== null) throw new Error(error);
+  }
+  return commands.length > 0;
+}

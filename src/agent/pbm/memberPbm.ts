@@ -1,0 +1,94 @@
+/** A member's cached PBM goal and its PBM commands. A member that never had a goal has no files, timers or facts. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { asBelayError } from '../../base/error.ts';
+import { pbmGoal } from '../../channel/pbm.ts';
+import { decode, reveal } from '../../channel/wire.ts';
+import type { PbmCommand, PbmFacts, PbmGoal } from '../../mongodb/plan/backup/pbm.ts';
+import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
+import { done } from '../commands/context.ts';
+import { makeFolder, PRIVATE, readJson, writeJson } from '../files.ts';
+import { Sidecar, type SidecarOptions } from './sidecar.ts';
+
+interface Options extends SidecarOptions {
+  /** A physical restore has ended, so mongod may start. */
+  readonly released: () => void;
+}
+
+const refuse = (codeName: string, message: string): CommandOutcome => ({
+  kind: 'refused',
+  code: null,
+  codeName,
+  message,
+  class: 'transient',
+});
+
+export class MemberPbm {
+  readonly #options: Options;
+  readonly #path: string;
+  #goal: PbmGoal | null = null;
+  #sidecar: Sidecar | null = null;
+  #closed = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#path = join(options.directory, 'goal.json');
+  }
+
+  /** Damaged PBM files do not keep mongod from starting. */
+  open(): void {
+    if (!existsSync(this.#path)) return;
+    try {
+      this.#follow(decode(pbmGoal, readJson(this.#path), 'goal'));
+    } catch (error) {
+      this.#options.log.error('cannot load the PBM state', {
+        directory: this.#options.directory,
+        error: asBelayError(error).message,
+      });
+    }
+  }
+
+  get facts(): { readonly pbm?: PbmFacts } {
+    return this.#sidecar === null ? {} : { pbm: this.#sidecar.facts };
+  }
+
+  get ownsMongod(): boolean {
+    return this.#goal?.physicalRestore === true;
+  }
+
+  run(command: PbmCommand): CommandOutcome {
+    if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
+    if (command.kind === 'pbmGoal') {
+      const { goal } = command;
+      if (this.#goal !== null && goal.version < this.#goal.version)
+        return refuse('StalePbmGoal', `PBM goal ${goal.version} is older than ${this.#goal.version}`);
+      makeFolder(this.#options.directory);
+      writeJson(this.#path, reveal(goal), PRIVATE);
+      this.#follow(goal);
+    } else if (this.#sidecar && command.kind === 'pbmCancel') this.#sidecar.queue.cancel(command.requestId);
+    else if (this.#sidecar && command.kind === 'pbmStart' && this.#goal?.run)
+      this.#sidecar.queue.add(command.requestId, command.job);
+    else return refuse('PbmNotEnabled', 'PBM is not enabled on this member');
+    this.#sidecar?.wake();
+    this.#options.changed();
+    return done();
+  }
+
+  #follow(goal: PbmGoal): void {
+    const owned = this.ownsMongod;
+    this.#goal = goal;
+    if (owned && !this.ownsMongod) this.#options.released();
+    this.#sidecar ??= new Sidecar(this.#options, goal);
+    this.#sidecar.setGoal(goal);
+  }
+
+  async stop(): Promise<void> {
+    this.#closed = true;
+    await this.#sidecar?.stop();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#sidecar?.close();
+  }
+}

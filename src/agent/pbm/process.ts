@@ -1,0 +1,230 @@
+/** One member's pbm-agent process, and the CLI with the same connection settings. The process outlives the agent. */
+import { createHash } from 'node:crypto';
+import { appendFileSync, renameSync, statSync, truncateSync } from 'node:fs';
+import { basename, delimiter, dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { asBelayError } from '../../base/error.ts';
+import { MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { PbmFacts } from '../../mongodb/plan/backup/pbm.ts';
+import type { Login } from '../../mongodb/plan/snapshot.ts';
+import { backoff } from '../../mongodb/plan/state.ts';
+import { derivedWrite, PRIVATE, readJson, readTail, readText, removeQuietly, writeJson } from '../files.ts';
+import type { PbmBuild } from '../install/pbm.ts';
+import { launch, signal } from '../launch.ts';
+import type { Endpoint } from '../mongo.ts';
+import { findByConfig, identify, isAlive, type ProcessIdentity } from '../procfs.ts';
+import { runPbm } from './cli.ts';
+import type { Redactor } from './redact.ts';
+
+const STOP_TIMEOUT: Millis = 5 * SECOND;
+const START_TIMEOUT: Millis = 2 * MINUTE;
+const RESTART_CAP: Millis = 10 * SECOND;
+const MAX_LOG = 16 * MIB;
+/** pbm-agent ignores the commands queued before it prints this. */
+const LISTENING = 'listening for the commands';
+/** The host's cloud identity and proxy. PBM fails with AWS_CA_BUNDLE set. */
+const INHERITED = /^(AWS_(?!CA_BUNDLE)\w+|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY)$/i;
+
+/** A change restarts pbm-agent, which reads all of these once. */
+interface Settings {
+  readonly endpoint: Endpoint;
+  readonly login: Login;
+  readonly storageCaPem: string;
+  readonly mongodVersion: string;
+}
+
+interface Run {
+  readonly hash: string;
+  readonly build: PbmBuild;
+  readonly since: Millis;
+  readonly listening: boolean;
+}
+
+export interface PbmProcessOptions {
+  readonly directory: string;
+  readonly install: (progress: (message: string) => void) => Promise<PbmBuild>;
+  /** The path of mongod, which a physical restore runs. */
+  readonly mongod: () => Promise<string>;
+}
+
+export class PbmProcess {
+  status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
+  readonly #options: PbmProcessOptions;
+  readonly #redactor: Redactor;
+  readonly #signal: AbortSignal;
+  #process: ProcessIdentity | null;
+  #run: Run | null;
+  #installed: PbmBuild | null = null;
+  #installing = false;
+  #failures = 0;
+  #retryAt: Millis = 0;
+
+  constructor(options: PbmProcessOptions, redactor: Redactor, closed: AbortSignal) {
+    this.#options = options;
+    this.#redactor = redactor;
+    this.#signal = closed;
+    const config = this.#path('pbm-agent.yaml');
+    this.#process = findByConfig(new Set([config])).get(config) ?? null;
+    this.#run = readJson(this.#path('run.json')) as Run | null;
+  }
+
+  #path(name: string): string {
+    return join(this.#options.directory, name);
+  }
+
+  get version(): string | null {
+    return this.#run?.build.version ?? null;
+  }
+
+  get ready(): boolean {
+    return this.status.agent === 'running' && this.#process !== null && isAlive(this.#process);
+  }
+
+  /** Notices an exit or the end of startup, and moves new output to the log. */
+  observe(): void {
+    if (this.#process === null) return;
+    if (!isAlive(this.#process)) {
+      this.#process = null;
+      const last = this.#drain().trim().split('\n').at(-1) ?? '';
+      const reason = /Exit: (.*)/.exec(last)?.[1] ?? `see ${this.#path('pbm-agent.log')}`;
+      this.fail(`pbm-agent exited: ${reason}`);
+    } else if (this.#run === null || this.#run.listening) this.#drain();
+    else if (readText(this.#path('output'))?.includes(LISTENING)) {
+      this.#failures = 0;
+      this.#record({ ...this.#run, listening: true });
+    } else if (Date.now() - this.#run.since > START_TIMEOUT) signal(this.#process.pid, 'SIGKILL');
+  }
+
+  /** Takes one step towards a listening pbm-agent with these settings. */
+  async converge(settings: Settings): Promise<void> {
+    const hash = createHash('sha256')
+      .update(JSON.stringify([settings, settings.login.password.reveal()]))
+      .digest('hex');
+    if (this.#process !== null && this.#run?.hash === hash) {
+      if (this.#run.listening) this.status = { agent: 'running', message: '' };
+      return;
+    }
+    if (this.#process !== null) {
+      this.status = { agent: 'starting', message: '' };
+      await this.stop();
+    }
+    if (Date.now() < this.#retryAt) return;
+    if (this.#installed === null) this.#install();
+    else await this.#start(settings, hash, this.#installed);
+  }
+
+  fail(message: string, cap: Millis = RESTART_CAP): void {
+    this.status = { agent: 'failed', message: this.#redactor.message(message) };
+    this.#retryAt = Date.now() + backoff(++this.#failures, SECOND, cap);
+  }
+
+  #install(): void {
+    if (this.#installing) return;
+    this.#installing = true;
+    this.#options
+      .install((message) => {
+        this.status = { agent: 'installing', message };
+      })
+      .then((build) => {
+        this.#installed = build;
+      })
+      .catch((error: unknown) => {
+        const { message, fix } = asBelayError(error);
+        this.fail(fix ? `${message}; ${fix}` : message, 5 * MINUTE);
+      })
+      .finally(() => {
+        this.#installing = false;
+      });
+  }
+
+  async #start({ endpoint, login, storageCaPem }: Settings, hash: string, build: PbmBuild): Promise<void> {
+    // Each start looks for the executable again, since it may have been upgraded or removed.
+    this.#installed = null;
+    const PATH = [dirname(await this.#options.mongod()), process.env['PATH']].filter(Boolean).join(delimiter);
+    this.#signal.throwIfAborted();
+    const [user, password, db, ca] = [
+      login.user,
+      login.password.reveal(),
+      login.db,
+      this.#path('ca.pem'),
+    ].map(encodeURIComponent);
+    const tls = endpoint.caPem === null ? '' : `&tls=true&tlsCAFile=${ca}`;
+    const uri = `mongodb://${user}:${password}@127.0.0.1:${endpoint.port}/?authSource=${db}${tls}`;
+    derivedWrite(this.#path('ca.pem'), endpoint.caPem ?? '');
+    derivedWrite(this.#path('storage-ca.pem'), storageCaPem);
+    writeJson(this.#path('pbm-agent.yaml'), { 'mongodb-uri': uri }, PRIVATE, 'file');
+    this.#record({ hash, build, since: Date.now(), listening: false });
+    const child = launch({
+      executable: join(build.directory, 'pbm-agent'),
+      args: ['--config', this.#path('pbm-agent.yaml')],
+      output: this.#path('output'),
+      environment: { ...this.#environment(), PATH },
+      limits: { memoryBytes: null, cpus: null },
+      unit: `belay-pbm-${basename(dirname(this.#options.directory))}`,
+    });
+    child.once('error', (error) => this.fail(`cannot start pbm-agent: ${error.message}`));
+    if (child.pid === undefined) return;
+    this.#process = identify(child.pid) ?? { pid: child.pid, startTicks: '', bootId: '' };
+    if (this.status.agent !== 'failed') this.status = { agent: 'starting', message: '' };
+  }
+
+  #record(run: Run): void {
+    writeJson(this.#path('run.json'), run, PRIVATE, 'nothing');
+    this.#run = run;
+  }
+
+  #environment(): Record<string, string> {
+    const inherited = Object.entries(process.env).filter(([name]) => INHERITED.test(name)) as [
+      string,
+      string,
+    ][];
+    const ca = this.#path('storage-ca.pem');
+    // Go reads the system's certificate directories in addition to this file.
+    return { ...Object.fromEntries(inherited), ...(readText(ca) ? { SSL_CERT_FILE: ca } : {}) };
+  }
+
+  /** A pipe would break when the agent stops, so raw output passes through a private file. */
+  #drain(): string {
+    const text = this.#redactor.text(readTail(this.#path('output'), MIB));
+    if (text === '') return text;
+    const log = this.#path('pbm-agent.log');
+    try {
+      truncateSync(this.#path('output'));
+      appendFileSync(log, text, { mode: PRIVATE });
+      if (statSync(log).size > MAX_LOG) renameSync(log, `${log}.1`);
+    } catch {
+      // A full disk must not stop supervision.
+    }
+    return text;
+  }
+
+  async build(): Promise<PbmBuild> {
+    return this.#run?.build ?? this.#options.install(() => {});
+  }
+
+  /** `file` is written to a private file whose path becomes the last argument. */
+  async cli(args: readonly string[], file?: object): Promise<string> {
+    const path = this.#path('input.yaml');
+    const config = readJson(this.#path('pbm-agent.yaml')) as Record<string, string> | null;
+    const environment = { ...this.#environment(), PBM_MONGODB_URI: config?.['mongodb-uri'] ?? '' };
+    if (file) writeJson(path, file, PRIVATE, 'nothing');
+    try {
+      return await runPbm(await this.build(), file ? [...args, path] : args, environment, this.#signal);
+    } finally {
+      removeQuietly(path);
+    }
+  }
+
+  /** pbm-agent cleans up on SIGINT, but not on SIGTERM. */
+  async stop(): Promise<void> {
+    const running = this.#process;
+    if (running === null) return;
+    for (const name of ['SIGINT', 'SIGKILL'] as const) {
+      if (isAlive(running)) signal(running.pid, name);
+      const deadline = Date.now() + STOP_TIMEOUT;
+      while (isAlive(running) && Date.now() < deadline) await sleep(25);
+    }
+    this.#process = null;
+    this.#drain();
+  }
+}

@@ -1,0 +1,115 @@
+/** Runs a member's journalled PBM jobs in order. */
+import { asBelayError } from '../../base/error.ts';
+import type { PbmJob } from '../../mongodb/plan/backup/pbm.ts';
+import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
+import { runRepeatable } from './jobs.ts';
+import type { JournalEntry, PbmJournal } from './journal.ts';
+import type { Redactor } from './redact.ts';
+import { runTransfer } from './transfer.ts';
+
+interface Options extends Pick<JobContext, 'collections' | 'process' | 'signal'> {
+  readonly journal: PbmJournal;
+  readonly redactor: Redactor;
+  readonly changed: () => void;
+  /** Awaited before a result is reported. */
+  readonly refresh: () => Promise<void>;
+}
+
+export class PbmQueue {
+  readonly #options: Options;
+  #running = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  add(id: string, job: PbmJob): void {
+    const { journal } = this.#options;
+    if (journal.requests.some((request) => request.id === id)) return;
+    journal.append(
+      journal.get(id) ?? {
+        kind: job.kind,
+        job,
+        request: { id, state: 'running', startedAt: Date.now(), message: 'queued' },
+      },
+    );
+  }
+
+  cancel(id: string): void {
+    const { journal } = this.#options;
+    const known = journal.get(id);
+    const now = Date.now();
+    if (known) journal.save({ ...known, cancel: true });
+    else
+      journal.append({
+        kind: null,
+        job: null,
+        request: { id, state: 'cancelled', startedAt: now, finishedAt: now, message: '' },
+      });
+  }
+
+  /** Rejects if the journal cannot be written; the next call resumes. */
+  async run(replicaSet: string): Promise<void> {
+    if (this.#running) return;
+    this.#running = true;
+    const { journal, redactor, refresh } = this.#options;
+    const next = (): JournalEntry | undefined => journal.entries.find(({ job }) => job !== null);
+    try {
+      for (let entry = next(); entry?.job; entry = next()) {
+        redactor.add(entry.job);
+        const context = this.#context(entry, replicaSet);
+        const result = await execute(context, entry.job);
+        await refresh();
+        const message = redactor.message(result.message);
+        context.save({
+          job: null,
+          request: { ...context.entry().request, ...result, message, finishedAt: Date.now() },
+        });
+      }
+    } finally {
+      this.#running = false;
+    }
+  }
+
+  #context(initial: JournalEntry, replicaSet: string): JobContext {
+    const { journal, redactor, changed, collections, process, signal } = this.#options;
+    const entry = (): JournalEntry => journal.get(initial.request.id) ?? initial;
+    const previous = journal.entries.findLast(({ kind, job }) => kind === initial.kind && job === null);
+    return {
+      collections,
+      process,
+      signal,
+      replicaSet,
+      entry,
+      retry: initial.sentAfter !== undefined || previous?.request.state === 'failed',
+      save: (change) => {
+        signal.throwIfAborted();
+        journal.save({ ...entry(), ...change });
+        changed();
+      },
+      progress: (message) => {
+        journal.setMessage(entry(), redactor.message(message));
+        changed();
+      },
+    };
+  }
+}
+
+async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
+  const sent = (): boolean => context.entry().sentAfter !== undefined;
+  const transfer = job.kind === 'backup' || job.kind === 'restore';
+  try {
+    if (!transfer || !sent()) {
+      await waitUntilReady(context, job.kind);
+      if (context.entry().cancel) return { state: 'cancelled', message: '' };
+    }
+    if (transfer) return await runTransfer(context, job);
+    await runRepeatable(context, job);
+    return { state: 'succeeded', message: '' };
+  } catch (error) {
+    return {
+      state: job.kind === 'restore' && sent() ? 'unknown' : 'failed',
+      message: asBelayError(error).message,
+    };
+  }
+}

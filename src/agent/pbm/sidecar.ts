@@ -1,0 +1,226 @@
+/** PBM beside one member: follows its goal, runs its jobs and reports its facts. */
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { MongoClient } from 'mongodb';
+import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import type { PbmFacts, PbmGoal, PbmInventory } from '../../mongodb/plan/backup/pbm.ts';
+import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
+import type { Login, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import { codeOf, dropClient, type Endpoint, internalLogin, openClient } from '../mongo.ts';
+import { PbmCollections } from './collections.ts';
+import { PbmJournal } from './journal.ts';
+import { PbmProcess, type PbmProcessOptions } from './process.ts';
+import { PbmQueue } from './queue.ts';
+import { Redactor } from './redact.ts';
+
+const TICK: Millis = SECOND;
+const STARTING_TICK: Millis = 100;
+const INVENTORY_INTERVAL: Millis = 2 * SECOND;
+const AUTHENTICATION_FAILED = 18;
+
+export interface SidecarOptions extends PbmProcessOptions {
+  readonly config: () => MemberSnapshot | null;
+  readonly database: () => DatabaseFacts | null;
+  readonly mongodVersion: () => string | null;
+  readonly changed: () => void;
+  readonly log: Log;
+}
+
+/** PBM also connects to other members, which may be one TLS mode ahead or behind. */
+const endpointOf = ({ port, tlsMode, caPem }: MemberSnapshot): Endpoint => ({
+  port,
+  caPem: tlsMode === 'preferTLS' || tlsMode === 'requireTLS' ? caPem : null,
+});
+
+export class Sidecar {
+  readonly queue: PbmQueue;
+  readonly #options: SidecarOptions;
+  readonly #abort = new AbortController();
+  readonly #redactor = new Redactor();
+  readonly #journal: PbmJournal;
+  readonly #process: PbmProcess;
+  readonly #collections: PbmCollections;
+  #goal: PbmGoal;
+  #acknowledged = 0;
+  #rejected: Login | null = null;
+  #inventory: PbmInventory | null = null;
+  #inventoryDue: Millis = 0;
+  #refreshing: Promise<void> = Promise.resolve();
+  #ticking: Promise<void> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+  #connection: { readonly key: string; readonly client: MongoClient } | null = null;
+  #primary: string | null = null;
+  #reported: PbmFacts | null = null;
+
+  constructor(options: SidecarOptions, goal: PbmGoal) {
+    this.#options = options;
+    this.#goal = goal;
+    const { signal } = this.#abort;
+    const redactor = this.#redactor.add(goal);
+    this.#journal = new PbmJournal(join(options.directory, 'requests'));
+    this.#process = new PbmProcess(options, redactor, signal);
+    this.#collections = new PbmCollections(() => this.#client(), redactor);
+    this.queue = new PbmQueue({
+      journal: this.#journal,
+      process: this.#process,
+      collections: this.#collections,
+      redactor,
+      signal,
+      changed: () => this.#report(),
+      refresh: () => this.#refresh(),
+    });
+    this.wake();
+  }
+
+  get facts(): PbmFacts {
+    return {
+      goalVersion: this.#goal.version,
+      acknowledged: this.#acknowledged,
+      ...this.#process.status,
+      version: this.#process.version,
+      requests: this.#journal.requests,
+      inventory: this.#reportsInventory ? this.#inventory : null,
+    };
+  }
+
+  setGoal(goal: PbmGoal): void {
+    this.#goal = goal;
+    this.#redactor.add(goal);
+  }
+
+  wake(): void {
+    this.#ticking = this.#ticking.then(() => this.#tick());
+  }
+
+  async #tick(): Promise<void> {
+    clearTimeout(this.#timer);
+    const { signal } = this.#abort;
+    if (signal.aborted) return;
+    const config = this.#options.config();
+    if (config !== null) {
+      await this.#converge(config).catch((error: unknown) => this.#process.fail(asBelayError(error).message));
+      this.queue.run(config.replicaSet).catch((error: unknown) => {
+        if (!signal.aborted)
+          this.#options.log.warn('cannot record a PBM job', { error: asBelayError(error).message });
+      });
+    }
+    if (Date.now() >= this.#inventoryDue) void this.#refresh();
+    this.#report();
+    const { agent, message } = this.#process.status;
+    this.#timer = setTimeout(
+      () => this.wake(),
+      agent === 'starting' && !message ? STARTING_TICK : TICK,
+    ).unref();
+  }
+
+  async #converge(config: MemberSnapshot): Promise<void> {
+    const goal = this.#goal;
+    const process = this.#process;
+    const database = this.#options.database();
+    process.observe();
+    if (!goal.run || config.run === 'stopped') {
+      await process.stop();
+      process.status = { agent: 'stopped', message: '' };
+      if (!goal.run) this.#acknowledged = goal.version;
+    } else if (
+      database?.kind === 'reachable' &&
+      (database.state === 'PRIMARY' || database.state === 'SECONDARY')
+    ) {
+      const endpoint = endpointOf(config);
+      const login = await this.#login(goal, endpoint);
+      this.#abort.signal.throwIfAborted();
+      const mongodVersion = this.#options.mongodVersion() ?? config.version;
+      await process.converge({ endpoint, login, storageCaPem: goal.storageCaPem ?? '', mongodVersion });
+      if (process.ready) this.#acknowledged = goal.version;
+    } else if (!process.ready) {
+      // A running pbm-agent is left alone: it reconnects by itself, or it has stopped mongod for a physical restore.
+      process.status = { agent: 'starting', message: 'waiting for mongod to become primary or secondary' };
+    }
+  }
+
+  async #login({ login, nextLogin }: PbmGoal, endpoint: Endpoint): Promise<Login> {
+    if (nextLogin === undefined) return login;
+    const [current, other] = this.#rejected === login ? [nextLogin, login] : [login, nextLogin];
+    const client = openClient(endpoint, current);
+    const code = await client
+      .db('admin')
+      .command({ ping: 1 }, { timeoutMS: 5 * SECOND })
+      .then(() => null, codeOf);
+    dropClient(client);
+    if (code !== AUTHENTICATION_FAILED) return current;
+    this.#rejected = current;
+    return other;
+  }
+
+  /** While the local mongod is down, jobs are followed on the last known primary. */
+  #client(): MongoClient {
+    this.#abort.signal.throwIfAborted();
+    const config = this.#options.config();
+    const database = this.#options.database();
+    if (database?.kind === 'reachable') this.#primary = database.writablePrimary ? null : database.primary;
+    if (config === null || (database?.kind !== 'reachable' && this.#primary === null))
+      throw new Error('mongod is not reachable');
+    const local = endpointOf(config);
+    const endpoint = this.#primary === null ? local : { peer: this.#primary, caPem: local.caPem };
+    const key = JSON.stringify(endpoint);
+    if (this.#connection?.key === key) return this.#connection.client;
+    dropClient(this.#connection?.client ?? null);
+    const client = openClient(endpoint, internalLogin(config));
+    // A client whose first connection fails closes its topology and never reconnects.
+    client.once('topologyClosed', () => {
+      if (this.#connection?.client === client) this.#connection = null;
+    });
+    this.#connection = { key, client };
+    return client;
+  }
+
+  get #reportsInventory(): boolean {
+    const database = this.#options.database();
+    return (
+      this.#goal.run &&
+      this.#options.config()?.role !== 'shardServer' &&
+      database?.kind === 'reachable' &&
+      database.writablePrimary
+    );
+  }
+
+  /** Reads are serialised, so an older inventory never replaces a newer one. */
+  #refresh(): Promise<void> {
+    this.#inventoryDue = Number.POSITIVE_INFINITY;
+    this.#refreshing = this.#refreshing.then(async () => {
+      try {
+        this.#inventory = this.#reportsInventory ? await this.#collections.inventory() : null;
+      } catch (error) {
+        this.#inventory = null;
+        this.#options.log.debug("cannot read PBM's state", {
+          error: this.#redactor.message(asBelayError(error).message),
+        });
+      }
+      this.#inventoryDue = Date.now() + INVENTORY_INTERVAL;
+      this.#report();
+    });
+    return this.#refreshing;
+  }
+
+  #report(): void {
+    const { facts } = this;
+    if (this.#abort.signal.aborted || isDeepStrictEqual(facts, this.#reported)) return;
+    this.#reported = facts;
+    this.#options.changed();
+  }
+
+  async stop(): Promise<void> {
+    this.close();
+    await this.#ticking;
+    await this.#process.stop();
+  }
+
+  /** Leaves pbm-agent running. */
+  close(): void {
+    this.#abort.abort();
+    clearTimeout(this.#timer);
+    dropClient(this.#connection?.client ?? null);
+  }
+}

@@ -1,0 +1,112 @@
+/** Backups and restores: started at most once, then followed to their end, also by a later agent process. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { asBelayError } from '../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import { storageConfig, type TransferJob, transferArguments } from './cli.ts';
+import type { SentCommand } from './collections.ts';
+import {
+  type JobContext,
+  type JobResult,
+  markSending,
+  PICKUP_TIMEOUT,
+  type Polled,
+  poll,
+  STALE_TIMEOUT,
+} from './context.ts';
+import { stateOf } from './metadata.ts';
+
+/** Between polls that start the CLI. */
+const CLI_INTERVAL: Millis = 2 * SECOND;
+
+/** Throws when the outcome cannot be observed. */
+export async function runTransfer(context: JobContext, job: TransferJob): Promise<JobResult> {
+  const refusal = context.entry().opid === undefined ? await start(context, job) : null;
+  if (refusal !== null) return { state: 'failed', message: refusal };
+  return poll(context, () =>
+    job.kind === 'restore' && job.physical ? checkPhysical(context, job.physical) : check(context, job.kind),
+  );
+}
+
+/** Returns pbm's error if it queued nothing. The name is read from the queue, because pbm prints none when it times out. */
+async function start(context: JobContext, job: TransferJob): Promise<string | null> {
+  const { process, collections } = context;
+  let refusal: string | null = null;
+  if (context.entry().sentAfter === undefined) {
+    const args = transferArguments(job, (await process.build()).version);
+    await markSending(context);
+    context.progress('starting');
+    refusal = await process.cli(args).then(
+      () => null,
+      (error: unknown) => asBelayError(error).message,
+    );
+  }
+  const command = await poll<SentCommand | undefined>(context, async () => {
+    const value = (await collections.commands(context.entry().sentAfter)).find(({ cmd, restore }) =>
+      job.kind === 'backup' ? cmd === 'backup' : restore?.backupName === job.backup,
+    );
+    // The pbm process of a killed agent may still be about to send it.
+    return value || refusal !== null
+      ? { value }
+      : {
+          waiting: `the ${job.kind} was interrupted while starting and has not reached PBM`,
+          limit: PICKUP_TIMEOUT,
+        };
+  });
+  if (command === undefined) return refusal;
+  context.save({
+    opid: String(command._id),
+    request: { ...context.entry().request, name: String(command[job.kind]?.name) },
+  });
+  return null;
+}
+
+async function check(context: JobContext, kind: TransferJob['kind']): Promise<Polled<JobResult>> {
+  const { collections } = context;
+  const { opid = '', cancel } = context.entry();
+  const locks = (await collections.locks()).filter((lock) => lock.opid === opid);
+  const { status = 'starting', error = '' } = (await collections.progress(kind, opid)) ?? {};
+  const state = stateOf(status);
+  const lost = locks.find(({ stale }) => stale);
+  // PBM marks a backup as done before it has written the metadata file.
+  if (lost && (state === 'running' || (state === 'succeeded' && kind === 'backup')))
+    return {
+      waiting: `pbm-agent of ${lost.replset} stopped responding at stage ${status}`,
+      limit: STALE_TIMEOUT,
+    };
+  if (state !== 'running')
+    return locks.some(({ stale }) => !stale)
+      ? { waiting: error || 'PBM has not released its lock', limit: 10 * MINUTE }
+      : { value: await withBackup(context, { state, message: error }) };
+  if (locks.length === 0)
+    return {
+      waiting: (await collections.lastError(opid)) ?? `no pbm-agent is running the ${kind}`,
+      limit: PICKUP_TIMEOUT,
+    };
+  if (cancel && kind === 'backup') {
+    await context.process.cli(['cancel-backup']);
+    await sleep(CLI_INTERVAL);
+  }
+  return { waiting: status };
+}
+
+async function withBackup(context: JobContext, result: JobResult): Promise<JobResult> {
+  const { kind, request } = context.entry();
+  const [backup] = kind === 'backup' ? await context.collections.backups({ name: request.name ?? '' }) : [];
+  return backup ? { ...result, backup } : result;
+}
+
+/** mongod is down, so progress is read from the storage. PBM reports a stale heartbeat there as an error. */
+async function checkPhysical(context: JobContext, storage: PbmStorage): Promise<Polled<JobResult>> {
+  const { opid = '', request } = context.entry();
+  await sleep(CLI_INTERVAL);
+  const early = await context.collections.progress('restore', opid).catch(() => undefined);
+  if (early?.status === 'error') return { value: { state: 'failed', message: early.error ?? '' } };
+  const output = await context.process.cli(['describe-restore', request.name ?? '', '--config'], {
+    storage: storageConfig(storage),
+  });
+  const { status, error } = JSON.parse(output) as { status?: string; error?: string };
+  if (!status) throw new Error('the storage has no record of the restore');
+  const state = stateOf(status);
+  return state === 'running' ? { waiting: status } : { value: { state, message: error ?? status } };
+}

@@ -1,0 +1,79 @@
+/** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
+import { posix } from 'node:path';
+import { createSecureContext, getCACertificates } from 'node:tls';
+import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
+import type { PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import type { StorageFiles } from './files.ts';
+
+type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+
+export function s3Client({
+  region,
+  endpointUrl,
+  forcePathStyle,
+  credentials,
+  caPem,
+  insecureSkipTLSVerify,
+}: S3Storage): S3 {
+  const trusted = endpointUrl?.startsWith('http:')
+    ? []
+    : [...getCACertificates(), ...getCACertificates('system')];
+  return new S3({
+    region,
+    forcePathStyle,
+    ...(endpointUrl ? { endpoint: endpointUrl } : {}),
+    ...(credentials && {
+      credentials: {
+        accessKeyId: credentials.accessKeyId.reveal(),
+        secretAccessKey: credentials.secretAccessKey.reveal(),
+      },
+    }),
+    // Many S3-compatible services reject the SDK's default checksums.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    requestHandler: {
+      httpsAgent: {
+        secureContext: createSecureContext({ ca: caPem ? [...trusted, caPem] : trusted }),
+        rejectUnauthorized: !insecureSkipTLSVerify,
+      },
+    },
+  });
+}
+
+export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFiles {
+  const client = s3Client(storage);
+  const { bucket: Bucket, serverSideEncryption: sse } = storage;
+  const root = posix.join('/', storage.prefix, '/').slice(1);
+  const options = { abortSignal };
+  return {
+    async *list(directory) {
+      for await (const page of paginateListObjectsV2(
+        { client },
+        { Bucket, Prefix: root + directory },
+        options,
+      ))
+        for (const { Key = '/', Size = 0 } of page.Contents ?? [])
+          if (!Key.endsWith('/')) yield { key: Key.slice(root.length), size: Size };
+    },
+    read: async (key) => {
+      try {
+        const { Body } = await client.getObject({ Bucket, Key: root + key }, options);
+        return Buffer.from((await Body?.transformToByteArray()) ?? []);
+      } catch (error) {
+        if ((error as Error).name === 'NoSuchKey') return null;
+        throw error;
+      }
+    },
+    write: async (key, Body) => {
+      const encryption = sse && {
+        ServerSideEncryption: sse.algorithm as ServerSideEncryption,
+        SSEKMSKeyId: sse.kmsKeyId,
+      };
+      await client.putObject({ Bucket, Key: root + key, Body, ...encryption }, options);
+    },
+    remove: async (key) => {
+      await client.deleteObject({ Bucket, Key: root + key }, options);
+    },
+    close: () => client.destroy(),
+  };
+}

@@ -1,0 +1,131 @@
+/** Schemas of the PBM and storage messages. */
+import { z } from 'zod';
+import type {
+  PbmFacts,
+  PbmGoal,
+  PbmJob,
+  PbmStorage,
+  StorageCommand,
+  StorageResult,
+} from '../mongodb/plan/backup/pbm.ts';
+import { flag, list, number, object, secretText, text, union } from './wire.ts';
+
+const optionalText = text.exactOptional();
+const login = object({ user: text, db: text, password: secretText });
+/** Used as a command-line argument and as a file name. */
+const name = text.regex(/^\w[\w:.-]*$/);
+
+export const pbmGoal: z.ZodType<PbmGoal> = object({
+  version: number,
+  run: flag,
+  login,
+  nextLogin: login.exactOptional(),
+  storageCaPem: optionalText,
+  physicalRestore: flag.exactOptional(),
+});
+
+const storage = union<PbmStorage, 'type'>('type', {
+  filesystem: object({ path: text.startsWith('/') }),
+  s3: object({
+    bucket: text,
+    region: text,
+    prefix: text,
+    endpointUrl: optionalText,
+    forcePathStyle: flag,
+    insecureSkipTLSVerify: flag.exactOptional(),
+    caPem: optionalText,
+    credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),
+    serverSideEncryption: object({ algorithm: text, kmsKeyId: optionalText }).exactOptional(),
+  }),
+});
+
+export const pbmJob = union<PbmJob>('kind', {
+  configure: object({
+    storage,
+    pitr: object({ enabled: flag, oplogSpanMin: number.exactOptional(), compression: optionalText }),
+    resync: flag.exactOptional(),
+  }),
+  setPitr: object({ enabled: flag }),
+  addProfile: object({ name, storage }),
+  removeProfile: object({ name }),
+  resync: object({ profile: name.exactOptional() }),
+  backup: object({
+    type: z.enum(['logical', 'physical']),
+    profile: name.exactOptional(),
+    compression: optionalText,
+  }),
+  deleteBackup: object({ name }),
+  deletePitr: object({ olderThan: number.exactOptional() }),
+  restore: object({
+    backup: name,
+    time: number.exactOptional(),
+    namespaces: list(text).exactOptional(),
+    remap: z.record(text, text).exactOptional(),
+    physical: storage.exactOptional(),
+  }),
+});
+
+export const storageCommand = union<StorageCommand>('kind', {
+  check: object({ storage }),
+  list: object({ storage }),
+  verify: object({ storage, backup: name, time: number.exactOptional() }),
+  deleteBackup: object({ storage, backup: name }),
+  purge: object({ storage }),
+});
+
+const STATES = ['running', 'succeeded', 'failed', 'cancelled'] as const;
+const ranges = list(object({ start: number, end: number }));
+const backup = object({
+  name: text,
+  type: text,
+  state: z.enum(STATES),
+  error: optionalText,
+  profile: optionalText,
+  sizeBytes: number,
+  startedAt: number,
+  finishedAt: number,
+  restoreTo: number,
+  mongodbVersion: text,
+  fcv: text,
+  replicaSets: list(object({ name: text, configServer: flag })),
+});
+
+export const pbmFacts: z.ZodType<PbmFacts> = object({
+  goalVersion: number,
+  acknowledged: number,
+  agent: z.enum(['stopped', 'installing', 'starting', 'running', 'failed']),
+  message: text,
+  version: text.nullable(),
+  requests: list(
+    object({
+      id: text,
+      state: z.enum([...STATES, 'unknown']),
+      startedAt: number,
+      finishedAt: number.exactOptional(),
+      name: optionalText,
+      message: text,
+      backup: backup.exactOptional(),
+    }),
+  ),
+  inventory: object({
+    storage: text.nullable(),
+    profiles: list(text),
+    nodes: list(object({ replicaSet: text, host: text, ok: flag, error: optionalText })),
+    operations: list(object({ type: text, replicaSet: text, stale: flag })),
+    backups: list(backup),
+    pitr: object({ enabled: flag, running: flag, error: optionalText, ranges }),
+  }).nullable(),
+});
+
+export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok', [
+  object({
+    ok: z.literal(true),
+    found: list(object({ prefix: text, backups: list(backup), ranges })),
+    namespaces: z.array(text).exactOptional(),
+  }),
+  object({
+    ok: z.literal(false),
+    code: z.enum(['StorageUnavailable', 'StorageAccessDenied', 'BackupIncomplete', 'OplogMissing']),
+    message: text,
+  }),
+]);

@@ -1,0 +1,169 @@
+/** A real S3 service on loopback with enforced credentials: SeaweedFS from conda-forge, installed on first use. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readTail } from '../../src/agent/files.ts';
+import { condaSource } from '../../src/agent/install/conda.ts';
+import { Installer } from '../../src/agent/install/installer.ts';
+import { cacheDirectory } from '../../src/agent/install/settings.ts';
+import { runStorageCommand } from '../../src/agent/storage/run.ts';
+import { s3Client, s3Files } from '../../src/agent/storage/s3.ts';
+import { secret } from '../../src/base/secret.ts';
+import type { PbmStorage } from '../../src/mongodb/plan/backup/pbm.ts';
+import { makeTestCa } from './channel/pki.ts';
+import { freePort } from './engine/freePort.ts';
+
+type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+
+export interface TestS3 {
+  readonly endpointUrl: string;
+  readonly bucket: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** Empty without TLS. */
+  readonly caPem: string;
+  storage(prefix?: string): S3Storage;
+  /** The complete keys that begin with the prefix. */
+  keys(prefix?: string): Promise<string[]>;
+  /** Deletes those objects. */
+  empty(prefix?: string): Promise<void>;
+  /** Kills the service. `start` brings it back with the same data and port. */
+  stop(): Promise<void>;
+  start(): Promise<void>;
+  close(): Promise<void>;
+}
+
+async function installWeed(): Promise<string> {
+  const cache = join(cacheDirectory(process.env), 'seaweedfs');
+  const software = {
+    name: 'SeaweedFS',
+    supports: () => true,
+    verify: (root: string) => access(join(root, 'bin/weed')),
+  };
+  const installer = new Installer(
+    software,
+    [cache],
+    [condaSource('seaweedfs', process.env, join(cache, '.conda'))],
+  );
+  return join(await installer.install('4.18'), 'bin/weed');
+}
+
+async function portFlags(s3Port: number): Promise<string[]> {
+  const flags = ['s3', 'master', 'volume', 'filer'].flatMap((name) => [
+    `-${name}.port`,
+    `-${name}.port.grpc`,
+  ]);
+  const ports = new Set([s3Port]);
+  while (ports.size < flags.length) ports.add(await freePort());
+  return [...ports].map((port, index) => `${flags[index]}=${port}`);
+}
+
+/** Writes the server's certificate and returns its CA. */
+async function writeCertificate(directory: string): Promise<string> {
+  const ca = await makeTestCa();
+  const { keyPem, certificatePem } = await ca.issue('s3');
+  writeFileSync(join(directory, 'key.pem'), keyPem);
+  writeFileSync(join(directory, 'cert.pem'), certificatePem);
+  return ca.caPem;
+}
+
+async function waitUntilWritable(storage: S3Storage, child: ChildProcess, log: string): Promise<void> {
+  const client = s3Client(storage);
+  try {
+    for (
+      const deadline = Date.now() + 180_000;
+      child.exitCode === null && Date.now() < deadline;
+      await sleep(300)
+    ) {
+      const created = await client
+        .createBucket({ Bucket: storage.bucket }, { abortSignal: AbortSignal.timeout(20_000) })
+        .then(
+          () => true,
+          (error: Error) => error.name.startsWith('BucketAlready'),
+        );
+      if (created && (await runStorageCommand({ kind: 'check', storage }, 20_000)).ok) return;
+    }
+    child.kill('SIGKILL');
+    throw new Error(`SeaweedFS did not start:\n${readTail(log, 4_000)}`);
+  } finally {
+    client.destroy();
+  }
+}
+
+export async function startS3({ tls = false }: { readonly tls?: boolean } = {}): Promise<TestS3> {
+  const weed = await installWeed();
+  const directory = mkdtempSync(join(tmpdir(), 'belay-s3-'));
+  const [accessKey, secretKey] = [randomBytes(10).toString('hex'), randomBytes(20).toString('hex')];
+  const identity = {
+    name: 'test',
+    credentials: [{ accessKey, secretKey }],
+    actions: ['Admin', 'Read', 'Write', 'List'],
+  };
+  writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities: [identity] }));
+  const caPem = tls ? await writeCertificate(directory) : '';
+  const port = await freePort();
+  const args = [
+    ...['server', `-dir=${directory}`, '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false'],
+    ...['-master.peers=none', '-master.volumeSizeLimitMB=512', '-volume.max=40', '-volume.minFreeSpace=0'],
+    ...['-s3', '-s3.config=s3.json', '-s3.port.iceberg=0'],
+    ...['s3', 'filer'].map((name) => `-${name}.localSocket=${directory}/${name}.sock`),
+    ...(tls ? ['-s3.key.file=key.pem', '-s3.cert.file=cert.pem'] : []),
+    ...(await portFlags(port)),
+  ];
+  const location = { endpointUrl: `${tls ? 'https' : 'http'}://127.0.0.1:${port}`, bucket: 'backups' };
+  const storage = (prefix = ''): S3Storage => ({
+    type: 's3',
+    ...location,
+    region: 'us-east-1',
+    prefix,
+    forcePathStyle: true,
+    ...(tls ? { caPem } : {}),
+    credentials: { accessKeyId: secret(accessKey), secretAccessKey: secret(secretKey) },
+  });
+  const files = s3Files(storage(), new AbortController().signal);
+  let child: ChildProcess | undefined;
+  const kill = (): boolean => child?.kill('SIGKILL') ?? false;
+  process.once('exit', kill);
+  const s3: TestS3 = {
+    ...location,
+    accessKeyId: accessKey,
+    secretAccessKey: secretKey,
+    caPem,
+    storage,
+    keys: async (prefix = '') => {
+      const keys: string[] = [];
+      for await (const { key } of files.list('')) if (key.startsWith(prefix)) keys.push(key);
+      return keys;
+    },
+    empty: async (prefix) => {
+      for (const key of await s3.keys(prefix)) await files.remove(key);
+    },
+    stop: async () => {
+      if (child && kill()) await once(child, 'exit');
+    },
+    start: () => {
+      const log = join(directory, 'weed.log');
+      const output = openSync(log, 'a');
+      child = spawn(weed, args, {
+        cwd: directory,
+        env: { HOME: directory, TMPDIR: directory },
+        stdio: ['ignore', output, output],
+      });
+      closeSync(output);
+      return waitUntilWritable(storage(), child, log);
+    },
+    close: async () => {
+      files.close?.();
+      await s3.stop();
+      process.off('exit', kill);
+      rmSync(directory, { recursive: true, force: true });
+    },
+  };
+  await s3.start();
+  return s3;
+}
