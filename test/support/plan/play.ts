@@ -1,16 +1,13 @@
-/** A set that plays along, for the tests of planners: steps work, members come back. */
+/** A replica set with injectable faults, for planner tests. */
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/decisions.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/mongodb/plan/facts.ts';
 import { advance } from '../../../src/mongodb/plan/learn.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
-import { activatedSnapshot } from '../../../src/mongodb/plan/snapshotInputs.ts';
-import { applyOutcome, guard, startStep } from '../../../src/mongodb/plan/steps.ts';
-import { modelCertificate } from '../../../src/mongodb/plan/tls/certificates.ts';
+import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {
-  ActivatedSnapshot,
   Authority,
   Desired,
   MemberState,
@@ -20,10 +17,8 @@ import type {
   OperationRequest,
   State,
 } from '../../../src/mongodb/plan/types.ts';
-import { systemUsersHash } from '../../../src/mongodb/plan/users/users.ts';
 import { facts, running, seen } from './fixtures.ts';
 
-/** A set that plays along: steps work, members come back, the highest index of the healthy ones is elected. */
 export class Play {
   state: State;
   desired: Desired;
@@ -213,66 +208,29 @@ export class Play {
     }
   }
 
-  perform(step: Step): void {
+  /** Applies the step's own prediction. Only faults and elections are modelled here. */
+  perform(planned: Step): void {
+    const step = this.#placed(planned);
     const id = `s${this.now}`;
-    this.state = startStep(this.state, step, id, this.now);
-    if (step.kind === 'reconfig') {
-      expect(step.config.version).toBe(this.config.version + 1);
-      this.#joined(step.config);
-      this.config = step.config;
-    }
-    this.infrastructure(step, id);
-    const i = 'member' in step ? (this.state.members.find((m) => m.name === step.member)?.index ?? -1) : -1;
     if (step.kind === 'rotateCertificate' && this.refusesOnline) {
       const outcome = { kind: 'failed', code: 'CertificateNotTaken', message: 'no', retry: 'later' } as const;
-      this.state = applyOutcome(this.state, step, id, outcome, this.now);
-    } else if (step.kind === 'reload' || step.kind === 'rotateCertificate' || step.kind === 'giveLogins') {
-      const snapshot = this.snapshot(step.member, step.configVersion, id);
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: { snapshot } }, this.now);
+      this.state = applyOutcome(startStep(this.state, step, id, this.now), step, id, outcome, this.now);
+      return;
     }
-    if (step.kind === 'upgrade') {
-      this.state = applyOutcome(
-        this.state,
-        step,
-        id,
-        { kind: 'done', result: { operationId: id } },
-        this.now,
-      );
-      this.state = advance(
-        this.state,
-        this.desired,
-        { ...this.reading(), operations: { [id]: { kind: 'succeeded', result: {} } } },
-        this.now,
-      );
+    const before = { state: this.state, desired: this.desired, observed: this.reading() };
+    const { state, desired, observed, configs } = predictStep(before, step, id, this.now);
+    this.state = state;
+    this.desired = desired;
+    const config = configs?.[this.config._id];
+    if (config !== undefined) {
+      expect(config.version).toBe(this.config.version + 1);
+      this.#joined(config);
+      this.config = config;
     }
-    if (step.kind === 'reconcileSystemUsers') {
-      const usersHash = systemUsersHash({ desired: this.desired, state: this.state });
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: { usersHash } }, this.now);
-    }
-    if (step.kind === 'stageLogins' || step.kind === 'rotateUsers' || step.kind === 'keepLogins')
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: {} }, this.now);
-    if (step.kind === 'setFcv') {
-      this.fcv = step.version;
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: {} }, this.now);
-    }
-    if (step.kind === 'setSuspend') {
-      const generation = this.desired.generation + 1;
-      this.desired = { ...this.desired, suspend: step.suspend, generation };
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: { generation } }, this.now);
-    }
-    if (step.kind === 'stepDown') {
-      this.states[i] = 'SECONDARY';
-      const heirs = this.state.members.filter(
-        (m) =>
-          m.index !== i &&
-          m.stage !== 'removing' &&
-          this.isIn(m) &&
-          this.isUp(m) &&
-          this.states[m.index] !== null &&
-          (this.config.members.find((r) => r.host === memberHost(m))?.priority ?? 0) > 0,
-      );
-      this.states[heirs[0]?.index ?? i] = 'PRIMARY';
-    }
+    if (id in observed.operations)
+      this.state = advance(state, desired, { ...before.observed, operations: observed.operations }, this.now);
+    if (step.kind === 'setFcv') this.fcv = step.version;
+    if (step.kind === 'stepDown') this.#stepDown(step.member);
     const modes = this.state.members.flatMap((m): TlsMode[] =>
       m.activated === null ? [] : [m.activated.tlsMode],
     );
@@ -280,9 +238,24 @@ export class Play {
     expect(Math.max(...places) - Math.min(...places), `S12: ${modes.join()}`).toBeLessThan(2);
   }
 
-  private snapshot(member: string, configVersion: number, id: string): ActivatedSnapshot {
-    const certificate = modelCertificate(this.state, this.reading(), member, id, this.now);
-    return activatedSnapshot(this.state, this.desired, member, configVersion, certificate);
+  #placed(step: Step): Step {
+    if (step.kind !== 'import' || this.hosts !== null) return step;
+    const host = `db${Number(step.member.split('-').at(-1)) + 1}`;
+    return { ...step, placement: { ...step.placement, host, address: host, port: 27017 } };
+  }
+
+  #stepDown(name: string): void {
+    const former = this.state.members.find((m) => m.name === name)?.index ?? -1;
+    const elected = this.state.members.find(
+      (m) =>
+        m.index !== former &&
+        m.stage !== 'removing' &&
+        this.isUp(m) &&
+        this.states[m.index] !== null &&
+        this.config.members.some((r) => r.host === memberHost(m) && r.priority > 0),
+    );
+    this.states[former] = 'SECONDARY';
+    this.states[elected?.index ?? former] = 'PRIMARY';
   }
 
   toTheEnd(limit = 60): string[] {
@@ -315,41 +288,5 @@ export class Play {
       ...m,
       facts: { ...facts(record), configVersion: record.activated?.configVersion ?? 0, database },
     };
-  }
-
-  /** Imports, deployments and deletions succeed at once. */
-  private infrastructure(step: Step, id: string): void {
-    const succeed = (result: Record<string, string | number>): void => {
-      this.state = advance(
-        this.state,
-        this.desired,
-        { ...this.reading(), operations: { [id]: { kind: 'succeeded', result } } },
-        this.now,
-      );
-    };
-    if (step.kind === 'import') {
-      const index = Number(step.member.split('-').at(-1)) + 1;
-      const { host, address, port } = step.placement;
-      const place = this.hosts === null ? {} : { host, address, port };
-      succeed({
-        serviceId: `s-${step.member}`,
-        volumeId: `v-${step.member}`,
-        host: `db${index}`,
-        address: `db${index}`,
-        port: 27017,
-        ...place,
-      });
-    }
-    if (
-      step.kind === 'deploy' ||
-      step.kind === 'growVolume' ||
-      step.kind === 'deleteRuntime' ||
-      step.kind === 'deleteVolume'
-    )
-      succeed({});
-    if (step.kind === 'publish') {
-      const snapshot = this.snapshot(step.member, step.configVersion, id);
-      this.state = applyOutcome(this.state, step, id, { kind: 'done', result: { snapshot } }, this.now);
-    }
   }
 }

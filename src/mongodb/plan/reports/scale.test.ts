@@ -177,6 +177,6 @@ test('MBR-02 A6.3 1 → 3 → 1 → 3: the first member stays primary untouched,
     expect(server.states[0]).toBe('PRIMARY');
   }
   expect(server.state.members.map((m) => m.index)).toEqual([0, 3, 4]);
-  expect(server.state.members.map((m) => m.volumeId)).toEqual(['v-orders-0', 'v-orders-3', 'v-orders-4']);
+  expect(server.state.members.map((m) => m.volumeId)).toEqual(['v-orders-0', 'new orders-3', 'new orders-4']);
   expect(server.state.members[0]?.activated?.configVersion).toBe(1);
 });
