@@ -84,6 +84,10 @@ test('an upgrade stops nothing until its binary is installed and accepts the con
   expect(await pid()).toEqual(before);
   await database.change({ additionalMongodConfig: {} });
   expect((await database.command({ buildInfo: 1 }))['version']).toBe(MONGODB_7);
+  const restarts = (await database.journal())
+    .map(({ step }) => step)
+    .filter((step) => /reload|upgrade/.test(step));
+  expect(restarts).toEqual(['reload', 'reload', 'upgrade']);
 });
 
 test('a member restarts after its cache was deleted', async () => {

@@ -13,7 +13,7 @@ export function readPreflights(
   desired: Desired,
 ): Promise<NonNullable<Observed['preflights']>> {
   return Promise.all(
-    preflightsNeeded(state, desired).flatMap(({ host, inputs }) => {
+    preflightsNeeded(state, desired).flatMap(({ host, inputs, ...scope }) => {
       const report = agents.host(host);
       // Agents that do not report `installable` predate this request.
       if (
@@ -24,7 +24,7 @@ export function readPreflights(
         return [];
       return within(clock, OBSERVATION_LIMIT, 'preflight', agents.preflight(host, inputs))
         .catch((): OperationFacts => ({ kind: 'unknown' }))
-        .then((facts) => ({ member: inputs.member, host, facts }));
+        .then((facts) => ({ member: inputs.member, host, facts, ...scope }));
     }),
   );
 }

@@ -36,6 +36,12 @@ export function configFingerprint(
   });
 }
 
+/** The mongod options in a fingerprint, which for a router is followed by its config servers. */
+export function optionsIn(fingerprint: string): Desired['mongodConfig'] | undefined {
+  const json = /^\{.*\}/s.exec(fingerprint)?.[0] ?? '{}';
+  return (JSON.parse(json) as { readonly config?: Desired['mongodConfig'] }).config;
+}
+
 /** JSON with sorted keys. */
 export function stable(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(stable).join(',')}]`;

@@ -447,6 +447,8 @@ export interface Observed {
     readonly member: string;
     readonly host: string;
     readonly facts: OperationFacts;
+    /** Set if the check covers only this half of a change of both, to find out which can come first. */
+    readonly only?: 'binary' | 'config';
   }[];
   readonly users: readonly DesiredUser[];
   /** Operations asked for that have not ended, oldest first. */

@@ -6,6 +6,7 @@ import type { OperationFacts } from '../facts.ts';
 import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
+import type { Observed } from '../types.ts';
 import { preflightsNeeded } from './preflight.ts';
 
 test('a change is checked from the first observation on, unless the database is paused', () => {
@@ -33,6 +34,35 @@ test.each<[OperationFacts, string]>([
     1000,
   );
   expect(act?.because ?? blocks[0]?.by ?? waits[0]?.on).toBe(reason);
+});
+
+test.each([
+  ['removes an option that the new binary rejects', { removed: 1 }, {}, ['reload', 'upgrade']],
+  ['adds an option that the old binary rejects', {}, { added: 1 }, ['upgrade', 'reload']],
+  ['does both', { removed: 1 }, { added: 1 }, ['upgrade', 'reload']],
+  ['changes an option that both accept', { common: 1 }, { common: 2 }, ['upgrade', 'reload']],
+])('the order of steps in an upgrade that %s', (_, before, after, order) => {
+  const old = '8.0.29-13';
+  class Checked extends Play {
+    override reading(): Observed {
+      const preflights = preflightsNeeded(this.state, this.desired).map(({ inputs, ...check }) => {
+        const rejected = (inputs.version === old ? 'added' : 'removed') in inputs.userConfig;
+        const facts: OperationFacts = rejected
+          ? { kind: 'failed', code: 'SnapshotRejected', message: '' }
+          : { kind: 'succeeded', result: {} };
+        return { ...check, member: inputs.member, facts };
+      });
+      return { ...super.reading(), preflights };
+    }
+  }
+  const play = new Checked(desired({ version: old, mongodConfig: before }));
+  play.desired = desired({ mongodConfig: after });
+  const lines = play.toTheEnd();
+  expect(lines.at(-1)).toBe('converged');
+  for (const { name } of play.state.members)
+    expect(lines.filter((line) => line.endsWith(name) && !line.startsWith('stepDown'))).toEqual(
+      order.map((kind) => `${kind} ${name}`),
+    );
 });
 
 test('A1.7 placement waits for probes and spreads over hosts that can install the version', () => {

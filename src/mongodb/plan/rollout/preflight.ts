@@ -1,31 +1,61 @@
 /** No running member is stopped for a change until the connected hosts have its binary and that binary accepts its configuration. */
 import type { Decision } from '../decisions.ts';
 import { blocked, helpFor, type Scene, soon, wait } from '../planner.ts';
-import { goalHash, goalOf, type SnapshotInputs, snapshotInputs } from '../snapshotInputs.ts';
+import {
+  goalHash,
+  goalOf,
+  optionsIn,
+  type SnapshotInputs,
+  snapshotInputs,
+  stable,
+} from '../snapshotInputs.ts';
 import { isBeingReplaced } from '../topology.ts';
-import type { Desired, State } from '../types.ts';
+import type { Desired, Observed, State } from '../types.ts';
+
+type Preflight = NonNullable<Observed['preflights']>[number];
+type PreflightRequest = Pick<Preflight, 'host' | 'only'> & { readonly inputs: SnapshotInputs };
 
 /** The target version and configuration of each member that does not have them yet. */
-export function preflightsNeeded(
-  state: State,
-  desired: Desired,
-): readonly { readonly host: string; readonly inputs: SnapshotInputs }[] {
+export function preflightsNeeded(state: State, desired: Desired): readonly PreflightRequest[] {
   if (desired.deleting !== null || desired.suspend || desired.paused) return [];
   // Observation comes before the state is updated, so the stored goal may be that of the previous spec.
   const goal = goalOf(state, desired);
-  return state.members.flatMap((member) => {
+  return state.members.flatMap((member): PreflightRequest[] => {
     const { host, activated, deployedVersion, role, stage } = member;
     if (host === null || activated === null || stage === 'removing' || isBeingReplaced(state, member))
       return [];
     if (deployedVersion === desired.version && activated.configHash === goalHash(goal, role)) return [];
     const inputs = snapshotInputs({ ...state, goal }, desired, member, state.configVersion);
-    return [{ host, inputs: { ...inputs, version: desired.version } }];
+    const target = { ...inputs, version: desired.version };
+    const current = inputs.version === desired.version ? undefined : optionsIn(activated.configHash);
+    if (current === undefined || stable(current) === stable(target.userConfig))
+      return [{ host, inputs: target }];
+    return [
+      { host, inputs: target },
+      { host, inputs: { ...target, userConfig: current }, only: 'binary' },
+      { host, inputs, only: 'config' },
+    ];
   });
+}
+
+const isRejected = ({ facts }: Preflight): boolean =>
+  facts.kind === 'failed' && facts.code === 'SnapshotRejected';
+
+/** The new binary rejects the member's current options, and its current binary accepts the new ones. */
+export function needsConfigFirst({ preflights = [] }: Observed, member: string): boolean {
+  const checks = preflights.filter((check) => check.member === member);
+  return (
+    checks.some((check) => check.only === 'binary' && isRejected(check)) &&
+    checks.some((check) => check.only === 'config' && check.facts.kind === 'succeeded')
+  );
 }
 
 /** The block or wait that holds the rollout; null when every check has passed. */
 export function preflightHold(scene: Scene): Decision | null {
-  const checks = scene.observed.preflights ?? [];
+  // A failed check of half a change only decides the order.
+  const checks = (scene.observed.preflights ?? []).filter(
+    ({ only, facts }) => only === undefined || facts.kind !== 'failed',
+  );
   for (const { member, host, facts } of checks) {
     if (facts.kind !== 'failed') continue;
     if (facts.code === 'SnapshotRejected')

@@ -53,7 +53,7 @@ import {
 } from './availability.ts';
 import { clientsMiss } from './clients.ts';
 import { clusterFcv } from './fcv.ts';
-import { preflightHold } from './preflight.ts';
+import { needsConfigFirst, preflightHold } from './preflight.ts';
 
 /**
  * Applies a new config, TLS mode or binary to one member at a time, in this order:
@@ -110,7 +110,7 @@ const isSetUp = (scene: Scene, group: Group): boolean =>
   group.role === 'router' ||
   scene.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
 
-/** The member's next change. The binary comes first, so that it can be down only once for both. */
+/** The member's next change. The binary comes before the config, unless it rejects the current options. */
 export function needOf(scene: Scene, member: MemberState): Need {
   if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return null;
   const view = scene.all.find((v) => v.member.name === member.name);
@@ -118,7 +118,10 @@ export function needOf(scene: Scene, member: MemberState): Need {
   // A member that is about to leave is not restarted.
   if (isBeingReplaced(scene.state, member)) return null;
   if (member.stage === 'removing' && isOut(scene, member)) return null;
-  if (member.deployedVersion !== null && member.deployedVersion !== scene.desired.version) return 'upgrade';
+  if (member.deployedVersion !== null && member.deployedVersion !== scene.desired.version)
+    return needsConfigFirst(scene.observed, member.name) && lacksSnapshot(scene.state, member)
+      ? 'reload'
+      : 'upgrade';
   if (lacksSnapshot(scene.state, member)) return 'reload';
   return certificateNeed(scene.state, scene.observed, member, scene.now) === null ? null : 'certificate';
 }
