@@ -178,7 +178,7 @@ export const planFirstPublish: Planner = (scene) => {
   );
   const todo = [...first, ...stale];
   if (todo.length === 0 || !wantsRuntime(scene)) return null;
-  const held = todo.map((m) => servesAlone(scene, m) ?? backingOff(scene, 'publish', m.name));
+  const held = todo.map((m) => servesAlone(scene, m, todo) ?? backingOff(scene, 'publish', m.name));
   const ready = todo.filter((_, i) => held[i] === null);
   const steps = ready.map(
     (m): Step => ({ kind: 'publish', member: m.name, configVersion: scene.state.configVersion }),
@@ -187,14 +187,24 @@ export const planFirstPublish: Planner = (scene) => {
   return verdict([go, ...held], false);
 };
 
-/** S1: it took a configuration whose answer was lost, and serves; another one restarts it, which waits for a second router. */
-function servesAlone(scene: Scene, { name }: MemberState): Decision | null {
-  const serving = scene.all.filter((v) => v.member.role === 'router' && isHealthy(v, scene.all));
-  const others = scene.all.some((v) => v.member.role === 'router' && v.member.name !== name);
-  if (!others || serving.length !== 1 || serving[0]?.member.name !== name) return null;
+/**
+ * A router may already serve with a configuration whose acknowledgement was lost. Publishing again can restart it, so the
+ * last serving router of the batch waits until one outside the batch serves and is not about to restart.
+ */
+function servesAlone(scene: Scene, { name }: MemberState, batch: readonly MemberState[]): Decision | null {
+  const routers = scene.all.filter((v) => isRouter(v.member));
+  const serving = routers.filter((v) => isHealthy(v, scene.all));
+  const inBatch = serving.filter((v) => batch.some((m) => m.name === v.member.name));
+  if (routers.length < 2 || inBatch.at(-1)?.member.name !== name) return null;
+  if (serving.some((v) => !inBatch.includes(v) && !restartsSoon(v))) return null;
   const detail = `${name} is the only router that serves: it is given its configuration when another one does`;
   return wait('WaitingForRouter', soon(scene), detail, name);
 }
+
+const restartsSoon = ({ member, facts }: MemberView): boolean =>
+  member.stage === 'upgrading' ||
+  isUnanswered(member) ||
+  (facts?.configVersion ?? 0) < (member.activated?.configVersion ?? 0);
 
 const newcomers = (scene: Scene): readonly MemberState[] =>
   scene.all

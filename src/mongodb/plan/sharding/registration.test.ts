@@ -72,7 +72,7 @@ test('S7 A5.3 what is left of a replaced member holds up no other set, nor its o
   }
 });
 
-test('A5.3 a set is registered when its users are made and one of its members is a full one, not before', () => {
+test('A5.3 SHD-05 a set is registered when its users are made and one of its members is a full one, not before', () => {
   const { want, bare, set, member, unlisted } = beforeRegistration(sharded({}, { shard: 1 }));
   const shards = (state: State) =>
     planShards({ observed: unlisted, desired: want, state, now: 1_000, all: views(state, unlisted) });

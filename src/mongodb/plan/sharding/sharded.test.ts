@@ -517,12 +517,20 @@ test('S1 A6.5 the only router that serves is given its first configuration again
   // Its answer was lost: nobody remembers that it has one.
   const lost = (s: State, name: string): State => withMember(s, name, { stage: 'deployed', activated: null });
   const state = lost(lost(made, 'events-mongos-0'), 'events-mongos-1');
-  const published = (seen: Observed) =>
-    (plan(seen, sharded(), state, 1_000_000).act?.steps ?? []).map(
+  const published = (seen: Observed, from = state) =>
+    (plan(seen, sharded(), from, 1_000_000).act?.steps ?? []).map(
       (s) => `${s.kind} ${'member' in s ? s.member : ''}`,
     );
   expect(published(withDown(now, 'events-mongos-0'))).toEqual(['publish events-mongos-0']);
-  expect(published(now)).toEqual(['publish events-mongos-0', 'publish events-mongos-1']);
+  expect(published(now)).toEqual(['publish events-mongos-0']);
+  const one = lost(made, 'events-mongos-1');
+  expect(published(now, one)).toEqual(['publish events-mongos-1']);
+  // The other router was just sent a new configuration, and its last report still shows it serving.
+  const activated = {
+    ...made.members.find((m) => m.name === 'events-mongos-0')!.activated!,
+    configVersion: 99,
+  };
+  expect(published(now, withMember(one, 'events-mongos-0', { stage: 'reloading', activated }))).toEqual([]);
   const { waits } = plan(withDown(now, 'events-mongos-0'), sharded(), state, 1_000_000);
   expect(waits).toContainEqual(
     expect.objectContaining({ on: 'WaitingForRouter', member: 'events-mongos-1' }),
