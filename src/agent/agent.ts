@@ -25,6 +25,7 @@ import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { takeLock } from './lock.ts';
 import { Member } from './member.ts';
+import { openJournal } from './operationJournal.ts';
 import { Operations } from './operations.ts';
 import { Preflights } from './preflight.ts';
 import { quiesceMillis } from './quiesce.ts';
@@ -111,12 +112,14 @@ class Agent implements RunningAgent {
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
     this.#operations = new Operations({
       host: options.name,
-      layout: this.#layout,
+      journal: openJournal(this.#layout),
       inventory: this.#inventory,
       executables: this.#executables,
       clock: this.#clock,
       log: this.#log,
-      install: (spec, progress) => this.#install(spec, progress),
+      prepare: async (operation, progress) => {
+        if ('spec' in operation) await this.#install(operation.spec, progress);
+      },
       runningPid: (serviceId) => this.#members.get(serviceId)?.pid ?? null,
       serviceChanged: (serviceId) => this.#serviceChanged(serviceId),
       stopService: (serviceId) => this.#stopService(serviceId),

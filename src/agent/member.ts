@@ -1,6 +1,6 @@
 /** One member on this host: its snapshot, its process, its database, and what is reported of them. */
 
-import { createHash, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
@@ -19,6 +19,7 @@ import type {
 import { hostPort } from '../mongodb/plan/topology.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
+import { CommandQueue } from './commands/queue.ts';
 import { runCommand } from './commands/run.ts';
 import { readEnforced } from './enforced.ts';
 import type { Executables } from './executables.ts';
@@ -35,7 +36,8 @@ import { FirstElection } from './firstElection.ts';
 import type { Inventory, ServiceRecord } from './inventory.ts';
 import { signal } from './launch.ts';
 import type { ServicePaths } from './layout.ts';
-import { ANSWERS_KEPT, COUNT_EVERY, MAX_QUEUED_COMMANDS, USED_STEP } from './limits.ts';
+import { COUNT_EVERY, USED_STEP } from './limits.ts';
+import { localProcess } from './localProcess.ts';
 import { rotateLog } from './logRotation.ts';
 import { ClientPool } from './mongo.ts';
 import { Observer } from './observer.ts';
@@ -46,6 +48,7 @@ import { listenerFor, portHolder } from './procfs.ts';
 import { quiesceMillis } from './quiesce.ts';
 import { renderConfig } from './render.ts';
 import { printOf, servedCertificate } from './served.ts';
+import { checkSnapshot, runOf } from './snapshotRules.ts';
 import { readSpace, steadySpace, usedBytes } from './space.ts';
 import { type Goal, type RunPlan, Supervisor } from './supervisor.ts';
 import { redirectSecondaries } from './syncSources.ts';
@@ -70,7 +73,7 @@ export class Member {
   readonly #clients: ClientPool;
   readonly #firstElection: FirstElection;
   readonly #pbm: MemberPbm;
-  readonly #answers = new Map<string, Promise<CommandOutcome>>();
+  readonly #commands = new CommandQueue();
   #snapshot: MemberSnapshot | null = null;
   #certificate: MemberFacts['certificate'] = null;
   #volume: VolumeFacts | null = null;
@@ -82,8 +85,6 @@ export class Member {
   #newestRun: string | null = null;
   #usedBytes: Bytes | null = null;
   #countedAt: Millis | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
-  #queued = 0;
 
   constructor(options: MemberOptions) {
     this.#options = options;
@@ -92,7 +93,7 @@ export class Member {
     this.#firstElection = new FirstElection(clock, log);
     this.#supervisor = new Supervisor({
       serviceId,
-      paths,
+      control: localProcess(serviceId, paths),
       clock,
       log,
       changed: () => this.#processChanged(),
@@ -192,24 +193,7 @@ export class Member {
   publish(snapshot: MemberSnapshot): void {
     const { serviceId, paths } = this.#options;
     const owner = this.#record?.owner;
-    if (owner?.clusterUid !== snapshot.clusterUid || owner.member !== snapshot.member) {
-      throw new BelayError(
-        'OwnershipConflict',
-        `service ${serviceId} is not ${snapshot.member} of ${snapshot.cluster}`,
-        {
-          retry: 'never',
-        },
-      );
-    }
-    if (this.#supervisor.leaving)
-      throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`, { retry: 'later' });
-    if (this.#snapshot && snapshot.configVersion < this.#snapshot.configVersion) {
-      throw new BelayError(
-        'StaleSnapshot',
-        `configuration ${snapshot.configVersion} of ${snapshot.member} is older than ${this.#snapshot.configVersion}`,
-        { retry: 'never' },
-      );
-    }
+    checkSnapshot(snapshot, { serviceId, owner, current: this.#snapshot, leaving: this.#supervisor.leaving });
     const text = JSON.stringify(revealSnapshot(snapshot));
     const fresh = readText(paths.snapshot) !== text;
     if (fresh) atomicWrite(paths.snapshot, text, PRIVATE);
@@ -218,8 +202,7 @@ export class Member {
     this.#keep(snapshot);
     if (fresh) this.#foreign = null;
     // Certificates that were taken before are not those that are here now, also when the same step asks again.
-    if (fresh)
-      for (const asked of this.#answers.keys()) if (asked.endsWith(TAKING)) this.#answers.delete(asked);
+    if (fresh) this.#commands.forget('rotateCertificates');
     this.reload(fresh);
   }
 
@@ -292,12 +275,7 @@ export class Member {
 
   #plan(snapshot: MemberSnapshot, record: ServiceRecord, version: string): RunPlan {
     return {
-      version,
-      configVersion: snapshot.configVersion,
-      inputs: inputsOf(snapshot, version),
-      certificates: certificatesOf(snapshot),
-      certificatesOnline: snapshot.certificatesOnline,
-      limits: snapshot.limits,
+      ...runOf(snapshot, version),
       environment: record.environment,
       prepare: async () => {
         const executable = await this.#options.executables.find(snapshot.product, version);
@@ -447,23 +425,9 @@ export class Member {
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
     if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
-    // A step may ask for several things, a change and its proof for one.
-    const asked = `${options.stepId} ${command.kind}`;
-    const known = this.#answers.get(asked);
-    if (known) return known;
-    if (this.#queued >= MAX_QUEUED_COMMANDS) {
-      throw new BelayError('TooManyRequests', `${MAX_QUEUED_COMMANDS} commands wait for this member`);
-    }
-    this.#queued++;
-    const outcome = this.#queue
-      .then(() => this.#runNow(command, options))
-      .finally(() => {
-        this.#queued--;
-        this.#observer.poke();
-      });
-    this.#queue = outcome.catch(() => {});
-    this.#remember(asked, outcome);
-    return outcome;
+    return this.#commands.run(options.stepId, command.kind, () =>
+      this.#runNow(command, options).finally(() => this.#observer.poke()),
+    );
   }
 
   async #runNow(
@@ -506,14 +470,6 @@ export class Member {
       this.#report();
     }
     return outcome;
-  }
-
-  #remember(asked: string, outcome: Promise<CommandOutcome>): void {
-    this.#answers.set(asked, outcome);
-    const forget = (): boolean => this.#answers.delete(asked);
-    outcome.then((answer) => answer.kind === 'done' || forget(), forget);
-    const [oldest] = this.#answers.keys();
-    if (this.#answers.size > ANSWERS_KEPT && oldest !== undefined) this.#answers.delete(oldest);
   }
 
   // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -566,42 +522,12 @@ export class Member {
 
 const NEVER_ABORTED = new AbortController().signal;
 
-const TAKING = ' rotateCertificates' satisfies ` ${MemberCommand['kind']}`;
-
 function refusedHere(
   codeName: string,
   message: string,
   kind: 'transient' | 'permanent',
 ): Extract<CommandOutcome, { kind: 'refused' }> {
   return { kind: 'refused', code: null, codeName, message, class: kind };
-}
-
-/** What a process can be given while it runs. */
-function certificatesOf({ tlsMode, caPem, certificatePem }: MemberSnapshot): string {
-  if (tlsMode === 'disabled') return '';
-  return createHash('sha256').update(`${caPem}\n${certificatePem.reveal()}`).digest('hex');
-}
-
-/** What decides whether a process must be restarted: everything else that goes into its files, and nothing else (CRD-11). */
-function inputsOf(snapshot: MemberSnapshot, version: string): string {
-  const { port, bindIp, tlsMode, cacheGb, userConfig, replicaSet, role, limits, restartToken } = snapshot;
-  const { configServers } = snapshot;
-  const secrets = [snapshot.keyFile.reveal()];
-  const inputs = [
-    version,
-    port,
-    bindIp,
-    tlsMode,
-    cacheGb,
-    userConfig,
-    replicaSet,
-    role,
-    limits,
-    secrets,
-    ...(restartToken === null ? [] : [restartToken]),
-    ...(configServers === undefined ? [] : [configServers]),
-  ];
-  return createHash('sha256').update(JSON.stringify(inputs)).digest('hex');
 }
 
 function certificateOf(snapshot: MemberSnapshot): MemberFacts['certificate'] {

@@ -14,6 +14,7 @@ import { PUBLIC, readJson, writeJson } from './files.ts';
 import { Inventory } from './inventory.ts';
 import { openLayout } from './layout.ts';
 import { OPERATIONS_KEPT } from './limits.ts';
+import { openJournal } from './operationJournal.ts';
 import { Operations, type OperationsOptions } from './operations.ts';
 import { usedBytes } from './space.ts';
 
@@ -29,7 +30,7 @@ function host(options: Partial<OperationsOptions> = {}) {
   const seen: string[] = [];
   const operations = new Operations({
     host: 'host-a',
-    layout,
+    journal: openJournal(layout),
     inventory,
     executables: openExecutables(join(box.path, 'bin'), ''),
     clock: manualClock(),

@@ -2,47 +2,42 @@
  * Infrastructure on this host: import, deploy and the two deletions. Each is journalled before it begins, done once
  * whatever happens in between (S10), and can be asked about by its id for a long time.
  */
+
 import { randomBytes } from 'node:crypto';
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
-import { formatBytes, type Millis } from '../base/units.ts';
+import { formatBytes } from '../base/units.ts';
 import type { HostOperation } from '../channel/agents.ts';
 import { majorOf } from '../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../mongodb/plan/facts.ts';
 import type { ServiceSpec } from '../mongodb/plan/snapshot.ts';
 import type { Executables } from './executables.ts';
-import { isEmpty, PUBLIC, readJson, removeQuietly, writeJson } from './files.ts';
+import { isEmpty } from './files.ts';
 import { type Inventory, isId, type ServiceRecord, sameOwner } from './inventory.ts';
-import type { Layout } from './layout.ts';
-import { OPERATIONS_KEPT, PORTS_TRIED } from './limits.ts';
+import { PORTS_TRIED } from './limits.ts';
+import type { Entry, OperationJournal, Place } from './operationJournal.ts';
 import { listenerFor, portsInUse } from './procfs.ts';
 import { readSpace, type Space, usedBytes } from './space.ts';
 
-interface Entry {
-  readonly operation: HostOperation;
-  readonly facts: OperationFacts;
-  readonly startedAt: Millis;
-  /** Decided before anything was made, so that a second try makes the same things. */
-  readonly place: Place | null;
-}
-
-interface Place {
-  readonly serviceId: string;
-  readonly volumeId: string;
-  readonly port: number;
-}
+/** What operations ask of the operating system, apart from the inventory. */
+const LOCAL_SYSTEM = {
+  newId: (prefix: string): string => `${prefix}-${randomBytes(8).toString('hex')}`,
+  portsInUse,
+  listenerFor,
+  isEmpty,
+  usedBytes,
+};
 
 export interface OperationsOptions {
   /** Name of this host. */
   readonly host: string;
-  readonly layout: Layout;
-  readonly inventory: Inventory;
-  readonly executables: Executables;
-  /** Installs the service's binary if it is missing and installation is on. */
-  readonly install?: (spec: ServiceSpec, progress: (message: string) => void) => Promise<void>;
+  readonly journal: OperationJournal;
+  readonly inventory: Omit<Inventory, 'facts' | 'emptyTrash' | 'noteRun' | 'noteReplicaSet'>;
+  readonly executables: Pick<Executables, 'find'>;
+  readonly system?: typeof LOCAL_SYSTEM;
+  /** Awaited before an operation changes anything. The agent installs a missing binary here. */
+  readonly prepare?: (operation: HostOperation, progress: (message: string) => void) => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
   /** The service's process of this host, if it runs. */
@@ -60,37 +55,39 @@ export interface OperationsOptions {
 
 export class Operations {
   readonly #options: OperationsOptions;
-  readonly #entries = new Map<string, Entry>();
+  readonly #journal: OperationJournal;
+  readonly #system: typeof LOCAL_SYSTEM;
   readonly #running = new Map<string, Promise<void>>();
 
-  /** Reads the journal. Call `resume` when all services are known. */
+  /** Call `resume` when all services are known. */
   constructor(options: OperationsOptions) {
     this.#options = options;
-    for (const entry of readJournal(options.layout)) this.#entries.set(entry.operation.id, entry);
-    this.#prune();
+    this.#journal = options.journal;
+    this.#system = options.system ?? LOCAL_SYSTEM;
   }
 
   /** Goes on with what an earlier agent had begun. */
   resume(): void {
-    for (const entry of this.#entries.values()) if (entry.facts.kind === 'running') this.#begin(entry);
+    for (const entry of this.#journal.entries.values())
+      if (entry.facts.kind === 'running') this.#begin(entry);
   }
 
   /** Journals the operation and begins it; one that is known by its id is only begun once, however it ended. */
   start(operation: HostOperation): void {
-    if (this.#entries.has(operation.id)) return;
+    if (this.#journal.entries.has(operation.id)) return;
     const entry: Entry = {
       operation,
       facts: { kind: 'running', detail: operation.kind },
       startedAt: this.#options.clock.now(),
       place: operation.kind === 'import' ? this.#placeFor(operation.spec) : null,
     };
-    this.#save(entry);
+    this.#journal.save(entry);
     this.#begin(entry);
   }
 
   /** How it stands; `unknown` when this host never heard of it or forgot it long ago. */
   facts(id: string): OperationFacts {
-    return this.#entries.get(id)?.facts ?? { kind: 'unknown' };
+    return this.#journal.entries.get(id)?.facts ?? { kind: 'unknown' };
   }
 
   /** Resolves when nothing is under way; for tests and an orderly stop. */
@@ -116,10 +113,10 @@ export class Operations {
     const { id, kind } = entry.operation;
     this.#options.log.info('operation', { id, kind, outcome: facts.kind });
     try {
-      this.#save(ended);
+      this.#journal.save(ended);
     } catch (failure) {
       // A full disk: what is in memory stands; after a restart the operation runs again, which changes nothing.
-      this.#entries.set(id, ended);
+      this.#journal.entries.set(id, ended);
       this.#options.log.error('operation not journalled', { id, error: asBelayError(failure).message });
     }
     this.#options.changed(id, clusterOf(entry.operation), facts);
@@ -128,15 +125,13 @@ export class Operations {
   /** Progress is not journalled: a restarted agent begins the installation again. */
   #progress(entry: Entry, detail: string): void {
     const facts: OperationFacts = { kind: 'running', detail };
-    this.#entries.set(entry.operation.id, { ...entry, facts });
+    this.#journal.entries.set(entry.operation.id, { ...entry, facts });
     this.#options.changed(entry.operation.id, clusterOf(entry.operation), facts);
   }
 
   async #carryOut(entry: Entry): Promise<Readonly<Record<string, string | number>>> {
     const { operation } = entry;
-    const { install } = this.#options;
-    if (install && 'spec' in operation)
-      await install(operation.spec, (detail) => this.#progress(entry, detail));
+    await this.#options.prepare?.(operation, (detail) => this.#progress(entry, detail));
     switch (operation.kind) {
       case 'import':
         return this.#import(operation.spec, entry.place ?? this.#placeFor(operation.spec));
@@ -164,15 +159,15 @@ export class Operations {
         const record = inventory.volume(id);
         return record !== null && sameOwner(record.owner, spec.owner);
       });
-    const serviceId = service?.id ?? newId('svc');
+    const serviceId = service?.id ?? this.#system.newId('svc');
     const port = spec.portFixed ? spec.port : (service?.port ?? this.#freePort(serviceId, spec.port));
-    return { serviceId, volumeId: volumeId ?? newId('vol'), port };
+    return { serviceId, volumeId: volumeId ?? this.#system.newId('vol'), port };
   }
 
   #freePort(serviceId: string, wanted: number): number {
-    const used = new Set(portsInUse());
+    const used = new Set(this.#system.portsInUse());
     // An import that is still installing has a port but no service yet.
-    for (const { facts, place } of this.#entries.values())
+    for (const { facts, place } of this.#journal.entries.values())
       if (facts.kind === 'running' && place !== null) used.add(place.port);
     for (let port = wanted; port < wanted + PORTS_TRIED; port++) {
       if (!used.has(port) && this.#sibling(serviceId, port) === null) return port;
@@ -214,7 +209,7 @@ export class Operations {
         `volume ${id} belongs to ${record.owner.member} of another cluster (${record.owner.clusterUid})`,
       );
     }
-    if (!record && inventory.volumeExists(id) && !isEmpty(inventory.dataPath(id))) {
+    if (!record && inventory.volumeExists(id) && !this.#system.isEmpty(inventory.dataPath(id))) {
       throw conflict(`volume ${id} holds data but no readable owner marker`);
     }
     if (!record && spec.volume.id !== null && !inventory.volumeExists(id)) {
@@ -299,7 +294,7 @@ export class Operations {
   #portUser(serviceId: string, port: number): string | null {
     const sibling = this.#sibling(serviceId, port);
     if (sibling) return `${sibling.owner.member} of cluster ${sibling.owner.clusterUid}`;
-    const listener = listenerFor(port, this.#options.runningPid(serviceId));
+    const listener = this.#system.listenerFor(port, this.#options.runningPid(serviceId));
     return listener.kind === 'other' ? listener.by : null;
   }
 
@@ -327,7 +322,7 @@ export class Operations {
     const { sizeBytes: before = null } = record;
     if (before !== null && before >= sizeBytes) return { volumeId, volumeBytes: before };
     const path = inventory.dataPath(volumeId);
-    const used = await usedBytes(path);
+    const used = await this.#system.usedBytes(path);
     const free = space(path)?.freeBytes ?? 0;
     if (used + free < sizeBytes) {
       const has = `the volume of ${member} holds ${formatBytes(used)} and its disk has ${formatBytes(free)} free`;
@@ -378,35 +373,6 @@ export class Operations {
     await inventory.removeVolume(volumeId);
     return { volumeId };
   }
-
-  // ── journal ────────────────────────────────────────────────────────────────────────────────────────────────────
-
-  /**
-   * The beginning is safe when this returns. Of the end only the content is: should a power cut take its name, the
-   * operation runs again and finds everything done.
-   */
-  #save(entry: Entry): void {
-    const synced = entry.facts.kind === 'running' ? 'file and name' : 'file';
-    writeJson(this.#options.layout.operation(entry.operation.id), entry, PUBLIC, synced);
-    this.#entries.set(entry.operation.id, entry);
-    if (this.#entries.size > OPERATIONS_KEPT * 1.2) this.#prune();
-  }
-
-  #prune(): void {
-    const ended = [...this.#entries.values()].filter((entry) => entry.facts.kind !== 'running');
-    ended.sort((a, b) => a.startedAt - b.startedAt);
-    for (const entry of ended.slice(0, Math.max(0, ended.length - OPERATIONS_KEPT))) {
-      this.#entries.delete(entry.operation.id);
-      removeQuietly(this.#options.layout.operation(entry.operation.id));
-    }
-  }
-}
-
-function readJournal(layout: Layout): readonly Entry[] {
-  return readdirSync(layout.operations).flatMap((name) => {
-    const entry = readJson(join(layout.operations, name)) as Entry | null;
-    return entry?.operation?.id ? [entry] : [];
-  });
 }
 
 /** The cluster an operation is about. */
@@ -414,8 +380,6 @@ export const clusterOf = (operation: HostOperation): string =>
   operation.kind === 'import' || operation.kind === 'deploy'
     ? operation.spec.owner.clusterUid
     : operation.clusterUid;
-
-const newId = (prefix: string): string => `${prefix}-${randomBytes(8).toString('hex')}`;
 
 function conflict(message: string): BelayError {
   return new BelayError('OwnershipConflict', message, {

@@ -1,4 +1,5 @@
 /** Ports and places of services on a host, and what a deployment changes of one. */
+
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -10,6 +11,7 @@ import type { HostOperation } from '../channel/agents.ts';
 import { openExecutables } from './executables.ts';
 import { Inventory } from './inventory.ts';
 import { openLayout } from './layout.ts';
+import { openJournal } from './operationJournal.ts';
 import { Operations } from './operations.ts';
 
 let box: Scratch;
@@ -36,7 +38,7 @@ function host() {
   const executables = { ...openExecutables(join(box.path, 'bin'), ''), find: async () => '/opt/mongod' };
   const operations = new Operations({
     host: 'host-a',
-    layout,
+    journal: openJournal(layout),
     inventory,
     executables,
     clock: manualClock(),

@@ -7,6 +7,7 @@ import { quiet } from '../../test/support/channel/facts.ts';
 import { BelayError } from '../base/error.ts';
 import { signal } from './launch.ts';
 import { servicePaths } from './layout.ts';
+import { localProcess } from './localProcess.ts';
 import { findByConfig, identify } from './procfs.ts';
 import { type RunPlan, Supervisor } from './supervisor.ts';
 
@@ -39,7 +40,7 @@ function supervise(
 ): Supervisor {
   const supervisor = new Supervisor({
     serviceId: 's1',
-    paths: servicePaths(box.path),
+    control: localProcess('s1', servicePaths(box.path)),
     clock,
     log: quiet,
     changed: () => heard(),

@@ -2,27 +2,14 @@
  * Keeps one database process as it should be: started, adopted after this agent's own restart, restarted when it ends
  * or its snapshot changes, stopped. The process never depends on the agent's life (fail-static).
  */
-import type { ChildProcess } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { ProcessFacts } from '../mongodb/plan/facts.ts';
 import { EXIT_PORT, type Exit, judgeExit } from './exits.ts';
-import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from './files.ts';
-import { launch, signal } from './launch.ts';
-import type { ServicePaths } from './layout.ts';
-import {
-  ADOPTED_POLL,
-  LOG_TAIL,
-  RAN_WELL,
-  RESTART_CAP,
-  RESTART_FIRST,
-  STOP_POLL,
-  STOP_TIMEOUT,
-} from './limits.ts';
-import { findByConfig, identify, isAlive, type ProcessIdentity } from './procfs.ts';
+import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from './limits.ts';
+import type { ProcessIdentity } from './procfs.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
 export interface RunPlan {
@@ -55,7 +42,7 @@ export type Goal =
     };
 
 /** What is remembered of a process across restarts of the agent; written before it is started, with number 0, and after. */
-interface RunRecord extends ProcessIdentity {
+export interface RunRecord extends ProcessIdentity {
   readonly since: Millis;
   readonly executable: string;
   readonly version: string;
@@ -78,9 +65,28 @@ const UNKNOWN_RUN: Omit<RunRecord, 'since'> = {
   confirmed: false,
 };
 
+/** The operating system's side of one supervised process. */
+export interface ProcessControl {
+  readRecord(): RunRecord | null;
+  writeRecord(record: RunRecord): void;
+  removeRecord(): void;
+  /** Returns null if the process could not be spawned; `on.error` then follows. */
+  launch(
+    executable: string,
+    plan: RunPlan,
+    on: { readonly exit: (exit: Exit) => void; readonly error: (error: Error) => void },
+  ): ProcessIdentity | null;
+  isAlive(process: ProcessIdentity): boolean;
+  /** Finds a process whose agent died between starting it and recording its pid. */
+  findStray(): ProcessIdentity | null;
+  signal(pid: number, name: 'SIGTERM' | 'SIGKILL'): void;
+  /** The end of the log file and of standard output. */
+  tail(): { readonly log: string; readonly output: string };
+}
+
 export interface SupervisorOptions {
   readonly serviceId: string;
-  readonly paths: ServicePaths;
+  readonly control: ProcessControl;
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: () => void;
@@ -175,35 +181,21 @@ export class Supervisor {
 
   /** Finds a process that an earlier agent started, without touching it. Call once, before the first goal. */
   adopt(): void {
-    const { paths } = this.#options;
-    const record = readJson(paths.run) as RunRecord | null;
-    if (record && isAlive(record)) {
+    const { control } = this.#options;
+    const record = control.readRecord();
+    if (record && control.isAlive(record)) {
       this.#take(record);
       return;
     }
-    const stray = this.#stray();
+    const stray = control.findStray();
     if (stray) this.#take({ ...this.#recordOf(record), ...stray });
     else if (record?.confirmed) this.#takenOver = record.configVersion;
-  }
-
-  /**
-   * An agent may have died between starting a process and writing down its number: its command line tells. Where no start
-   * was ever noted there is none to look for.
-   */
-  #stray(): ProcessIdentity | null {
-    const { run, config } = this.#options.paths;
-    return existsSync(run) ? (findByConfig(new Set([config])).get(config) ?? null) : null;
-  }
-
-  /** For an agent that comes after this one; a power cut ends the process with the note, so no disk is waited for. */
-  #note(record: RunRecord): void {
-    writeJson(this.#options.paths.run, record, PUBLIC, 'nothing');
   }
 
   /** A process that runs is not given up because a full disk takes no note of it: an agent that comes later finds it all the same. */
   #noteRunning(record: RunRecord): void {
     try {
-      this.#note(record);
+      this.#options.control.writeRecord(record);
     } catch (failure) {
       const { message } = asBelayError(failure);
       this.#options.log.warn('not noted', { service: this.#options.serviceId, pid: record.pid, message });
@@ -252,7 +244,8 @@ export class Supervisor {
 
   /** Looks whether the process still lives; for one that gives no exit event. */
   look(): void {
-    if (this.#run && this.#adopted && !isAlive(this.#run)) this.#exited({ code: null, signal: null });
+    if (this.#run && this.#adopted && !this.#options.control.isAlive(this.#run))
+      this.#exited({ code: null, signal: null });
   }
 
   /** Makes the process what the goal says; calls made meanwhile lead to one more round. */
@@ -351,10 +344,10 @@ export class Supervisor {
   }
 
   async #start(plan: RunPlan): Promise<void> {
-    const { paths, clock, serviceId, log } = this.#options;
-    const stray = this.#stray();
+    const { control, clock, serviceId, log } = this.#options;
+    const stray = control.findStray();
     if (stray) {
-      this.#take({ ...this.#recordOf(readJson(paths.run) as RunRecord | null), ...stray });
+      this.#take({ ...this.#recordOf(control.readRecord()), ...stray });
       this.#again = true;
       this.#options.changed();
       return;
@@ -364,32 +357,21 @@ export class Supervisor {
     const { version, configVersion, inputs, certificates } = plan;
     const what = { executable, version, configVersion, inputs, certificates };
     const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what };
-    this.#note(intent);
-    const child = launch({
-      executable,
-      args: ['--config', paths.config],
-      output: paths.output,
-      environment: plan.environment,
-      limits: plan.limits,
-      unit: `belay-member-${serviceId}`,
+    control.writeRecord(intent);
+    const child = control.launch(executable, plan, {
+      exit: (exit) => {
+        if (this.#run?.pid === child?.pid) this.#exited(exit);
+      },
+      error: (error) => this.#failedStart(`it could not be started: ${error.message}`),
     });
-    child.once('error', (error) => this.#failedStart(`it could not be started: ${error.message}`));
-    if (child.pid === undefined) return;
+    if (child === null) return;
     this.#ended = null;
     this.#adopted = false;
     this.#answering = false;
-    this.#run = { ...intent, pid: child.pid, ...identify(child.pid) };
-    this.#watch(child);
+    this.#run = { ...intent, ...child };
     this.#noteRunning(this.#run);
     log.info('started', { service: serviceId, pid: child.pid, configVersion: plan.configVersion });
     this.#options.changed();
-  }
-
-  #watch(child: ChildProcess): void {
-    const { pid } = child;
-    child.once('exit', (code, signalName) => {
-      if (this.#run?.pid === pid) this.#exited({ code, signal: signalName });
-    });
   }
 
   #pollAdopted(): void {
@@ -405,17 +387,16 @@ export class Supervisor {
   #exited(exit: Exit): void {
     const run = this.#run;
     if (!run) return;
-    const { clock, paths, log, serviceId } = this.#options;
+    const { clock, control, log, serviceId } = this.#options;
     const ranWell = this.#answering && clock.now() - run.since >= RAN_WELL;
     this.#run = null;
     this.#answering = false;
     this.#cancelPoll();
-    removeQuietly(paths.run);
+    control.removeRecord();
     for (const waiter of this.#exitWaiters.splice(0)) waiter();
     if (this.#stopping) return;
-    const tail = { log: readTail(paths.log, LOG_TAIL), output: readTail(paths.output, LOG_TAIL) };
     const holder = exit.code === EXIT_PORT ? (this.#options.portHolder?.() ?? null) : null;
-    const verdict = judgeExit(exit, tail, run.confirmed, holder);
+    const verdict = judgeExit(exit, control.tail(), run.confirmed, holder);
     this.#failures = ranWell ? 1 : this.#failures + 1;
     const message = this.#redact(verdict.message);
     if (verdict.rejectsConfig) this.#configError = message;
@@ -467,13 +448,13 @@ export class Supervisor {
     if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
     if (this.#closed) return;
     const timers: (() => void)[] = [];
-    const { clock, stopTimeoutMillis = STOP_TIMEOUT } = this.#options;
-    timers.push(clock.at(clock.now() + stopTimeoutMillis, () => signal(run.pid, 'SIGKILL')));
+    const { clock, control, stopTimeoutMillis = STOP_TIMEOUT } = this.#options;
+    timers.push(clock.at(clock.now() + stopTimeoutMillis, () => control.signal(run.pid, 'SIGKILL')));
     const poll = (): void => {
       this.look();
       if (this.#run) timers.push(clock.at(clock.now() + STOP_POLL, poll));
     };
-    if (this.#run) signal(run.pid, 'SIGTERM');
+    if (this.#run) control.signal(run.pid, 'SIGTERM');
     if (this.#adopted) poll();
     await gone;
     for (const cancel of timers) cancel();

@@ -1,9 +1,21 @@
-/** One life of a host's agent: members, operations, the gate for epochs, and what it tells the control planes. */
+/**
+ * One agent process on a simulated host. Supervision, host operations, fencing and the command queue are the product's
+ * code. This file wires them as src/agent/member.ts does, and models observation and reporting.
+ */
+
+import { CommandQueue } from '../../src/agent/commands/queue.ts';
+import type { ServiceRecord } from '../../src/agent/inventory.ts';
 import { LAG_CONFIRM } from '../../src/agent/lag.ts';
+import { OBSERVE_TIMEOUT, STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
+import { Operations } from '../../src/agent/operations.ts';
+import { checkSnapshot, runOf } from '../../src/agent/snapshotRules.ts';
+import { type Goal, Supervisor } from '../../src/agent/supervisor.ts';
+import type { Clock } from '../../src/base/clock.ts';
 import { equalValues } from '../../src/base/equal.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation, Precondition } from '../../src/channel/agents.ts';
+import { FenceGate } from '../../src/channel/fence.ts';
 import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
 import type {
@@ -15,18 +27,14 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
+import { quiet as log } from '../support/channel/facts.ts';
 import { noServer, runCommand } from './commands.ts';
-import type { Machine, Run, ServiceRecord, Volume } from './machine.ts';
-import type { Exit } from './mongod.ts';
+import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
-import { type Fate, Operations, refusePrimary } from './operations.ts';
+import { type Fate, simulatedHost } from './operations.ts';
+import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
-import { type Goal, Supervisor } from './supervisor.ts';
 
-const STATUS_FIRST: Millis = 500;
-const STATUS_CAP: Millis = 10_000;
-/** A look that gets no answer ends after this. */
-const NO_ANSWER: Millis = 4_000;
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
 /** Changes within this time travel together. */
 const REPORT_DELAY: Millis = 10;
@@ -79,9 +87,9 @@ interface Member {
   readonly serviceId: string;
   readonly supervisor: Supervisor;
   readonly lags: Lags;
-  readonly answers: Map<string, CommandOutcome>;
-  readonly queue: (() => void)[];
-  running: boolean;
+  readonly commands: CommandQueue;
+  goal: Goal['kind'];
+  startup: Startup | null;
   database: DatabaseFacts | null;
   foreign: string | null;
   pace: Millis;
@@ -89,7 +97,12 @@ interface Member {
   reported: MemberFacts | null;
 }
 
-/** See the head of this file. */
+interface RunOptions {
+  readonly timeoutMillis: Millis;
+  readonly stepId: string;
+  readonly fence: Fence;
+}
+
 export class Agent {
   readonly session: string;
   readonly #machine: Machine;
@@ -97,26 +110,53 @@ export class Agent {
   readonly #operations: Operations;
   readonly #members = new Map<string, Member>();
   readonly #news = new Set<string>();
-  readonly #older = new Map<string, Set<{ readonly epoch: number; cut: boolean; waiting: (() => void)[] }>>();
+  readonly #fences: FenceGate;
+  readonly #clock: Clock;
   #dead = false;
 
   constructor(machine: Machine, outside: AgentOutside) {
     this.#machine = machine;
     this.#outside = outside;
     this.session = machine.newId('session');
-    this.#operations = new Operations(machine, {
-      stopService: (id, gone) => this.#stopService(id, gone),
-      serviceChanged: (id) => this.#serviceChanged(id),
-      changed: (operation, facts) => outside.operationChanged(machine, operation, facts),
-      fate: (operation) => outside.fate(machine, operation),
-      volumeDeleted: (operation) => outside.did(machine, { kind: 'deleteVolume', operation }),
+    const { disk } = machine;
+    const { timeline } = machine.near;
+    this.#clock = {
+      now: () => timeline.now,
+      at: (time, call) =>
+        timeline.at(time, () => {
+          timeline.promised = true;
+          if (!this.#dead) call();
+        }),
+    };
+    this.#fences = new FenceGate({
+      load: () => disk.epochs,
+      save: (epochs) => {
+        disk.epochs = epochs;
+      },
+    });
+    this.#operations = new Operations({
+      ...simulatedHost(machine, (volumeId) => this.#deleting(volumeId)),
+      clock: this.#clock,
+      log,
+      prepare: async (operation) => {
+        const { millis, fails } = outside.fate(machine, operation);
+        await new Promise<void>((resolve) => this.#clock.at(timeline.now + millis, resolve));
+        if (fails !== null) throw new BelayError(fails.code, fails.message);
+      },
+      runningPid: (id) => this.#members.get(id)?.supervisor.pid ?? null,
+      refusePrimary: async (id) => this.#refusePrimary(id),
+      stopService: (id) => this.#stopService(id),
+      serviceChanged: (id) => this.serviceChanged(id),
+      changed: (id, _, facts) => {
+        const entry = disk.operations.get(id);
+        if (entry !== undefined) outside.operationChanged(machine, entry.operation, facts);
+      },
     });
     // What belongs to this life must not begin before the machine knows it.
-    machine.near.timeline.after(1, () => this.#open());
+    this.#clock.at(timeline.now + 1, () => this.#open());
   }
 
   #open(): void {
-    if (this.#dead) return;
     for (const id of this.#machine.disk.services.keys()) this.#openMember(id);
     this.#operations.resume();
     this.#outside.started(this.#machine);
@@ -124,7 +164,6 @@ export class Agent {
 
   die(): void {
     this.#dead = true;
-    this.#operations.close();
     for (const member of this.#members.values()) {
       member.supervisor.close();
       member.cancelLook();
@@ -136,21 +175,28 @@ export class Agent {
 
   #openMember(serviceId: string): Member {
     const { timeline } = this.#machine.near;
-    const supervisor = new Supervisor(this.#machine, serviceId, {
-      changed: () => this.#changed(serviceId),
-      stops: (run, why) => {
+    const control = simulatedProcess(this.#machine, serviceId, {
+      startup: () => member.startup as Startup,
+      beforeStop: (run) => {
         const record = this.#machine.disk.services.get(serviceId) ?? null;
-        this.#outside.did(this.#machine, { kind: 'stop', run, record, why });
+        const goal = supervisor.leaving ? 'nothing' : member.goal;
+        this.#outside.did(this.#machine, {
+          kind: 'stop',
+          run,
+          record,
+          why: goal === 'run' ? 'restart' : goal,
+        });
       },
-      startMillis: this.#outside.startMillis,
     });
+    const changed = (): void => this.#changed(serviceId);
+    const supervisor = new Supervisor({ serviceId, control, clock: this.#clock, log, changed });
     const member: Member = {
       serviceId,
       supervisor,
       lags: new Map(),
-      answers: new Map(),
-      queue: [],
-      running: false,
+      commands: new CommandQueue(),
+      goal: 'nothing',
+      startup: null,
       database: null,
       foreign: null,
       pace: STATUS_FIRST,
@@ -159,12 +205,12 @@ export class Agent {
     };
     this.#members.set(serviceId, member);
     supervisor.adopt();
-    if (supervisor.run !== null) timeline.after(1, () => this.processSpoke(serviceId));
+    if (supervisor.pid !== null) timeline.after(1, () => this.processSpoke(serviceId));
     this.#reload(member, false);
     return member;
   }
 
-  #serviceChanged(serviceId: string): void {
+  serviceChanged(serviceId: string): void {
     const known = this.#members.get(serviceId);
     if (known === undefined) this.#openMember(serviceId);
     else this.#reload(known, true);
@@ -172,7 +218,10 @@ export class Agent {
   }
 
   #reload(member: Member, fresh: boolean): void {
-    member.supervisor.setGoal(this.#goal(member), fresh);
+    const goal = this.#goal(member);
+    member.goal = goal.kind;
+    this.#machine.near.timeline.promised = true;
+    member.supervisor.setGoal(goal, fresh);
   }
 
   #goal(member: Member): Goal {
@@ -183,8 +232,13 @@ export class Agent {
     const { configVersion } = snapshot;
     if (snapshot.run === 'stopped') return { kind: 'stopped', configVersion };
     const foreign = member.foreign ?? this.#foreignVolume(record);
-    if (foreign !== null) return { kind: 'refused', message: foreign, configVersion };
-    return { kind: 'run', snapshot, record };
+    if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
+    const prepare = async (): Promise<string> => {
+      const { data } = this.#volumeOf(member) as Volume;
+      member.startup = { snapshot, record, data, startMillis: this.#outside.startMillis() };
+      return snapshot.product;
+    };
+    return { kind: 'run', plan: { ...runOf(snapshot, record.version), environment: {}, prepare } };
   }
 
   #foreignVolume(record: ServiceRecord): string | null {
@@ -195,26 +249,35 @@ export class Agent {
     return 'the data folder belongs to another cluster';
   }
 
-  #stopService(serviceId: string, gone: () => void): void {
+  async #stopService(serviceId: string): Promise<void> {
     const member = this.#members.get(serviceId);
-    const end = (): void => {
-      member?.supervisor.close();
-      member?.cancelLook();
-      this.#members.delete(serviceId);
-      this.#changed(serviceId);
-      gone();
-    };
-    if (member === undefined) end();
-    else member.supervisor.stop(end);
+    await member?.supervisor.stop();
+    member?.supervisor.close();
+    member?.cancelLook();
+    this.#members.delete(serviceId);
+    this.#changed(serviceId);
+  }
+
+  #deleting(volumeId: string): void {
+    const running = [...this.#machine.disk.operations.values()].filter(
+      ({ facts }) => facts.kind === 'running',
+    );
+    for (const { operation } of running)
+      if (operation.kind === 'deleteVolume' && operation.volumeId === volumeId)
+        this.#outside.did(this.#machine, { kind: 'deleteVolume', operation });
+  }
+
+  #refusePrimary(serviceId: string): void {
+    const process = this.#machine.runs.get(serviceId)?.process;
+    if (process?.kind === 'mongod' && process.writable)
+      throw new BelayError('MemberIsPrimary', `${process.host} is now the primary and must step down first`);
   }
 
   /** A person takes the service away: process, record and snapshot, not the volume. */
   removeByHand(serviceId: string): void {
     this.#machine.runs.get(serviceId)?.process.kill();
-    this.#stopService(serviceId, () => {
-      this.#machine.disk.services.delete(serviceId);
-      this.#machine.disk.snapshots.delete(serviceId);
-    });
+    this.#machine.near.timeline.promised = true;
+    void this.#stopService(serviceId).then(() => this.#machine.removeService(serviceId));
   }
 
   /** A process said something new: it listens, or a hello shows a change. */
@@ -225,13 +288,14 @@ export class Agent {
     this.#lookIn(member, this.#outside.lookMillis(this.#machine));
   }
 
-  processEnded(serviceId: string, run: Run, exit: Exit): void {
+  processEnded(serviceId: string): void {
     const member = this.#members.get(serviceId);
     if (member === undefined) return;
     member.cancelLook();
     member.database = null;
     member.lags.clear();
-    member.supervisor.exited(run, exit);
+    member.supervisor.look();
+    this.#machine.near.timeline.promised = true;
   }
 
   // ── looking ────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -242,13 +306,13 @@ export class Agent {
   }
 
   #look(member: Member): void {
-    const { run } = member.supervisor;
+    const run = this.#machine.runs.get(member.serviceId) ?? null;
     if (this.#dead || run === null || run.process.phase !== 'listening') return;
     const snapshot = this.#machine.disk.snapshots.get(member.serviceId);
     if (snapshot === undefined) return;
     const { now } = this.#machine.near.timeline;
     if (run.process.kind === 'router' && run.process.stuck) {
-      this.#lookIn(member, NO_ANSWER);
+      this.#lookIn(member, OBSERVE_TIMEOUT);
       this.#show(member, SILENT);
       return;
     }
@@ -325,7 +389,8 @@ export class Agent {
   }
 
   #facts({ serviceId, supervisor, database }: Member): MemberFacts {
-    const { run, facts: process, configVersion, configError } = supervisor;
+    const run = this.#machine.runs.get(serviceId) ?? null;
+    const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
     return {
       serviceId,
@@ -335,6 +400,7 @@ export class Agent {
       database: run === null ? null : (database ?? silent),
       certificate: run?.certificate ?? null,
       volume: null,
+      enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
     };
   }
@@ -362,125 +428,71 @@ export class Agent {
 
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** S9: an older epoch is refused; a newer one cuts off what runs under older ones and waits for its end. */
-  admit(fence: Fence, go: () => void): void {
-    const { epochs } = this.#machine.disk;
-    const newest = epochs.get(fence.lease) ?? 0;
-    if (this.#isStale(fence)) {
-      throw new BelayError('StaleEpoch', `lease ${fence.lease} has moved on`, { retry: 'never' });
-    }
-    epochs.set(fence.lease, Math.max(newest, fence.epoch));
-    const older = [...(this.#older.get(fence.lease) ?? [])].filter((run) => run.epoch < fence.epoch);
-    for (const run of older) run.cut = true;
-    let left = older.length;
-    if (left === 0) go();
-    for (const run of older) run.waiting.push(() => --left === 0 && go());
-  }
-
-  #isStale({ lease, epoch }: Fence): boolean {
-    const { disk } = this.#machine;
-    return epoch < (disk.epochs.get(lease) ?? 0);
-  }
-
-  publish(serviceId: string, snapshot: MemberSnapshot, fence: Fence, { unlessPrimary }: Precondition): void {
-    const { disk } = this.#machine;
-    const member = this.#member(serviceId);
-    const owner = disk.services.get(serviceId)?.owner ?? null;
-    if (owner?.clusterUid !== snapshot.clusterUid || owner.member !== snapshot.member) {
-      throw new BelayError('OwnershipConflict', `${serviceId} is not ${snapshot.member}`, { retry: 'never' });
-    }
-    if (member.supervisor.leaving)
-      throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`, { retry: 'later' });
-    const before = disk.snapshots.get(serviceId);
-    if (before !== undefined && snapshot.configVersion < before.configVersion) {
-      throw new BelayError('StaleSnapshot', 'an older configuration', { retry: 'never' });
-    }
-    if (unlessPrimary) refusePrimary(this.#machine, serviceId);
-    if (this.#machine.diskFull) throw new BelayError('DiskFull', 'no space left on device');
-    this.#outside.did(this.#machine, { kind: 'publish', serviceId, snapshot, fence });
-    const fresh = before === undefined || snapshotText(before) !== snapshotText(snapshot);
-    disk.snapshots.set(serviceId, snapshot);
-    if (fresh) member.foreign = null;
-    if (fresh)
-      for (const asked of member.answers.keys())
-        if (asked.endsWith(' rotateCertificates')) member.answers.delete(asked);
-    this.#reload(member, fresh);
-  }
-
-  /** One after the other per member; the same step asked twice is done once, unless it was not done. */
-  run(
+  publish(
     serviceId: string,
-    command: MemberCommand,
-    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
-    end: (outcome: CommandOutcome) => void,
-  ): void {
-    const member = this.#member(serviceId);
-    const known = member.answers.get(`${options.stepId} ${command.kind}`);
-    if (known !== undefined) {
-      end(known);
-      return;
-    }
-    member.queue.push(() => this.#runNow(member, command, options, end));
-    this.#next(member);
+    snapshot: MemberSnapshot,
+    fence: Fence,
+    { unlessPrimary }: Precondition,
+  ): Promise<void> {
+    return this.#fences.pass(fence, async () => {
+      const { services, snapshots } = this.#machine.disk;
+      const member = this.#member(serviceId);
+      const current = snapshots.get(serviceId) ?? null;
+      const { leaving } = member.supervisor;
+      checkSnapshot(snapshot, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
+      if (unlessPrimary) this.#refusePrimary(serviceId);
+      this.#machine.write(snapshots, serviceId, snapshot);
+      this.#outside.did(this.#machine, { kind: 'publish', serviceId, snapshot, fence });
+      const fresh = current === null || snapshotText(current) !== snapshotText(snapshot);
+      if (fresh) {
+        member.foreign = null;
+        member.commands.forget('rotateCertificates');
+      }
+      this.#reload(member, fresh);
+    });
   }
 
-  #next(member: Member): void {
-    if (member.running || this.#dead) return;
-    const work = member.queue.shift();
-    if (work === undefined) return;
-    member.running = true;
-    work();
+  run(serviceId: string, command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
+    return this.#fences.pass(options.fence, (signal) => {
+      const member = this.#member(serviceId);
+      return member.commands.run(
+        options.stepId,
+        command.kind,
+        () => new Promise((end) => this.#runNow(member, command, options, signal, end)),
+      );
+    });
   }
 
   #runNow(
     member: Member,
     command: MemberCommand,
-    {
-      timeoutMillis,
-      stepId,
-      fence,
-    }: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
+    { timeoutMillis, stepId, fence }: RunOptions,
+    signal: AbortSignal,
     end: (outcome: CommandOutcome) => void,
   ): void {
     const { timeline } = this.#machine.near;
-    if (this.#isStale(fence)) {
-      // It stood in the queue while another took over.
-      member.running = false;
-      end({ kind: 'unknown', message: `lease ${fence.lease} has moved on` });
-      this.#next(member);
-      return;
-    }
-    const process = member.supervisor.run?.process;
-    const entry = { epoch: fence.epoch, cut: false, waiting: [] as (() => void)[] };
-    const all = this.#older.get(fence.lease) ?? new Set();
-    this.#older.set(fence.lease, all.add(entry));
+    const { serviceId } = member;
     let open = true;
     const finish = (outcome: CommandOutcome): void => {
       if (!open || this.#dead) return;
       open = false;
       cancel();
-      all.delete(entry);
-      if (outcome.kind === 'done') member.answers.set(`${stepId} ${command.kind}`, outcome);
-      member.running = false;
+      timeline.promised = true;
       end(outcome);
-      for (const call of entry.waiting) call();
-      member.pace = STATUS_FIRST;
-      this.#lookIn(member, this.#outside.lookMillis(this.#machine));
-      this.#next(member);
+      this.processSpoke(serviceId);
     };
     const cancel = timeline.after(timeoutMillis, () =>
       finish({ kind: 'unknown', message: `${command.kind} did not end within ${timeoutMillis} ms` }),
     );
-    if (process === undefined || process.phase !== 'listening') {
-      finish(noServer('MemberNotRunning'));
+    const run = this.#machine.runs.get(serviceId);
+    if (signal.aborted || run?.process.phase !== 'listening') {
+      finish(signal.aborted ? { kind: 'unknown', message: 'aborted' } : noServer('MemberNotRunning'));
       return;
     }
-    this.#outside.did(this.#machine, { kind: 'run', serviceId: member.serviceId, command, stepId, fence });
+    const { process } = run;
+    this.#outside.did(this.#machine, { kind: 'run', serviceId, command, stepId, fence });
     if (command.kind === 'rotateCertificates') {
-      const snapshot = this.#machine.disk.snapshots.get(member.serviceId);
-      const here = snapshot?.configVersion === command.configVersion;
-      if (here) member.supervisor.takeCertificates();
-      finish(here ? { kind: 'done', result: {} } : noServer('StaleSnapshot'));
+      finish(this.#rotateCertificates(member, run, command.configVersion));
       return;
     }
     const { listening, fabric } = this.#machine.near;
@@ -490,7 +502,7 @@ export class Agent {
     };
     const context = {
       timeline,
-      alive: () => open && !entry.cut,
+      alive: () => open && !signal.aborted,
       reaches,
       newSetId: this.#outside.newSetId,
     };
@@ -499,20 +511,32 @@ export class Agent {
     else runCommand({ ...context, mongod: process }, command, finish);
   }
 
-  startOperation(operation: HostOperation, fence: Fence): void {
-    if (!this.#machine.disk.operations.has(operation.id)) {
-      this.#outside.did(this.#machine, { kind: 'operate', operation, fence });
-    }
-    this.#operations.start(operation);
+  #rotateCertificates({ serviceId, supervisor }: Member, run: Run, configVersion: number): CommandOutcome {
+    const snapshot = this.#machine.disk.snapshots.get(serviceId);
+    if (snapshot?.configVersion !== configVersion) return noServer('StaleSnapshot');
+    run.certificate = certificateOf(snapshot);
+    run.process.options.caPem = snapshot.caPem;
+    supervisor.tookCertificates();
+    this.#changed(serviceId);
+    return { kind: 'done', result: {} };
   }
 
-  operation(id: string): OperationFacts {
-    return this.#operations.facts(id);
+  startOperation(operation: HostOperation, fence: Fence): Promise<void> {
+    return this.#fences.pass(fence, async () => {
+      if (!this.#machine.disk.operations.has(operation.id))
+        this.#outside.did(this.#machine, { kind: 'operate', operation, fence });
+      this.#operations.start(operation);
+    });
+  }
+
+  operation(id: string, fence?: Fence): Promise<OperationFacts> {
+    const read = async (): Promise<OperationFacts> => this.#operations.facts(id);
+    return fence === undefined ? read() : this.#fences.pass(fence, read);
   }
 
   services(): readonly ServiceFacts[] {
     const { disk, name } = this.#machine;
-    const common = { host: name, sizeBytes: null };
+    const common = { host: name, sizeBytes: null, masked: false };
     const runtimes = [...disk.services.values()].map(
       (record): ServiceFacts => ({
         ...common,
@@ -520,7 +544,6 @@ export class Agent {
         id: record.id,
         hostname: record.hostname,
         owner: record.owner,
-        masked: record.owner === null,
         deployed: record.version !== null,
         port: record.port,
         dataPath: `/volumes/${record.volumeId}`,
@@ -531,9 +554,9 @@ export class Agent {
         ...common,
         kind: 'volume',
         id: volume.id,
-        hostname: volume.hostname,
+        hostname: volume.owner.hostname,
+        sizeBytes: volume.sizeBytes ?? null,
         owner: volume.owner,
-        masked: volume.owner === null,
         deployed: false,
         port: null,
         dataPath: `/volumes/${volume.id}`,

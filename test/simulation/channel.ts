@@ -3,6 +3,7 @@
  * delays. What is lost is not lost quietly: it ends as an unknown outcome, as on a real connection.
  */
 
+import { clusterOf } from '../../src/agent/operations.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { asBelayError, BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
@@ -29,7 +30,6 @@ import type {
 import type { Agent, MemberItem } from './agent.ts';
 import type { Fabric } from './fabric.ts';
 import type { Machine } from './machine.ts';
-import { clusterOf } from './marks.ts';
 import type { Timeline } from './timeline.ts';
 
 const EFFECT_TIMEOUT: Millis = 15 * SECOND;
@@ -313,10 +313,8 @@ export class Channel implements Agents {
     fence: Fence,
     proviso: Precondition = {},
   ): Promise<void> {
-    if (this.#options.hangs({ serviceId })) return this.#effect(host, 'publish', () => {});
-    return this.#effect(host, 'publish', (agent, answer) =>
-      agent.admit(fence, () => answer(() => agent.publish(serviceId, snapshot, fence, proviso))),
-    );
+    if (this.#options.hangs({ serviceId })) return this.#effect(host, 'publish', never);
+    return this.#effect(host, 'publish', (agent) => agent.publish(serviceId, snapshot, fence, proviso));
   }
 
   async run(
@@ -328,17 +326,7 @@ export class Channel implements Agents {
       return await this.#effect<CommandOutcome>(
         host,
         `run ${command.kind}`,
-        (agent, answer) =>
-          agent.admit(options.fence, () => {
-            if (this.#options.hangs({ serviceId })) return;
-            try {
-              agent.run(serviceId, command, options, (outcome) => answer(() => outcome));
-            } catch (failure) {
-              answer(() => {
-                throw failure;
-              });
-            }
-          }),
+        (agent) => (this.#options.hangs({ serviceId }) ? never() : agent.run(serviceId, command, options)),
         options.timeoutMillis + ANSWER_GRACE,
       );
     } catch (failure) {
@@ -350,19 +338,13 @@ export class Channel implements Agents {
 
   startOperation(host: string, operation: HostOperation, fence: Fence): Promise<void> {
     if (this.#options.hangs({ clusterUid: clusterOf(operation) })) {
-      return this.#effect(host, operation.kind, () => {});
+      return this.#effect(host, operation.kind, never);
     }
-    return this.#effect(host, operation.kind, (agent, answer) =>
-      agent.admit(fence, () => answer(() => agent.startOperation(operation, fence))),
-    );
+    return this.#effect(host, operation.kind, (agent) => agent.startOperation(operation, fence));
   }
 
   operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts> {
-    const read = (agent: Agent): OperationFacts => agent.operation(operationId);
-    if (fence === undefined) return this.#look(host, read);
-    const ask = (agent: Agent, answer: (result: () => OperationFacts) => void): void =>
-      agent.admit(fence, () => answer(() => read(agent)));
-    return this.#ask(host, 'look', ask, LOOK_TIMEOUT, 'later');
+    return this.#look(host, (agent) => agent.operation(operationId, fence));
   }
 
   observe({ host, serviceId }: MemberRef): Promise<MemberFacts> {
@@ -373,14 +355,14 @@ export class Channel implements Agents {
     return this.#look(host, (agent) => agent.services());
   }
 
-  #look<T>(host: string, read: (agent: Agent) => T): Promise<T> {
-    return this.#ask(host, 'look', (agent, answer) => answer(() => read(agent)), LOOK_TIMEOUT, 'later');
+  #look<T>(host: string, read: (agent: Agent) => T | Promise<T>): Promise<T> {
+    return this.#ask(host, 'look', async (agent) => read(agent), LOOK_TIMEOUT, 'later');
   }
 
   #effect<T>(
     host: string,
     what: string,
-    act: (agent: Agent, answer: (result: () => T) => void) => void,
+    act: (agent: Agent) => Promise<T>,
     limit: Millis = EFFECT_TIMEOUT,
   ): Promise<T> {
     return this.#ask(host, what, act, limit, 'unknown-outcome');
@@ -389,18 +371,18 @@ export class Channel implements Agents {
   #ask<T>(
     host: string,
     what: string,
-    act: (agent: Agent, answer: (result: () => T) => void) => void,
+    act: (agent: Agent) => Promise<T>,
     limit: Millis,
     unanswered: 'later' | 'unknown-outcome',
   ): Promise<T> {
     const { timeline, fabric, name } = this.#options;
     const entry = this.#entries.get(host);
-    if (this.#dead) return new Promise<never>(() => {});
+    if (this.#dead) return never();
     if (entry === undefined || entry.agent === null) {
       const message = `the agent on ${host} is not connected`;
       return Promise.reject(new BelayError('AgentNotConnected', message, { retry: 'later' }));
     }
-    if (what !== 'look' && !this.#options.arrow(`before ${what}`)) return new Promise<never>(() => {});
+    if (what !== 'look' && !this.#options.arrow(`before ${what}`)) return never();
     const { agent } = entry;
     const fate = this.#options.fate(host, what);
     return new Promise<T>((resolve, reject) => {
@@ -420,14 +402,12 @@ export class Channel implements Agents {
       const cancel = timeline.after(limit, () => fail('NoAnswer', `${host} did not answer in time`));
       if (fate.requestLost) return;
       const { connection } = entry;
-      const answer = (result: () => T): void => {
-        const value = attempt(result);
+      const answer = (end: () => void): void => {
         if (fate.answerLost || entry.agent !== agent) return;
         this.#deliver(host, entry, () =>
           settle(() => {
             if (what !== 'look' && !this.#options.arrow(`after ${what}`)) return;
-            if (value.ok) resolve(value.value);
-            else reject(value.failure);
+            end();
           }),
         );
       };
@@ -435,13 +415,11 @@ export class Channel implements Agents {
         if (this.#options.machines.get(host)?.agent !== agent || entry.connection !== connection) return;
         // The last words of a process that ended arrive at once or never.
         if (this.#dead && fate.heldMillis > 0) return;
-        try {
-          act(agent, answer);
-        } catch (failure) {
-          answer(() => {
-            throw failure;
-          });
-        }
+        timeline.promised = true;
+        act(agent).then(
+          (value) => answer(() => resolve(value)),
+          (failure) => answer(() => reject(failure)),
+        );
       };
       const send = (): void => {
         const usual = timeline.now + fabric.delay(name, host);
@@ -456,14 +434,4 @@ export class Channel implements Agents {
   }
 }
 
-type Attempt<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly failure: unknown };
-
-function attempt<T>(result: () => T): Attempt<T> {
-  try {
-    return { ok: true, value: result() };
-  } catch (failure) {
-    return { ok: false, failure };
-  }
-}
+const never = (): Promise<never> => new Promise(() => {});

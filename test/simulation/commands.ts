@@ -4,18 +4,19 @@
  */
 
 import type { Refusal } from '../../simulator/src/member/types.ts';
+import { isInstalled, termOf } from '../../src/agent/commands/members.ts';
 import { refused, whenStale } from '../../src/agent/commands/refusals.ts';
+import { sameRefs, sameRole } from '../../src/agent/commands/users.ts';
 import type {
   CommandOutcome,
   Login,
-  ManagedRole,
   ManagedUser,
   MemberCommand,
   ReplSetConfig,
 } from '../../src/mongodb/plan/index.ts';
 import type { Change, StoredUser } from './data.ts';
 import type { Answer, Mongod } from './mongod.ts';
-import { essence, machineConfig, plainConfig } from './observer.ts';
+import { machineConfig, plainConfig } from './observer.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface CommandContext {
@@ -128,7 +129,7 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
   }
   const stored = (): ReplSetConfig | null => {
     const now = mongod.machine.config === null ? null : plainConfig(mongod.machine.config);
-    return now?.version === command.config.version && essence(now) === essence(command.config) ? now : null;
+    return now !== null && isInstalled(now, command.config, false) ? now : null;
   };
   const before = stored();
   if (before !== null) {
@@ -152,9 +153,6 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
     else end(after === null ? unknown(answer.refusal.message) : done({ version, ...termOf(after) }));
   });
 }
-
-const termOf = (config: ReplSetConfig | null): { readonly term?: number } =>
-  config?.term === undefined ? {} : { term: config.term };
 
 function setFcv({ mongod, timeline }: CommandContext, command: Of<'setFcv'>, end: Done): void {
   const problem = notPrimary(mongod) ?? login(mongod, command.as);
@@ -268,19 +266,17 @@ function reconcileUsers(context: CommandContext, command: Of<'reconcileUsers'>, 
 
 /** Only what differs is written; order of roles means nothing. */
 function changes({ data }: Mongod, command: Of<'reconcileUsers'>): Change[] {
-  const sorted = (list: readonly unknown[]): string =>
-    JSON.stringify(list.map((x) => JSON.stringify(x)).sort());
-  const roleText = (role: ManagedRole): string =>
-    JSON.stringify([sorted(role.privileges), sorted(role.roles), role.authenticationRestrictions ?? []]);
   const found: Change[] = [];
   for (const role of command.roles) {
     const known = data.roles.get(`${role.db}.${role.role}`);
-    if (known === undefined || roleText(known) !== roleText(role)) found.push({ kind: 'role', role });
+    const authenticationRestrictions = [known?.authenticationRestrictions ?? []];
+    if (known === undefined || !sameRole({ ...known, authenticationRestrictions }, role))
+      found.push({ kind: 'role', role });
   }
   for (const user of command.users) {
     const known = data.users.get(nameOf(user));
     const wanted = stored(user);
-    const same = known?.password === wanted.password && sorted(known.roles) === sorted(wanted.roles);
+    const same = known?.password === wanted.password && sameRefs(known.roles, wanted.roles);
     if (!same) found.push({ kind: 'user', user: wanted });
   }
   for (const user of command.drop) {

@@ -9,7 +9,7 @@ export function foreignVolume(machine: Machine, hostname: string): string {
   const id = machine.newId('vol');
   const data = new DataFolder();
   data.append({ op: { t: 1, s: 1, i: 1 }, wall: 1000, change: { kind: 'write', id: 1 } });
-  machine.disk.volumes.set(id, { id, owner, hostname, replicaSetId: null, data });
+  machine.disk.volumes.set(id, { id, owner, createdAt: 0, replicaSetId: null, data });
   return id;
 }
 
@@ -28,6 +28,7 @@ export function squat(world: World, cluster: string): void {
     port: 27017,
     volumeId,
     version: null,
+    environment: {},
     resources: { cpus: null, memoryBytes: null },
   });
 }

@@ -1,48 +1,21 @@
 /** One host: what lies on its disk, what runs on it, and the agent that looks after both. */
+import type { ServiceRecord, VolumeRecord } from '../../src/agent/inventory.ts';
+import type { Entry } from '../../src/agent/operationJournal.ts';
+import type { RunRecord } from '../../src/agent/supervisor.ts';
+import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
-import { GIB, type Millis } from '../../src/base/units.ts';
-import type { HostOperation } from '../../src/channel/agents.ts';
-import type {
-  HostFacts,
-  MemberFacts,
-  MemberSnapshot,
-  OperationFacts,
-  OwnerMarker,
-  ServiceSpec,
-} from '../../src/mongodb/plan/index.ts';
+import { GIB } from '../../src/base/units.ts';
+import type { HostFacts, MemberFacts, MemberSnapshot } from '../../src/mongodb/plan/index.ts';
 import { Agent, type AgentOutside } from './agent.ts';
 import type { DataFolder } from './data.ts';
 import type { Mongod, Neighbourhood } from './mongod.ts';
 import type { Router } from './router.ts';
 
-export interface ServiceRecord {
-  readonly id: string;
-  readonly owner: OwnerMarker | null;
-  readonly hostname: string;
-  readonly address: string;
-  readonly port: number;
-  readonly volumeId: string;
-  readonly version: string | null;
-  readonly resources: ServiceSpec['resources'];
-}
-
-/** A volume with the marker that says whose it is. */
-export interface Volume {
-  readonly id: string;
-  readonly owner: OwnerMarker | null;
-  readonly hostname: string;
-  /** Id of the set the data belongs to, once seen. */
+/** A volume's owner marker and its data. */
+export interface Volume extends VolumeRecord {
   replicaSetId: string | null;
-  /** Newest series that has answered with the data (S7). */
   newestRun?: string;
   readonly data: DataFolder;
-}
-
-export interface OperationEntry {
-  readonly operation: HostOperation;
-  facts: OperationFacts;
-  /** Decided before anything was made. */
-  place: { readonly serviceId: string; readonly volumeId: string; readonly port: number } | null;
 }
 
 /** What survives everything but the disk's own end. */
@@ -50,21 +23,15 @@ export interface HostDisk {
   readonly services: Map<string, ServiceRecord>;
   readonly volumes: Map<string, Volume>;
   readonly snapshots: Map<string, MemberSnapshot>;
-  readonly operations: Map<string, OperationEntry>;
+  readonly operations: Map<string, Entry>;
+  readonly runRecords: Map<string, RunRecord>;
   /** Newest epoch seen per lease (S9). */
-  readonly epochs: Map<string, number>;
+  epochs: Readonly<Record<string, number>>;
 }
 
-/** A database process or a router, and what was written down of it when it was started. */
+/** A database process or a router, and the certificate that it presents. */
 export interface Run {
   readonly process: Mongod | Router;
-  readonly since: Millis;
-  readonly version: string;
-  configVersion: number;
-  inputs: string;
-  certificates: string;
-  confirmed: boolean;
-  /** What the process was started with. */
   certificate: MemberFacts['certificate'];
 }
 
@@ -87,7 +54,8 @@ export class Machine {
     volumes: new Map(),
     snapshots: new Map(),
     operations: new Map(),
-    epochs: new Map(),
+    runRecords: new Map(),
+    epochs: {},
   };
   readonly runs = new Map<string, Run>();
   versions: readonly string[];
@@ -110,6 +78,16 @@ export class Machine {
   newId(prefix: string): string {
     this.#ids++;
     return `${prefix}-${this.name}-${this.#ids}`;
+  }
+
+  /** Writes to a table of the disk, unless the disk is full. */
+  write<T>(table: Map<string, T>, id: string, value: T): void {
+    if (this.diskFull) throw new BelayError('DiskFull', 'no space left on device');
+    table.set(id, value);
+  }
+
+  removeService(id: string): void {
+    for (const table of [this.disk.services, this.disk.snapshots, this.disk.runRecords]) table.delete(id);
   }
 
   get facts(): HostFacts {

@@ -139,17 +139,3 @@ export function machineConfig(config: ReplSetConfig): Readonly<Record<string, un
   const id = settings['replicaSetId'] as { readonly $oid?: unknown } | undefined;
   return { ...config, settings: { ...settings, ...(id === undefined ? {} : { replicaSetId: id.$oid }) } };
 }
-
-/** Members as two configurations may be compared: what we decide about them. */
-export const essence = (config: ReplSetConfig): string =>
-  JSON.stringify(
-    config.members.map((m) => [
-      m._id,
-      m.host,
-      m.priority,
-      m.votes,
-      m.hidden ?? false,
-      m.secondaryDelaySecs ?? 0,
-      m.tags ?? {},
-    ]),
-  );

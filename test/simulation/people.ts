@@ -11,9 +11,9 @@ import {
 } from '../../src/mongodb/effects/names.ts';
 import { unsupportedFeatures } from '../../src/mongodb/plan/index.ts';
 import type { Edit } from './edits.ts';
+import { BAD_OPTION } from './process.ts';
 import type { ClusterPlan } from './scenario.ts';
 import { CANARY, WorldSecrets } from './secrets.ts';
-import { BAD_OPTION } from './supervisor.ts';
 import { clusterNamed, membersOf, objectsOf } from './truth.ts';
 import type { World } from './world.ts';
 

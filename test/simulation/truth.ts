@@ -2,10 +2,11 @@
 
 import { compareConfigs, type ReplicaSetConfig, voters } from '../../simulator/src/member/config.ts';
 import { compareOpTimes } from '../../simulator/src/member/optime.ts';
+import type { ServiceRecord } from '../../src/agent/inventory.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../src/model/index.ts';
 import type { OwnerMarker } from '../../src/mongodb/plan/index.ts';
-import type { Machine, Run, ServiceRecord } from './machine.ts';
+import type { Machine, Run } from './machine.ts';
 import type { Mongod } from './mongod.ts';
 import type { Router } from './router.ts';
 import type { World } from './world.ts';

@@ -45,15 +45,20 @@ export async function reconfig(context: CommandContext, command: Of<'reconfig'>)
   return done({ version, ...termOf(await stored().catch(() => null)) });
 }
 
-const termOf = (config: ReplSetConfig | null): { readonly term?: number } =>
+export const termOf = (config: ReplSetConfig | null): { readonly term?: number } =>
   config?.term === undefined ? {} : { term: config.term };
 
 /** The stored one, if it is the wanted one; a forced one gets a version of the server's choice, far above. */
 async function installed(db: Db, wanted: ReplSetConfig, forced: boolean): Promise<ReplSetConfig | null> {
   const reply = await db.command({ replSetGetConfig: 1 });
   const config = plain<ReplSetConfig>(reply['config'] as Document);
+  return isInstalled(config, wanted, forced) ? config : null;
+}
+
+/** Whether the server's configuration is the wanted one. */
+export function isInstalled(config: ReplSetConfig, wanted: ReplSetConfig, forced: boolean): boolean {
   const version = forced ? config.version >= wanted.version : config.version === wanted.version;
-  return version && isDeepStrictEqual(essence(config), essence(wanted)) ? config : null;
+  return version && isDeepStrictEqual(essence(config), essence(wanted));
 }
 
 /** What we decide about members; the server adds defaults and its own counters to the rest. */

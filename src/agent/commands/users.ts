@@ -154,7 +154,7 @@ async function reconcileRole(
   changes.updated.push(key(role));
 }
 
-function sameRole(found: Document, role: ManagedRole): boolean {
+export function sameRole(found: Document, role: ManagedRole): boolean {
   if (!sameRefs(found['roles'], role.roles) || !samePrivileges(found['privileges'], role.privileges))
     return false;
   const { authenticationRestrictions: wanted } = role;
@@ -181,7 +181,7 @@ interface RoleRef {
   readonly db: string;
 }
 
-const sameRefs = (found: unknown, wanted: readonly RoleRef[]): boolean => {
+export const sameRefs = (found: unknown, wanted: readonly RoleRef[]): boolean => {
   const list = Array.isArray(found) ? (found as RoleRef[]) : [];
   const names = (refs: readonly RoleRef[]): string =>
     [...new Set(refs.map((ref) => key(ref)))].sort().join('\n');

@@ -4,10 +4,11 @@
  * What was on its way when a person paused may still land: an effect may take that long (30 s) and be planned on a document
  * read a moment before.
  */
+
+import { clusterOf } from '../../../src/agent/operations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Deed } from '../agent.ts';
 import type { Machine } from '../machine.ts';
-import { clusterOf } from '../marks.ts';
 import type { Checker } from '../stage.ts';
 import { clusterByUid, objectsOf, specOf } from '../truth.ts';
 

@@ -1,0 +1,105 @@
+/** A simulated mongod or mongos, as the agent's supervisor controls it. */
+import { X509Certificate } from 'node:crypto';
+import type { ServiceRecord } from '../../src/agent/inventory.ts';
+import type { ProcessIdentity } from '../../src/agent/procfs.ts';
+import type { ProcessControl } from '../../src/agent/supervisor.ts';
+import { remembered } from '../../src/base/memo.ts';
+import type { Millis } from '../../src/base/units.ts';
+import type { MemberFacts, MemberSnapshot } from '../../src/mongodb/plan/index.ts';
+import type { DataFolder } from './data.ts';
+import type { Machine, Run } from './machine.ts';
+import { type Exit, Mongod } from './mongod.ts';
+import { Router } from './router.ts';
+
+/** What a process would read from its files at startup. */
+export interface Startup {
+  readonly snapshot: MemberSnapshot;
+  readonly record: ServiceRecord;
+  readonly data: DataFolder;
+  readonly startMillis: Millis;
+}
+
+interface Hooks {
+  readonly startup: () => Startup;
+  readonly beforeStop: (run: Run) => void;
+}
+
+export function simulatedProcess(machine: Machine, serviceId: string, hooks: Hooks): ProcessControl {
+  const { runs, disk, agent: parent } = machine;
+  let output = '';
+  const find = (): ProcessIdentity | null => {
+    const run = runs.get(serviceId);
+    return run === undefined ? null : { pid: run.process.pid, startTicks: '', bootId: '' };
+  };
+  return {
+    readRecord: () => disk.runRecords.get(serviceId) ?? null,
+    writeRecord: (record) => machine.write(disk.runRecords, serviceId, record),
+    removeRecord: () => void disk.runRecords.delete(serviceId),
+    launch: (_executable, _plan, on) => {
+      const startup = hooks.startup();
+      const process = spawn(machine, startup, ({ code, signal, message }) => {
+        runs.delete(serviceId);
+        output = message;
+        // Only the agent that started a process learns its exit code.
+        if (machine.agent === parent) on.exit({ code, signal });
+        machine.agent?.processEnded(serviceId);
+      });
+      runs.set(serviceId, { process, certificate: certificateOf(startup.snapshot) });
+      return find();
+    },
+    isAlive: ({ pid }) => find()?.pid === pid,
+    findStray: find,
+    signal: (pid, name) => {
+      const run = runs.get(serviceId);
+      if (run?.process.pid !== pid) return;
+      if (name === 'SIGKILL') return run.process.kill();
+      hooks.beforeStop(run);
+      run.process.terminate();
+    },
+    tail: () => ({ log: '', output }),
+  };
+}
+
+function spawn(
+  machine: Machine,
+  { snapshot, record, data, startMillis }: Startup,
+  exited: (exit: Exit) => void,
+): Mongod | Router {
+  const common = {
+    place: machine.name,
+    address: record.address,
+    port: snapshot.port,
+    version: record.version ?? snapshot.version,
+    keyFile: snapshot.keyFile.reveal(),
+    tlsMode: snapshot.tlsMode,
+    caPem: snapshot.caPem,
+    refuses: badOption(snapshot.userConfig),
+    startMillis,
+    exited,
+    changed: () => machine.agent?.processSpoke(record.id),
+  };
+  const pid = 1 + machine.near.rng.below(30_000);
+  const { replicaSet: setName, configServers = '', role } = snapshot;
+  return snapshot.product === 'mongos'
+    ? new Router(machine.near, { ...common, configServers }, pid)
+    : new Mongod(machine.near, { ...common, setName, configServer: role === 'configServer', data }, pid);
+}
+
+export function certificateOf({ certificatePem }: MemberSnapshot): MemberFacts['certificate'] {
+  const pem = certificatePem.reveal();
+  return certificateFacts(pem.slice(pem.indexOf('-----BEGIN CERTIFICATE')));
+}
+
+/** Parsing costs; equal certificates are read once. */
+const certificateFacts = remembered(1000, (part): NonNullable<MemberFacts['certificate']> => {
+  const { validTo, fingerprint256 } = new X509Certificate(part);
+  const fingerprint = `sha256:${fingerprint256.replaceAll(':', '').toLowerCase()}`;
+  return { notAfter: Date.parse(validTo), fingerprint };
+});
+
+/** The only option that the simulated server rejects. */
+export const BAD_OPTION = 'noSuchOption';
+
+function badOption(config: MemberSnapshot['userConfig']): string | null {
+  return JSON.stringify(config).includes(BAD_OPTION) ? `unrecognised option '${BAD_OPTION}'` : null;
+}
