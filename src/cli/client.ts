@@ -1,7 +1,8 @@
-import { setTimeout as after } from 'node:timers/promises';
+import { EventSourceParserStream } from 'eventsource-parser/stream';
 import { BelayError, type Problem } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
 import { type Millis, SECOND } from '../base/units.ts';
+import { sleep } from './io.ts';
 
 /** An object as the API gives it. */
 export interface ApiObject {
@@ -110,7 +111,12 @@ export class ApiClient {
         });
         worked = true;
         failures = 0;
-        for await (const { type, id, data } of readEvents(response)) {
+        const events = response.body
+          ?.pipeThrough(new TextDecoderStream())
+          .pipeThrough(new EventSourceParserStream());
+        for await (const { event: type, id, data: json } of events ?? []) {
+          if (type === undefined) continue;
+          const data: unknown = JSON.parse(json);
           if (type === 'ERROR') throw errorOf(data, 200);
           since = id ?? since;
           if (type === 'BOOKMARK') {
@@ -132,7 +138,7 @@ export class ApiClient {
         else if (!worked || (error instanceof BelayError && error.retry === 'never')) throw error;
         if (++failures > RECONNECTS) throw error;
       }
-      await pause(Math.min(RECONNECT_LIMIT, RECONNECT_AFTER * 2 ** failures), signal);
+      await sleep(Math.min(RECONNECT_LIMIT, RECONNECT_AFTER * 2 ** failures), signal);
     }
   }
 
@@ -255,31 +261,6 @@ function errorOf(data: unknown, status: number): BelayError {
     problems: body.errors ?? [],
   });
 }
-
-interface ServerSentEvent {
-  readonly type: string;
-  readonly id: string | undefined;
-  readonly data: unknown;
-}
-
-/** Server-sent events with a JSON `data` line each. */
-async function* readEvents(response: Response): AsyncGenerator<ServerSentEvent> {
-  if (response.body === null) return;
-  let rest = '';
-  for await (const chunk of response.body.pipeThrough(new TextDecoderStream())) {
-    rest += chunk;
-    for (let end = rest.indexOf('\n\n'); end >= 0; end = rest.indexOf('\n\n')) {
-      const lines = rest.slice(0, end).split('\n');
-      rest = rest.slice(end + 2);
-      const field = (name: string) => lines.find((l) => l.startsWith(`${name}: `))?.slice(name.length + 2);
-      const [type, data] = [field('event'), field('data')];
-      if (type !== undefined && data !== undefined) yield { type, id: field('id'), data: JSON.parse(data) };
-    }
-  }
-}
-
-const pause = (millis: Millis, signal: AbortSignal): Promise<void> =>
-  after(millis, undefined, { signal }).catch(() => {});
 
 /** Path of a kind's objects; without a namespace those of all, or of a kind that has none. */
 export const objectPath = (plural: string, namespace: string | null, name?: string): string => {
