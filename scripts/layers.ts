@@ -65,4 +65,5 @@ export const MODULES: readonly Module[] = [
 /** Folders that must stay pure. Keep tsconfig.pure.json in step. */
 export const PURE_FOLDERS: readonly string[] = [
   ...MODULES.filter((module) => module.pure).map((module) => `src/${module.name}`),
+  'src/platforms/hosts/placement',
 ];

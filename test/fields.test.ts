@@ -18,7 +18,7 @@ import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
-import { placeAll } from '../src/mongodb/plan/provisioning/placement.ts';
+import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { admit } from '../src/server/admission/admission.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
@@ -142,7 +142,7 @@ async function hostEffect({ spec }: StoredObject): Promise<unknown> {
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const state = initialState(desired);
   const observed = await api.deps.provider.look({ object, desired, state });
-  return placeAll({ observed, desired, state, now: 0, all: [] }, state.members);
+  return placeAll({ observed, desired, state, now: 0 }, state.members);
 }
 
 /** The request, and for `compat` whether admission accepts a group that is larger than maxInFlight. */

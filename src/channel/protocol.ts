@@ -192,22 +192,13 @@ const command = union<MemberCommand>('kind', {
 const fence = object({ lease: text, epoch: number });
 const serviceSpec = object({
   hostname: text,
-  host: text.nullable(),
   address: text,
   port,
   portFixed: flag,
   owner,
-  artifact: object({ kind: z.literal('belay-agent'), version: text }),
-  prepare: list(text),
   product: z.enum(['mongod', 'mongos']),
   environment: z.record(text, text),
-  readiness: list(text),
-  volume: object({
-    name: text,
-    mountPath: text,
-    sizeBytes: number.nullable(),
-    id: text.nullable(),
-  }),
+  volume: object({ sizeBytes: number.nullable(), id: text.nullable() }),
   resources: object({ cpus: number.nullable(), memoryBytes: number.nullable() }),
   version: text,
 });

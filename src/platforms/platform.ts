@@ -1,59 +1,112 @@
+/**
+ * A platform provides each member with a runtime and a volume.
+ *
+ * A member's `host` is the name that its agent connects under: a machine shared by several members, or a pod or cloud
+ * service created with the member. The agent need not exist before `createMember` or after `deleteRuntime`.
+ */
+import { BelayError } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
-import type { Capabilities, OperationFacts, ServiceFacts, ServiceSpec } from '../mongodb/plan/index.ts';
+import type {
+  Capabilities,
+  Desired,
+  MemberSpec,
+  Observed,
+  ObservedHost,
+  OperationFacts,
+  Placement,
+  ServiceFacts,
+} from '../mongodb/plan/index.ts';
 
-/** Where services run. Every action is an operation with an id that is observed; starting one twice with the same step id is one. */
-export interface Platform {
-  readonly name: string;
+export interface Attempt {
+  /** Idempotency key: starting a step twice is one operation. */
+  readonly stepId: string;
+  /** A platform that cannot reject old epochs must make late requests harmless, with unique names and deletion by id. */
+  readonly fence: Fence;
+}
+
+/** A runtime or volume, and the owner that its marker must name. */
+export interface ResourceRef {
+  readonly id: string;
+  readonly host: string;
+  readonly clusterUid: string;
+  readonly member: string;
+}
+
+export type RuntimeRef = ResourceRef & Pick<Placement, 'address' | 'port'>;
+
+export type Started = Promise<{ readonly operationId: string }>;
+
+export interface ServiceQuery {
+  readonly desired: Desired;
+  /** The hosts of the database's members. */
+  readonly hosts: readonly string[];
+  /** Hosts whose services must not come from a cache. Null stands for a member that has no host yet. */
+  readonly refresh: ReadonlySet<string | null>;
+}
+
+export interface Listing {
+  /** At least the database's own services, and any others with the same names. */
+  readonly items: readonly ServiceFacts[];
+  /** False if too much is missing to plan with. */
+  readonly usable: boolean;
+  /** Whether absence from `items` proves that a service is not on this host. */
+  covers(host: string): boolean;
+}
+
+export interface HostQuery {
+  readonly clusterUid: string;
+  readonly hosts: readonly string[];
+  /** Set when `place` may be called. */
+  readonly placing: null | {
+    /** Ports of other databases' members, including suspended ones. */
+    reservedPorts(host: string): readonly { readonly port: number; readonly by: string }[];
+    maintenance(host: string): NonNullable<ObservedHost['maintenance']> | null;
+  };
+}
+
+/** Methods throw BelayError. Changes are asynchronous operations, polled by id. */
+export interface Platform<L extends Listing = Listing> {
   readonly capabilities: Capabilities;
-  import(spec: ServiceSpec, stepId: string, fence: Fence): Promise<{ readonly operationId: string }>;
-  deploy(
-    serviceId: string,
-    spec: ServiceSpec,
-    stepId: string,
-    fence: Fence,
-    proviso?: Precondition,
-  ): Promise<{ readonly operationId: string }>;
-  deleteRuntime(
-    service: { readonly id: string; readonly host: string; readonly clusterUid: string },
-    stepId: string,
-    fence: Fence,
-  ): Promise<{ readonly operationId: string }>;
+  readonly place: Observed['place'];
+
   /**
-   * Makes a volume larger, whether or not anything runs on it (A6.6, STO-04); one that is as large already is left alone.
-   * Fails with `DiskFull` where there is no room, and for a volume that is not its owner's.
+   * Creates the runtime and volume, or reuses those with the same owner. A set `spec.volume.id` must exist, and the
+   * member then keeps its address. The operation's result has `serviceId`, `volumeId`, `host`, `address` and `port`.
    */
-  growVolume(
-    volume: {
-      readonly id: string;
-      readonly host: string;
-      readonly clusterUid: string;
-      readonly member: string;
-    },
-    sizeBytes: Bytes,
-    stepId: string,
-    fence: Fence,
-  ): Promise<{ readonly operationId: string }>;
-  /** Deletes only the volume with this id whose owner marker names this cluster and member (S4). */
-  deleteVolume(
-    volume: {
-      readonly id: string;
-      readonly host: string;
-      readonly clusterUid: string;
-      readonly member: string;
-    },
-    stepId: string,
-    fence: Fence,
-  ): Promise<{ readonly operationId: string }>;
+  createMember(spec: MemberSpec, placement: Placement | null, attempt: Attempt): Started;
+  /** Installs `spec.version`. After it succeeds, the member's agent accepts a configuration. */
+  deploy(runtime: RuntimeRef, spec: MemberSpec, attempt: Attempt, precondition: Precondition): Started;
+  /** Keeps the volume. Deleting a missing runtime or volume succeeds. */
+  deleteRuntime(runtime: ResourceRef, attempt: Attempt): Started;
+  deleteVolume(volume: ResourceRef, attempt: Attempt): Started;
+  /** Never shrinks, and needs no runtime. Fails with `DiskFull`. */
+  growVolume(volume: ResourceRef, sizeBytes: Bytes, attempt: Attempt): Started;
+
   operation(operationId: string): Promise<OperationFacts>;
+  /** Looks up a step whose response was lost. `unknown` lets the planner issue it again. */
+  findOperation(host: string | null, attempt: Attempt): Promise<OperationFacts>;
+  /** Not called for an idle database. A runtime's port is null until it has an address. */
+  listServices(query: ServiceQuery): Promise<L>;
   /**
-   * What became of a step whose answer was lost, asked where it was sent. `unknown`: it never arrived there, and never
-   * will, not even from an older holder: it may be placed anew, elsewhere too.
+   * Describes, from a cache, the hosts in the query and in the listing. Omitting a host while placing means that it is
+   * permanently gone: Belay then stops tracking the volumes of members that were replaced there.
    */
-  operationOf(host: string, stepId: string, fence: Fence): Promise<OperationFacts>;
-  /** Runtimes and volumes of these hosts; a host that can't be asked is left out and named in `unreachable`. */
-  services(
-    hosts: readonly string[],
-  ): Promise<{ readonly items: readonly ServiceFacts[]; readonly unreachable: readonly string[] }>;
+  hosts(query: HostQuery, listing: L | null): readonly ObservedHost[];
+  /** Reports changes that agents do not. Returns a function that stops watching. */
+  watch(changed: (clusterUid: string) => void): () => void;
+}
+
+/** The configured platforms, by `spec.platform`. */
+export type Platforms = { readonly [Name in Desired['platform']]?: Platform };
+
+/** The platform of a database. */
+export function platformOf(platforms: Platforms, { platform: name }: Desired): Platform {
+  const platform = platforms[name];
+  if (platform !== undefined) return platform;
+  throw new BelayError('Unsupported', `platform ${name} is not configured on this control plane`, {
+    retry: 'never',
+    fix: 'Run a control plane that supports this platform.',
+  });
 }

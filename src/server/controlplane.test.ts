@@ -36,7 +36,6 @@ async function open(
     masterKey,
     log: silentLog,
     agentListen,
-    version: '0.0.0',
   });
   opened.push(plane);
   return plane;
@@ -97,7 +96,7 @@ test('a wrong master key is refused and nothing stays open', async () => {
   const other = parseMasterKey(generateMasterKeyText().reveal());
   const storeUrl = `sqlite:${join(folder, 'belay.db')}`;
   const agentListen = { host: '127.0.0.1', port: 0 };
-  const common = { storeUrl, dataDir: folder, log: silentLog, agentListen, version: '0' };
+  const common = { storeUrl, dataDir: folder, log: silentLog, agentListen };
   await expect(openControlPlane({ ...common, masterKey: other })).rejects.toMatchObject({
     code: 'MasterKeyWrong',
   });

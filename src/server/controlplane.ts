@@ -10,6 +10,7 @@ import type { Store } from '../engine/store.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../maintenance/service/index.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
+import type { Platforms } from '../platforms/platform.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
@@ -31,8 +32,8 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly masterKey: MasterKey;
   readonly log: Log;
   readonly clock?: Clock;
-  /** Agent version for new runtimes. */
-  readonly version: string;
+  /** Platforms besides `hosts`. */
+  readonly platforms?: Platforms;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
   /** The O attribute of certificate subjects. */
@@ -113,14 +114,17 @@ async function compose(
   undo.push(() => agents.close());
   const listener = await listenForAgents(options, { store, ca, tokens, agents, clock, log });
   undo.push(() => listener.close());
-  const platform = new HostsPlatform(agents);
-  const common = { engine, store, secrets, ca, databaseCas, agents, platform, clock, log, installation };
+  const platforms = {
+    hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }),
+    ...options.platforms,
+  };
+  const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
   const fleet = new InformerFleet(engine.informer, agents);
   const maintenance = new MaintenanceService({ store, clock, log, source: fleet });
   undo.push(() => fleet.close());
   const provider = addProvider({
     ...common,
-    agentVersion: options.version,
+    platforms,
     gate: maintenance,
     ...(options.maintenancePriority === undefined
       ? {}

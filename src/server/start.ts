@@ -102,7 +102,6 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     log,
     agentListen: options.agentListen,
     ...(options.publicUrls === undefined ? {} : { agentUrls: options.publicUrls }),
-    version: options.version,
   });
   try {
     return await serve(options, controlPlane);

@@ -118,11 +118,10 @@ export class ControlPlane {
       secrets,
       databaseCas: singleCa(worldAuthority(clock, installation.serials)),
       agents,
-      platform: new HostsPlatform(agents),
+      platforms: { hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }) },
       clock,
       log,
       installation: 'world',
-      agentVersion: '0',
       gate,
     });
     this.provider = provider;

@@ -19,7 +19,7 @@ describe('what is asked of a database', () => {
   test('S3 who was not seen to lead is restarted, or given another binary, only unless it leads by now', async () => {
     const deployed: (Precondition | undefined)[] = [];
     const s = await scene(undefined, {
-      deploy: async (...[, , , , proviso]) => {
+      deploy: async (...[, , , proviso]) => {
         deployed.push(proviso);
         return { operationId: 'o' };
       },
@@ -116,7 +116,7 @@ describe('what answers mean', () => {
     const away = () => Promise.reject(new BelayError('AgentNotConnected', 'db1 is away', { retry: 'later' }));
     const broken = () => Promise.reject(new BelayError('DiskFull', 'no room', { retry: 'later' }));
     const all = (answer: () => Promise<never>): Partial<Platform> => ({
-      import: answer,
+      createMember: answer,
       deploy: answer,
       growVolume: answer,
       deleteRuntime: answer,

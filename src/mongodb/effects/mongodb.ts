@@ -36,7 +36,8 @@ import {
 } from '../plan/index.ts';
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
-import { basis, expecting, type ObserveDeps, observe, type Pending, type Reading } from './observe.ts';
+import { basis, expecting, type ObserveDeps, observe, type Reading } from './observe.ts';
+import type { Pending } from './observePlatform.ts';
 import { askedBy, requestOf } from './operationObjects.ts';
 import type { EffectDeps } from './steps/work.ts';
 import type { UserObject } from './userObjects.ts';
@@ -119,7 +120,7 @@ const translated = new WeakMap<StoredObject, Desired>();
 /** Besides what the brain remembers: where an import was sent, so that a lost answer is looked for there. */
 function start(state: State, step: Step, stepId: string, now: number): State {
   const started = startStep(state, step, stepId, now);
-  if (step.kind !== 'import') return started;
+  if (step.kind !== 'import' || step.placement === null) return started;
   const { host } = step.placement;
   const pending = started.pending.map((p): Pending => (p.stepId === stepId ? { ...p, host } : p));
   return { ...started, pending };

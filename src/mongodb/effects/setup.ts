@@ -11,7 +11,7 @@ import { needsReconcile } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Store } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
-import type { Platform } from '../../platforms/platform.ts';
+import type { Platforms } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
 import { type Desired, everyMember, type State } from '../plan/index.ts';
 import { Credentials } from './credentials.ts';
@@ -21,7 +21,6 @@ import { OperationIndex, operationTarget } from './operationObjects.ts';
 import { orphanedUsers } from './orphans.ts';
 import { Returning } from './returning.ts';
 import { watchSealed } from './sealedWatch.ts';
-import { ServiceLists } from './services.ts';
 import { clusterKeyOf, passwordSecret, UserIndex, UserSecrets } from './userObjects.ts';
 
 export interface ProviderOptions {
@@ -30,11 +29,10 @@ export interface ProviderOptions {
   readonly secrets: Secrets;
   readonly databaseCas: DatabaseCas;
   readonly agents: Agents;
-  readonly platform: Platform;
+  readonly platforms: Platforms;
   readonly clock: Clock;
   readonly log: Log;
   readonly installation: string;
-  readonly agentVersion: string;
   /** Who grants what takes a member down (C3.2). */
   readonly gate?: Gate & TaskView;
   /** How urgent our own work is beside people's tasks; a smaller number is more urgent. */
@@ -58,12 +56,11 @@ export const PROVIDER_KINDS = ['MongoDB', 'MongoDBUser', 'Host', 'Operation'] as
 
 /** Call before the engine opens. */
 export function addProvider(options: ProviderOptions): RunningProvider {
-  const { engine, store, secrets, clock, log, agents, platform } = options;
+  const { engine, store, secrets, clock, log, agents, platforms } = options;
   const { informer, leases, metrics } = engine;
   const userSecrets = new UserSecrets(secrets);
   const userIndex = new UserIndex(informer);
   const operationIndex = new OperationIndex(informer);
-  const services = new ServiceLists(platform, clock, log);
   const places = new Places();
   const returning = new Returning(clock);
   const deps = {
@@ -71,7 +68,6 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     fenceOf: (uid: string) => leases.fence(uid),
     portsKept: (host: string, uid: string) => places.portsOn(host, uid),
     informer,
-    services,
     userSecrets,
     credentials: new Credentials(secrets, options.databaseCas),
     userIndex,
@@ -112,8 +108,11 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   };
   const ready = (): void => userSecrets.changed('');
   const stopSealed = watchSealed({ store, clock, log, changed: secretChanged, ready });
+  // Subscribed first, so that platforms invalidate their caches before an agent event starts a reconcile.
+  const watches = Object.values(platforms).map((platform) =>
+    platform.watch((uid) => engine.wake('MongoDB', places.objectOf(uid))),
+  );
   const stopAgents = agents.onChange((change) => {
-    if (change.kind !== 'member') services.changed(change.host);
     if (change.kind === 'host') returning.heard(change.host);
     for (const uid of clustersOf(change, places)) engine.wake('MongoDB', uid);
   });
@@ -128,6 +127,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
       stopSealed();
       stopGate?.();
       stopAgents();
+      for (const stop of watches) stop();
     },
   };
 }

@@ -45,6 +45,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     name: metadata.name,
     generation: metadata.generation,
     type: spec.type,
+    platform: spec.platform,
     version: spec.version,
     members: membersOf(spec),
     sharded: shardedOf(spec, configOf),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, running } from '../../../test/support/plan/fixtures.ts';
-import { placeAll } from './provisioning/placement.ts';
+import { placeAll } from '../../platforms/hosts/placement/place.ts';
 import { initialState } from './state.ts';
 import { placementWarnings } from './statusWarnings.ts';
 import type { Observed } from './types.ts';
@@ -17,7 +17,7 @@ test.each([
 ])('A15.1 hosts in zones %s carry %i members on %j', (zones, members, expected) => {
   const want = desired({}, members);
   const state = initialState(want);
-  const placed = placeAll({ observed: inZones(zones), desired: want, state, now: 0, all: [] }, state.members);
+  const placed = placeAll({ observed: inZones(zones), desired: want, state, now: 0 }, state.members);
   expect(placed.ok && [...placed.value.values()].map((place) => place.host)).toEqual(expected);
 });
 

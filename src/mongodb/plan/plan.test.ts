@@ -337,7 +337,7 @@ test('A4.9 placement: spread over hosts, next free ports, a taken fixed port and
   const s = { ...initialState(d), credentialsReady: true };
   const places = (o: Observed, want = d) =>
     plan(o, want, s, 0).act?.steps.map((x) =>
-      x.kind === 'import' ? `${x.placement.host}:${x.placement.port}` : x.kind,
+      x.kind === 'import' ? `${x.placement?.host}:${x.placement?.port}` : x.kind,
     );
   expect(places(observed())).toEqual(['db1:27017', 'db2:27017', 'db3:27017']);
   expect(
@@ -545,7 +545,7 @@ test('A4.9 L2 L3 a chosen port that somebody else took is given up while no set 
   });
   const again = plan(observed({ hosts: [host('db0'), host('db1')] }), d, gone, 1).act?.steps[0];
   expect(again).toMatchObject({ kind: 'import', placement: { host: 'db1', portFixed: false } });
-  expect(again?.kind === 'import' && again.placement.port).not.toBe(s.members[0]?.port);
+  expect(again?.kind === 'import' && again.placement?.port).not.toBe(s.members[0]?.port);
   const often = { ...s, members: s.members.map((m) => ({ ...m, lostPorts: [1, 2, 3] })) };
   const asked = plan(taken, d, often, 1);
   expect([asked.act, asked.blocks[0]?.by]).toEqual([null, 'PortTaken']);

@@ -143,32 +143,22 @@ export type CommandOutcome =
     }
   | { readonly kind: 'unknown'; readonly message: string };
 
-/**
- * A runtime to be made, in words no platform owns (A4.3, A4.8). The platform renders artifact, preparation commands,
- * environment, port, readiness and volume mount in its own way; nothing in here is secret. It is one process on every
- * platform: one that can run copies of a service is told to run one (ADR 19).
- */
-export interface ServiceSpec {
+/** The runtime and volume that a platform provides for one member. Contains no secrets. */
+export interface MemberSpec {
   readonly hostname: string;
-  readonly host: string | null;
-  readonly address: string;
-  /** Wanted port; when `portFixed` is false the platform takes the next free one if it is taken. The result names the real one. */
-  readonly port: number;
-  readonly portFixed: boolean;
   readonly owner: OwnerMarker;
-  readonly artifact: { readonly kind: 'belay-agent'; readonly version: string };
-  readonly prepare: readonly string[];
-  /** The server program the runtime carries. */
   readonly product: 'mongod' | 'mongos';
-  readonly environment: Readonly<Record<string, string>>;
-  /** Absolute path of the readiness executable inside the artifact and its arguments. */
-  readonly readiness: readonly string[];
-  readonly volume: {
-    readonly name: string;
-    readonly mountPath: string;
-    readonly sizeBytes: Bytes | null;
-    readonly id: string | null;
-  };
-  readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };
   readonly version: string;
+  readonly environment: Readonly<Record<string, string>>;
+  /** `id` is set when the member already has a volume. */
+  readonly volume: { readonly sizeBytes: Bytes | null; readonly id: string | null };
+  readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };
+}
+
+/** A member with its address, as the agent receives it. */
+export interface ServiceSpec extends MemberSpec {
+  readonly address: string;
+  readonly port: number;
+  /** If false, the agent uses the next free port when this one is in use. */
+  readonly portFixed: boolean;
 }

@@ -1,7 +1,10 @@
 /** The provider's vocabulary: what is wanted (Desired), remembered (State), seen (Observed) and decided (Decision). */
+
+import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
-import type { OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
+import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
+import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -40,6 +43,7 @@ export interface Desired {
   readonly name: string;
   readonly generation: number;
   readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
+  readonly platform: MongoDBSpec['platform'];
   /** A pinned catalog version, `8.0.32-14`. */
   readonly version: string;
   /** Members of the one set; empty for a sharded cluster. */
@@ -461,8 +465,20 @@ export interface Observed {
   readonly maintenance?: readonly InMaintenance[];
   /** The certificate authority at this moment; null: it could not be read, and nothing is concluded from it. */
   readonly authority: Authority | null;
-  /** Ports taken on each host by services of other clusters. */
   readonly capabilities: Capabilities;
+  /**
+   * The platform's pure placement function. A member missing from the result gets its host and address during
+   * creation. An error is the wait or block that prevents placement.
+   */
+  readonly place: (
+    input: {
+      readonly observed: Observed;
+      readonly desired: Desired;
+      readonly state: State;
+      readonly now: Millis;
+    },
+    members: readonly MemberState[],
+  ) => Result<ReadonlyMap<string, Placement>, PlacementError>;
 }
 
 /** Somebody works on a member, or may: that it is down is no fault (C6.4). */
@@ -499,32 +515,24 @@ export interface Authority {
   readonly shared?: boolean;
 }
 
+/** Where a member and its agent run: a machine, a pod or a cloud service. */
 export interface ObservedHost {
   readonly name: string;
   readonly address: string;
+  /** The platform can list and change the services here. On the hosts platform, this needs a connected agent. */
   readonly connected: boolean;
-  readonly schedulable: boolean;
-  /** First port for members here (Host.spec.firstPort); null: the usual one. */
-  readonly firstPort: number | null;
   readonly failureDomains?: Readonly<Record<string, string>>;
+  /** Identifies the underlying machine. */
   readonly fingerprint: string | null;
-  readonly executables: Readonly<Record<string, readonly string[]>>;
-  /** As `HostFacts.installable`. */
-  readonly installable?: readonly string[] | null;
-  readonly memberCount: number;
-  /** A person's task that holds the whole host now; absent: none. */
+  /** The maintenance task that has locked the whole host. */
   readonly maintenance?: Omit<InMaintenance, 'member'>;
-  /** The disk its agent's data folder is on, logs of members included; left out while it is not known. */
+  /** The disk of the agent's data directory, if known. */
   readonly disk?: { readonly totalBytes: Bytes; readonly freeBytes: Bytes };
-  readonly portsTaken: readonly { readonly port: number; readonly by: string }[];
 }
 
-/** What a platform can do; using what it cannot is an unsupported-feature refusal (A4.9). Several copies of one router are nothing Belay uses (ADR 19). */
+/** Platform features that planners depend on. */
 export interface Capabilities {
-  readonly publicExposure: boolean;
-  readonly allowlists: boolean;
   readonly diskGrowth: boolean;
-  /** A volume is a folder of its host's disk: it holds no more than that disk, and grows only by being promised more. */
+  /** Volumes are directories, limited by their host's disk. */
   readonly volumesOnHostDisk?: boolean;
-  readonly resourceLimits: boolean;
 }

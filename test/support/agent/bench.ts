@@ -177,17 +177,13 @@ export const ownerOf = (member: string): OwnerMarker => ({
 
 export const specOf = (member: string, port: number): ServiceSpec => ({
   hostname: member,
-  host: 'host-a',
   address: 'localhost',
   port,
   portFixed: true,
   owner: ownerOf(member),
-  artifact: { kind: 'belay-agent', version: '0.1.0' },
-  prepare: [],
   product: 'mongod',
   environment: {},
-  readiness: [],
-  volume: { name: `${member}-data`, mountPath: '/data', sizeBytes: null, id: null },
+  volume: { sizeBytes: null, id: null },
   resources: { cpus: null, memoryBytes: null },
   version: MONGODB_8,
 });

@@ -13,17 +13,13 @@ export const owner = (change: Partial<OwnerMarker> = {}): OwnerMarker => ({
 /** What a service of these tests is to be. */
 export const spec = (change: Partial<ServiceSpec> = {}): ServiceSpec => ({
   hostname: 'orders-0',
-  host: 'host-a',
   address: 'host-a.test',
   port: 1,
   portFixed: false,
   owner: owner(),
-  artifact: { kind: 'belay-agent', version: '0.1.0' },
-  prepare: [],
   product: 'mongod',
   environment: {},
-  readiness: [],
-  volume: { name: 'data', mountPath: '/data', sizeBytes: null, id: null },
+  volume: { sizeBytes: null, id: null },
   resources: { cpus: null, memoryBytes: null },
   version: '8.0.32-14',
   ...change,

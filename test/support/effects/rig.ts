@@ -8,7 +8,6 @@ import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../../src/platforms/hosts/platform.ts';
-import type { Platform } from '../../../src/platforms/platform.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openSecrets } from '../../../src/security/secrets.ts';
@@ -36,7 +35,6 @@ export interface Running {
   readonly engine: Engine;
   readonly secrets: Secrets;
   readonly provider: RunningProvider;
-  readonly platform: Platform;
   close(): Promise<void>;
 }
 
@@ -48,24 +46,23 @@ export function makeRig(hosts: readonly string[] = ['db1', 'db2', 'db3']): Rig {
     const secrets = await openSecrets(over, MASTER_KEY);
     const ca = await sharedAuthority(clock, secrets);
     const engine = new Engine({ store: over, clock, log, holder, kinds: PROVIDER_KINDS });
-    const platform = new HostsPlatform(fleet);
     const common = {
       engine,
       store: over,
       secrets,
       databaseCas: singleCa(ca),
       agents: fleet,
-      platform,
+      platforms: { hosts: new HostsPlatform({ agents: fleet, informer: engine.informer, clock, log }) },
       clock,
       log,
     };
-    const provider = addProvider({ ...common, installation: 'test', agentVersion: '0' });
+    const provider = addProvider({ ...common, installation: 'test' });
     await engine.open();
     const close = async (): Promise<void> => {
       provider.close();
       await engine.close();
     };
-    return { engine, secrets, provider, platform, close };
+    return { engine, secrets, provider, close };
   };
   return { clock, store, fleet, start };
 }

@@ -76,14 +76,13 @@ export async function scene(
   };
   const deps = {
     agents,
-    platform: { ...platform, ...over },
+    platforms: { hosts: { ...platform, ...over } },
     store,
     informer,
     clock,
     credentials,
     userSecrets: new UserSecrets(secrets),
     installation: 'test',
-    agentVersion: '0',
   } as unknown as Parameters<typeof perform>[0];
   const observed = {
     members: [],

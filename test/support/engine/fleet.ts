@@ -434,7 +434,7 @@ export class FakeFleet implements Agents {
   #newVolume(machine: Machine, spec: ServiceSpec): Volume {
     const id = `v-${machine.facts.name}-${machine.operations.size}`;
     const data: Data = { replicaSetId: null, config: null, fcv: '8.0', users: new Map() };
-    const { name, sizeBytes } = spec.volume;
+    const [name, sizeBytes] = [`${spec.hostname}-data`, spec.volume.sizeBytes];
     const volume = { id, owner: spec.owner, name, data, sizeBytes };
     machine.volumes.set(id, volume);
     return volume;

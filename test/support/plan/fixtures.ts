@@ -17,10 +17,11 @@ import type {
   DesiredComponent,
   MemberState,
   Observed,
-  ObservedHost,
   OperationRequest,
   State,
 } from '../../../src/mongodb/plan/types.ts';
+import type { Machine } from '../../../src/platforms/hosts/placement/machine.ts';
+import { placeAll } from '../../../src/platforms/hosts/placement/place.ts';
 
 export const desired = (change: Partial<Desired> = {}, members = 3): Desired => ({
   uid: '11111111-2222-3333-4444-555555555555',
@@ -28,6 +29,7 @@ export const desired = (change: Partial<Desired> = {}, members = 3): Desired => 
   name: 'orders',
   generation: 1,
   type: 'ReplicaSet',
+  platform: 'hosts',
   version: '8.0.32-14',
   members: Array.from({ length: members }, () => ({
     votes: 1,
@@ -54,7 +56,7 @@ export const desired = (change: Partial<Desired> = {}, members = 3): Desired => 
   ...change,
 });
 
-export const host = (name: string, change: Partial<ObservedHost> = {}): ObservedHost => ({
+export const host = (name: string, change: Partial<Machine> = {}): Machine => ({
   name,
   address: name,
   connected: true,
@@ -76,12 +78,8 @@ export const observed = (change: Partial<Observed> = {}): Observed => ({
   users: [],
   requests: [],
   authority: null,
-  capabilities: {
-    publicExposure: false,
-    allowlists: false,
-    diskGrowth: false,
-    resourceLimits: true,
-  },
+  capabilities: { diskGrowth: false },
+  place: placeAll,
   ...change,
 });
 

@@ -241,7 +241,7 @@ export class Play {
   #placed(step: Step): Step {
     if (step.kind !== 'import' || this.hosts !== null) return step;
     const host = `db${Number(step.member.split('-').at(-1)) + 1}`;
-    return { ...step, placement: { ...step.placement, host, address: host, port: 27017 } };
+    return { ...step, placement: { portFixed: false, ...step.placement, host, address: host, port: 27017 } };
   }
 
   #stepDown(name: string): void {

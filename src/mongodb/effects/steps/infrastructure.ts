@@ -1,53 +1,61 @@
 /** Effects on the platform: runtimes and volumes. */
 import type { Bytes } from '../../../base/units.ts';
-import { type MemberState, type Placement, type ServiceSpec, serviceHostname } from '../../plan/index.ts';
+import { TELEMETRY_ENV } from '../../../model/index.ts';
+import { type Platform, platformOf, type ResourceRef } from '../../../platforms/platform.ts';
+import { componentOf, isRouter, type MemberSpec, type Placement, serviceHostname } from '../../plan/index.ts';
 import type { Effect } from '../effect.ts';
 import { memberSecrets } from '../names.ts';
-import { placementOf, serviceSpec } from '../serviceSpec.ts';
 import { asSeen, done, member, notPlaced, type Work } from './work.ts';
 
-export async function importMember(work: Work, name: string, placement: Placement): Promise<Effect> {
-  const spec = await specOf(work, member(work, name), placement);
-  return done(await work.platform.import(spec, work.stepId, work.fence));
+export async function importMember(work: Work, name: string, placement: Placement | null): Promise<Effect> {
+  const spec = await memberSpec(work, name, work.desired.version);
+  return done(await platform(work).createMember(spec, placement, work));
 }
 
 export async function deploy(work: Work, name: string, version: string): Promise<Effect> {
   const target = member(work, name);
-  const placement = placementOf(target);
-  if (placement === null || target.serviceId === null) throw notPlaced(name);
-  const spec = { ...(await specOf(work, target, placement)), version };
-  return done(
-    await work.platform.deploy(target.serviceId, spec, work.stepId, work.fence, asSeen(work, target)),
-  );
-}
-
-export async function specOf(work: Work, target: MemberState, placement: Placement): Promise<ServiceSpec> {
-  const { desired, state, installation, credentials } = work;
-  const hostname = serviceHostname(desired, target.name);
-  const owner = await credentials.marker(installation, state.uid, target.name, hostname);
-  return serviceSpec(desired, target, placement, owner, work.agentVersion);
+  const { address, port } = target;
+  if (address === null || port === null) throw notPlaced(name);
+  const runtime = { ...resource(work, name, 'serviceId'), address, port };
+  const spec = await memberSpec(work, name, version);
+  return done(await platform(work).deploy(runtime, spec, work, asSeen(work, target)));
 }
 
 export async function deleteRuntime(work: Work, name: string): Promise<Effect> {
-  const { serviceId, host } = member(work, name);
-  if (serviceId === null || host === null) throw notPlaced(name);
-  const service = { id: serviceId, host, clusterUid: work.state.uid };
-  return done(await work.platform.deleteRuntime(service, work.stepId, work.fence));
+  return done(await platform(work).deleteRuntime(resource(work, name, 'serviceId'), work));
 }
 
 export async function growVolume(work: Work, name: string, sizeBytes: Bytes): Promise<Effect> {
-  const { volumeId, host } = member(work, name);
-  if (volumeId === null || host === null) throw notPlaced(name);
-  const volume = { id: volumeId, host, clusterUid: work.state.uid, member: name };
-  return done(await work.platform.growVolume(volume, sizeBytes, work.stepId, work.fence));
+  return done(await platform(work).growVolume(resource(work, name, 'volumeId'), sizeBytes, work));
 }
 
-/** A member that has left takes its certificate along; deletion of the whole cluster takes all secrets at once. */
+/** Also deletes a removed member's certificate. Deleting the database removes all secrets in a later step. */
 export async function deleteVolume(work: Work, name: string): Promise<Effect> {
-  const { volumeId, host, stage } = member(work, name);
-  if (volumeId === null || host === null) throw notPlaced(name);
-  const volume = { id: volumeId, host, clusterUid: work.state.uid, member: name };
-  const started = done(await work.platform.deleteVolume(volume, work.stepId, work.fence));
-  if (stage !== 'removing') return started;
+  const started = done(await platform(work).deleteVolume(resource(work, name, 'volumeId'), work));
+  if (member(work, name).stage !== 'removing') return started;
   return { ...started, also: { secretPrefixesToDelete: [memberSecrets(work.state.uid, name)] } };
+}
+
+const platform = (work: Work): Platform => platformOf(work.platforms, work.desired);
+
+function resource(work: Work, name: string, field: 'serviceId' | 'volumeId'): ResourceRef {
+  const { [field]: id, host } = member(work, name);
+  if (id === null || host === null) throw notPlaced(name);
+  return { id, host, clusterUid: work.state.uid, member: name };
+}
+
+async function memberSpec(work: Work, name: string, version: string): Promise<MemberSpec> {
+  const { desired, state, installation, credentials } = work;
+  const target = member(work, name);
+  const hostname = serviceHostname(desired, name);
+  const { volumeBytes, cpus, memoryBytes } = componentOf(desired, target.role) ?? desired;
+  return {
+    hostname,
+    owner: await credentials.marker(installation, state.uid, name, hostname),
+    product: isRouter(target) ? 'mongos' : 'mongod',
+    version,
+    environment: { ...TELEMETRY_ENV },
+    volume: { sizeBytes: volumeBytes, id: target.volumeId },
+    resources: { cpus, memoryBytes },
+  };
 }

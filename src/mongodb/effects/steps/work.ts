@@ -5,7 +5,7 @@ import { BelayError } from '../../../base/error.ts';
 import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
-import type { Platform } from '../../../platforms/platform.ts';
+import type { Platforms } from '../../../platforms/platform.ts';
 import {
   type Desired,
   type MemberState,
@@ -24,7 +24,7 @@ import type { UserSecrets } from '../userObjects.ts';
 
 export interface EffectDeps {
   readonly agents: Agents;
-  readonly platform: Platform;
+  readonly platforms: Platforms;
   readonly store: Store;
   readonly informer: Informer;
   readonly clock: Clock;
@@ -32,8 +32,6 @@ export interface EffectDeps {
   readonly userSecrets: UserSecrets;
   /** Identity of this installation: part of every owner marker. */
   readonly installation: string;
-  /** Version of the agent artifact that runtimes are made with. */
-  readonly agentVersion: string;
 }
 
 /** Everything an effect works with. */

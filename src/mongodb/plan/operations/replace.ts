@@ -12,7 +12,6 @@ import {
 import { MAX_VOTERS } from '../limits.ts';
 import type { Scene } from '../planner.ts';
 import { conflict, strangeVolume } from '../provisioning/ownership.ts';
-import { placeAll } from '../provisioning/placement.ts';
 import { goalHash } from '../snapshotInputs.ts';
 import { memberOf, pendingOf, plannedMember, retryOf } from '../state.ts';
 import { isRouter, memberHost, placeOf, wantedMember } from '../topology.ts';
@@ -212,9 +211,8 @@ function placement(
   scene: Scene,
   substitute: MemberState,
 ): Extract<Decision, { kind: 'wait' | 'blocked' }> | null {
-  const placed = placeAll(scene, [substitute]);
-  if (placed.ok || placed.error.kind === 'act' || placed.error.kind === 'converged') return null;
-  return placed.error;
+  const placed = scene.observed.place(scene, [substitute]);
+  return placed.ok ? null : placed.error;
 }
 
 // ── while it runs ──────────────────────────────────────────────────────────────────────────────────────────────────

@@ -3,7 +3,6 @@ import type { Millis } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
 import type { ProcessFacts } from '../facts.ts';
 import { type MemberView, views } from '../interpret.ts';
-import { placeAll } from '../provisioning/placement.ts';
 import type { Placement } from '../provisioning/types.ts';
 import { pendingOf } from '../state.ts';
 import { definitionOf } from '../steps.ts';
@@ -66,9 +65,9 @@ function placesOf({ state, observed, desired }: Model, now: Millis): ReadonlyMap
   const sent = new Set(state.pending.filter((p) => p.action === 'import').map((p) => p.member));
   const importing = state.members.filter((m) => sent.has(m.name));
   const free = { ...state, pending: state.pending.filter((p) => !sent.has(p.member)) };
-  const scene = { observed, desired, state: free, now, all: views(free, observed) };
-  const places = placeAll(scene, importing);
-  return places.ok && places.value.size === sent.size ? places.value : null;
+  const scene = { observed, desired, state: free, now };
+  const places = scene.observed.place(scene, importing);
+  return places.ok ? places.value : null;
 }
 
 /** Reconstructs the step that started the operation. */
@@ -84,7 +83,7 @@ function stepOf(
     case 'growVolume':
       return { kind: action, member, sizeBytes: volumeBytes ?? 0 };
     case 'import':
-      return { kind: action, member, placement: places.get(member) as Placement };
+      return { kind: action, member, placement: places.get(member) ?? null };
     default:
       return { kind: action, member };
   }

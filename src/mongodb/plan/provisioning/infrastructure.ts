@@ -20,7 +20,6 @@ import { pendingOf, retryOf } from '../state.ts';
 import { isRouter, untouched } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import { firstVersion, majorStep } from '../versions.ts';
-import { placeAll } from './placement.ts';
 
 /** A4.1: CA, keyfile, system users' passwords and owner key come before anything outside is touched. */
 export const planCredentials: Planner = (scene) => {
@@ -69,10 +68,10 @@ export const planImport: Planner = (scene) => {
   const ready = todo.filter((_, i) => held[i] === null);
   const help = todo.map((m) => helpNeeded(scene, 'import', m.name));
   if (ready.length === 0) return verdict([...held, ...help], false);
-  const places = placeAll(scene, ready);
+  const places = scene.observed.place(scene, ready);
   if (!places.ok) return verdict([places.error, ...held], false);
   const steps = ready.map(
-    (m): Step => ({ kind: 'import', member: m.name, placement: places.value.get(m.name)! }),
+    (m): Step => ({ kind: 'import', member: m.name, placement: places.value.get(m.name) ?? null }),
   );
   return verdict([act(reasonFor(scene, ready), steps, names(ready)), ...held, ...help], false);
 };

@@ -83,7 +83,7 @@ test('A4.3 A4.5 S4 a service of ours is taken over for the member its marker nam
 
 const placesOn = (hosts: readonly ObservedHost[], spec: Desired): readonly string[] =>
   (decided({ hosts }, spec).act?.steps ?? []).flatMap((step) =>
-    step.kind === 'import' ? [`${step.placement.host}:${step.placement.port}`] : [],
+    step.kind === 'import' ? [`${step.placement?.host}:${step.placement?.port}`] : [],
   );
 
 test('A15.1 members of a set go to hosts of their own, to the emptiest first, and by name where all else is equal', () => {
@@ -150,7 +150,7 @@ test('A4.8 A14.2 a port that somebody took while nothing ran there is chosen ane
   };
   const placesIn = (record: State, spec: Desired = want) =>
     plan(observed({ services: [] }), spec, record, 1000).act?.steps.flatMap((step) =>
-      step.kind === 'import' ? [`${step.placement.host}:${step.placement.port}`] : [],
+      step.kind === 'import' ? [`${step.placement?.host}:${step.placement?.port}`] : [],
     );
   expect(placesIn({ ...before, retries: [] })).toEqual(['db1:27018', 'db2:27018']);
   expect(placesIn(before)).toEqual(['db1:27018', 'db2:27017']);
@@ -162,7 +162,7 @@ test('A4.8 A14.2 a port that somebody took while nothing ran there is chosen ane
 test('A4.3 no port above the last one is given: the block says which host has none left, and what to do', () => {
   const hosts = [host('db1', { address: 'localhost' })];
   const last = decided({ hosts }, desired({ port: 65_534 }, 2));
-  const placements = (last.act?.steps ?? []).flatMap((s) => (s.kind === 'import' ? [s.placement.port] : []));
+  const placements = (last.act?.steps ?? []).flatMap((s) => (s.kind === 'import' ? [s.placement?.port] : []));
   expect(placements).toEqual([65_534, 65_535]);
   const beyond = decided({ hosts }, desired({ port: 65_535 }, 2)).blocks;
   expect(beyond).toMatchObject(
@@ -208,7 +208,7 @@ test('A4.6 S4 a member of whose forgotten import only the volume is left is made
   const volume = service({ id: 'v-1', kind: 'volume', host: 'db3', port: null });
   const places = (services: readonly ServiceFacts[]): readonly string[] =>
     (plan(observed({ services }), want, record, 1000).act?.steps ?? []).flatMap((s) =>
-      s.kind === 'import' ? [`${s.member} ${s.placement.host}`] : [],
+      s.kind === 'import' ? [`${s.member} ${s.placement?.host}`] : [],
     );
   expect(places([])).toEqual(['orders-0 db1', 'orders-1 db2']);
   expect(places([volume])).toContain('orders-0 db3');

@@ -10,6 +10,7 @@ import type { StepOf } from '../decisions.ts';
 import type { ServiceFacts } from '../facts.ts';
 import { guardMemberIdle, guardNoDowngrade, type Refusal, refuse } from '../guard.ts';
 import { isNewcomer, views } from '../interpret.ts';
+import { FIRST_PORT } from '../limits.ts';
 import {
   type Model,
   modelId,
@@ -56,7 +57,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predict: predictProvisioned,
     describe: (_, __, batch) => ({
       impact: NO_IMPACT,
-      detail: `make runtime and volume: ${batch.map((step) => placementText(step.placement)).join(', ')}`,
+      detail: `make runtime and volume: ${batch.map((step) => (step.placement === null ? step.member : placementText(step.placement))).join(', ')}`,
     }),
   },
   adopt: {
@@ -155,7 +156,7 @@ function withAdopted(state: State, { member, serviceId, volumeId, placement }: S
 }
 
 function predictProvisioned(model: Model, { member, placement }: StepOf<'import'>, stepId: string): Model {
-  const { host, address, port } = placement;
+  const { host, address, port } = placement ?? { host: member, address: member, port: FIRST_PORT };
   const serviceId = modelId(member);
   const volumeId = memberOf(model.state, member)?.volumeId ?? serviceId;
   const hostname = serviceHostname(model.desired, member);

@@ -1,9 +1,9 @@
-import type { Bytes } from '../../../base/units.ts';
+import type { Bytes, Millis } from '../../../base/units.ts';
 
 export type ProvisioningStep =
   | { readonly kind: 'ensureCredentials'; readonly members: readonly string[] }
-  /** Creates the member's runtime and volume. */
-  | { readonly kind: 'import'; readonly member: string; readonly placement: Placement }
+  /** Creates the member's runtime and volume. Without a placement, the platform assigns the address. */
+  | { readonly kind: 'import'; readonly member: string; readonly placement: Placement | null }
   /** Records an existing runtime that carries this cluster's owner marker. */
   | {
       readonly kind: 'adopt';
@@ -24,3 +24,20 @@ export interface Placement {
   /** If false, the platform uses the next free port when this one is in use. */
   readonly portFixed: boolean;
 }
+
+/** Why a platform cannot place a member. The planner reports it as its decision. */
+export type PlacementError =
+  | {
+      readonly kind: 'wait';
+      readonly on: 'NoHostAvailable' | 'MaintenanceGrant';
+      readonly until: Millis;
+      readonly detail: string;
+      readonly member?: string;
+    }
+  | {
+      readonly kind: 'blocked';
+      readonly by: 'NoHosts' | 'NoExecutables' | 'PortTaken';
+      readonly needs: 'person' | 'spec' | 'capacity';
+      readonly detail: string;
+      readonly fix: string;
+    };

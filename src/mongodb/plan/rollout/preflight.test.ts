@@ -76,7 +76,7 @@ test('A1.7 placement waits for probes and spreads over hosts that can install th
     );
   };
   const hosts = ({ act }: Plan): unknown =>
-    act?.steps.map((step) => step.kind === 'import' && step.placement.host);
+    act?.steps.map((step) => step.kind === 'import' && step.placement?.host);
   expect(place(null).act).toBeNull();
   expect(hosts(place(['8.0.29-13']))).toEqual(['a', 'b', 'a']);
   expect(hosts(place(['8.0.23']))).toEqual(['a', 'a', 'a']);

@@ -1,39 +1,39 @@
 /** Which hosts can provide the binaries of a new member. */
 import { distributionOf, seriesOf } from '../../../model/index.ts';
-import type { Decision } from '../decisions.ts';
-import { blocked, type Scene, soon, wait } from '../planner.ts';
-import type { ObservedHost } from '../types.ts';
+import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
+import { blocked, wait } from './errors.ts';
+import type { Machine, PlacementInput } from './machine.ts';
 
 /** Vendors are probed only for their best builds, so a host that is offered one may try any release of that series. */
-export function canProvide(host: ObservedHost, product: string, version: string): boolean {
+export function canProvide(host: Machine, product: string, version: string): boolean {
   const isSibling = (offered: string): boolean =>
     seriesOf(offered) === seriesOf(version) && distributionOf(offered) === distributionOf(version);
   return (host.executables[product] ?? []).includes(version) || (host.installable ?? []).some(isSibling);
 }
 
 /** Placing before every host has answered could put all members on the one host that has the binary. */
-export function awaitProbes(scene: Scene, lacking: readonly ObservedHost[]): Decision | null {
+export function awaitProbes(input: PlacementInput, lacking: readonly Machine[]): PlacementError | null {
   const probing = lacking.find((host) => host.connected && host.installable === null);
   if (probing === undefined) return null;
   return wait(
     'NoHostAvailable',
-    soon(scene),
+    input.now,
     `host ${probing.name} is checking which MongoDB versions it can install`,
   );
 }
 
 /** The decision when no host can provide the needed versions. */
 export function noBinaries(
-  scene: Scene,
-  hosts: readonly ObservedHost[],
+  input: PlacementInput,
+  hosts: readonly Machine[],
   product: string,
   needed: readonly string[],
-): Decision {
+): PlacementError {
   const installed = hosts.flatMap((host) => host.executables[product] ?? []);
   const installable = hosts.flatMap((host) => host.installable ?? []);
-  const { version } = scene.desired;
+  const { version } = input.desired;
   if (installable.some((offered) => seriesOf(offered) === version))
-    return wait('NoHostAvailable', soon(scene), `choosing a build of series ${version}`);
+    return wait('NoHostAvailable', input.now, `choosing a build of series ${version}`);
   return blocked(
     'NoExecutables',
     'person',

@@ -1,0 +1,71 @@
+/** Combines Host objects, agent reports and service lists. */
+import type { Agents, HostReport } from '../../channel/agents.ts';
+import type { Informer } from '../../engine/informer.ts';
+import type { HostQuery } from '../platform.ts';
+import type { Machine } from './placement/machine.ts';
+import type { ServicesByHost } from './serviceCache.ts';
+
+interface HostSpec {
+  readonly address?: string;
+  readonly unschedulable?: boolean;
+  readonly firstPort?: number;
+  readonly failureDomains?: Readonly<Record<string, string>>;
+}
+
+/** Every machine while placing; otherwise only those of the database. */
+export function observeMachines(
+  { agents, informer }: { readonly agents: Agents; readonly informer: Informer },
+  query: HostQuery,
+  services: ServicesByHost | null,
+): readonly Machine[] {
+  const observe = (report: HostReport): Machine => reported(informer, report, query, services);
+  if (query.placing === null) return query.hosts.flatMap((name) => agents.host(name) ?? []).map(observe);
+  // Hosts that have not reconnected since startup are unreachable, not gone.
+  const unreported = informer.all('Host').filter(({ metadata }) => agents.host(metadata.name) === null);
+  return [
+    ...agents.hosts().map(observe),
+    ...unreported.map(({ metadata }) => declared(informer, metadata.name)),
+  ];
+}
+
+function declared(informer: Informer, name: string, defaultAddress = name): Machine {
+  const spec = (informer.get({ kind: 'Host', namespace: 'default', name })?.spec ?? {}) as HostSpec;
+  return {
+    name,
+    address: spec.address ?? defaultAddress,
+    connected: false,
+    schedulable: spec.unschedulable !== true,
+    firstPort: spec.firstPort ?? null,
+    failureDomains: spec.failureDomains ?? {},
+    fingerprint: null,
+    executables: {},
+    memberCount: 0,
+    portsTaken: [],
+  };
+}
+
+function reported(
+  informer: Informer,
+  { facts, connected }: HostReport,
+  { clusterUid, placing }: HostQuery,
+  services: ServicesByHost | null,
+): Machine {
+  const { name, diskTotalBytes: totalBytes, diskFreeBytes: freeBytes } = facts;
+  const runtimes = (services?.get(name) ?? []).filter((service) => service.kind === 'runtime');
+  const inUse = runtimes
+    .filter((service) => service.port !== null && service.owner?.clusterUid !== clusterUid)
+    .map((service) => ({ port: service.port as number, by: service.hostname }));
+  const maintenance = placing?.maintenance(name) ?? null;
+  return {
+    ...declared(informer, name, facts.address),
+    // A host that failed to list its services counts as unreachable.
+    connected: connected && (services?.has(name) ?? true),
+    fingerprint: facts.fingerprint,
+    executables: facts.executables,
+    memberCount: runtimes.length,
+    portsTaken: [...inUse, ...(placing?.reservedPorts(name) ?? [])],
+    ...(facts.installable === undefined ? {} : { installable: facts.installable }),
+    ...(totalBytes > 0 ? { disk: { totalBytes, freeBytes } } : {}),
+    ...(maintenance === null ? {} : { maintenance }),
+  };
+}

@@ -1,0 +1,19 @@
+import type { Observed, ObservedHost } from '../../../mongodb/plan/types.ts';
+
+/** A host with the inputs of placement. */
+export interface Machine extends ObservedHost {
+  readonly schedulable: boolean;
+  /** `Host.spec.firstPort`. */
+  readonly firstPort: number | null;
+  readonly executables: Readonly<Record<string, readonly string[]>>;
+  /** As `HostFacts.installable`. */
+  readonly installable?: readonly string[] | null;
+  readonly memberCount: number;
+  /** Ports used by other databases. */
+  readonly portsTaken: readonly { readonly port: number; readonly by: string }[];
+}
+
+/** A platform's `place` only receives the hosts that the same platform observed. */
+export const machinesOf = (observed: Observed): readonly Machine[] => observed.hosts as readonly Machine[];
+
+export type PlacementInput = Parameters<Observed['place']>[0];

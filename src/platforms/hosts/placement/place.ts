@@ -1,0 +1,298 @@
+import { err, ok, type Result } from '../../../base/result.ts';
+import { byDomainLoad } from '../../../mongodb/plan/failureDomains.ts';
+import { FIRST_PORT, LAST_PORT } from '../../../mongodb/plan/limits.ts';
+import { taskText } from '../../../mongodb/plan/maintained.ts';
+import { isOurs } from '../../../mongodb/plan/provisioning/ownership.ts';
+import type { Placement, PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
+import { retryOf } from '../../../mongodb/plan/state.ts';
+import { isRouter, untouched } from '../../../mongodb/plan/topology.ts';
+import type { MemberState, Replacement } from '../../../mongodb/plan/types.ts';
+import { firstVersion } from '../../../mongodb/plan/versions.ts';
+import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
+import { blocked, wait } from './errors.ts';
+import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
+
+/**
+ * Chooses a host and port for each member, deterministically. A member that was placed before keeps its host, which
+ * has its volume. It keeps its port too, unless the port was taken and is in no replica set configuration.
+ */
+export function placeAll(
+  input: PlacementInput,
+  members: readonly MemberState[],
+): Result<ReadonlyMap<string, Placement>, PlacementError> {
+  const placed = new Map<string, Placement>();
+  const used: Place[] = [
+    ...placesOf(input.state.members, false),
+    ...placesOf(input.state.retired ?? [], true),
+  ];
+  for (const member of members) {
+    const keeps = !needsNewPort(input, member);
+    if (member.host !== null && member.address !== null && member.port !== null && keeps) {
+      placed.set(member.name, {
+        host: member.host,
+        address: member.address,
+        port: member.port,
+        portFixed: true,
+      });
+      continue;
+    }
+    const own = used.filter((u) => u.group === member.replicaSet && !u.retired);
+    const before = member.host ?? volumeHost(input, member);
+    const host = before === null ? chooseHost(input, used, own, member) : connectedHost(input, before);
+    if (!host.ok) return host;
+    const port = choosePort(input, host.value, used, member.lostPorts ?? []);
+    if (!port.ok) return port;
+    const { name, replicaSet: group } = member;
+    used.push({ name, host: host.value.name, port: port.value, group, retired: false });
+    placed.set(member.name, {
+      host: host.value.name,
+      address: host.value.address,
+      port: port.value,
+      portFixed: input.desired.port !== null,
+    });
+  }
+  return ok(placed);
+}
+
+/** The host of a volume left by an interrupted creation. */
+const volumeHost = (input: PlacementInput, member: MemberState): string | null =>
+  input.observed.services?.find((s) => s.kind === 'volume' && isOurs(input, member, s.owner))?.host ?? null;
+
+/** The port is taken and no replica set configuration refers to it. */
+function needsNewPort({ state, desired }: PlacementInput, { name, replicaSet }: MemberState): boolean {
+  if (desired.port !== null || retryOf(state, 'import', name)?.code !== 'PortTaken') return false;
+  const set = state.replicaSets.find((r) => r.name === replicaSet);
+  return set === undefined || untouched(set);
+}
+
+function connectedHost(input: PlacementInput, name: string): Result<Machine, PlacementError> {
+  const host = machinesOf(input.observed).find((h) => h.name === name && h.connected);
+  return host === undefined
+    ? err(wait('NoHostAvailable', input.now, `host ${name} is not connected`))
+    : ok(host);
+}
+
+interface Place {
+  readonly name: string;
+  readonly host: string;
+  readonly port: number | null;
+  readonly group: string;
+  /** A retired member occupies its port but does not count for spreading. */
+  readonly retired: boolean;
+}
+type Used = readonly Place[];
+
+const placesOf = (members: readonly MemberState[], retired: boolean): readonly Place[] =>
+  members.flatMap(({ name, host, port, replicaSet }) =>
+    host === null ? [] : [{ name, host, port, group: replicaSet, retired }],
+  );
+
+const productOf = (member: MemberState): 'mongos' | 'mongod' => (isRouter(member) ? 'mongos' : 'mongod');
+
+/** `used` covers the whole database, `own` the member's replica set. */
+function chooseHost(
+  input: PlacementInput,
+  used: Used,
+  own: Used,
+  member: MemberState,
+): Result<Machine, PlacementError> {
+  const hosts = machinesOf(input.observed);
+  const replacement = member.replacement ?? null;
+  if (hosts.length === 0) {
+    const fix = 'start an agent: belay agent --server URL --join-token TOKEN, or belay up for this machine';
+    return err(blocked('NoHosts', 'capacity', 'no host has joined', fix));
+  }
+  const allowed = hosts.filter((h) => isEligible(input, h, own, replacement));
+  if (allowed.length === 0) {
+    const [detail, fix] = explainNoHost(input, own, replacement);
+    return err(blocked('NoHosts', 'spec', detail, fix));
+  }
+  // A host under maintenance is expected back, so it remains a candidate.
+  const connected = allowed.filter((h) => h.connected || h.maintenance !== undefined);
+  if (connected.length === 0) {
+    return err(
+      wait('NoHostAvailable', input.now, `no agent is connected (${allowed.map((h) => h.name).join(', ')})`),
+    );
+  }
+  const product = productOf(member);
+  const first = firstVersion(input.desired, input.state, member);
+  const needed = [...new Set([first, input.desired.version])];
+  const candidates = connected.filter((h) => needed.every((version) => canProvide(h, product, version)));
+  const probing = awaitProbes(
+    input,
+    connected.filter((h) => !candidates.includes(h)),
+  );
+  if (probing !== null) return err(probing);
+  if (candidates.length === 0) {
+    const unreachable = allowed.filter((h) => !h.connected).map((h) => h.name);
+    if (replacement !== null && unreachable.length > 0)
+      return err(
+        wait('NoHostAvailable', input.now, `no agent is connected that could (${unreachable.join(', ')})`),
+      );
+    return err(noBinaries(input, connected, product, needed));
+  }
+  const best = spread(candidates, used, own, replacement, hosts);
+  return best.maintenance === undefined
+    ? ok(best)
+    : err(inMaintenance(input, best.name, best.maintenance, member));
+}
+
+/** Waits for the best host, because any other would spread the replica set less well. */
+function inMaintenance(
+  input: PlacementInput,
+  host: string,
+  held: NonNullable<Machine['maintenance']>,
+  { name }: MemberState,
+): PlacementError {
+  const detail = `${name} is placed when host ${host} is free again: ${taskText(held)}`;
+  return wait('MaintenanceGrant', input.now, detail, name);
+}
+
+/** Applies spec.placement and the constraints of a Replace or Move operation. */
+function isEligible(
+  input: PlacementInput,
+  host: Machine,
+  own: Used,
+  replacement: Replacement | null,
+): boolean {
+  const named = input.desired.hosts === null || input.desired.hosts.includes(host.name);
+  if (!host.schedulable || !named) return false;
+  if (replacement === null) return true;
+  if (
+    replacement.avoidHosts.includes(host.name) ||
+    (replacement.host !== null && replacement.host !== host.name)
+  )
+    return false;
+  // A replacement must use the same kind of address as the rest of its replica set.
+  const localOn = localHost(input, own);
+  return localOn === null ? !isLocal(host) : host.name === localOn;
+}
+
+/** The replica set's host, if its members use localhost. */
+const localHost = (input: PlacementInput, own: Used): string | null =>
+  machinesOf(input.observed).find((h) => isLocal(h) && own.some((u) => u.host === h.name))?.name ?? null;
+
+/** The message and fix when no host is eligible. */
+function explainNoHost(
+  input: PlacementInput,
+  own: Used,
+  replacement: Replacement | null,
+): readonly [string, string] {
+  const join = 'name hosts that have joined: belay get hosts';
+  const wanted = input.desired.hosts?.join(', ') ?? 'any';
+  const hosts = machinesOf(input.observed);
+  const unschedulable = hosts.filter(
+    (h) => !h.schedulable && (input.desired.hosts?.includes(h.name) ?? true),
+  );
+  if (replacement === null && unschedulable.length > 0) {
+    const who = unschedulable.map((h) => h.name).join(', ');
+    const fix = `set spec.unschedulable of ${who} to false, or let another host join: belay host token NAME`;
+    return [`new members are not to be placed on ${who}`, fix];
+  }
+  if (replacement === null) return [`no host fits spec.placement (${wanted})`, join];
+  const localOn = localHost(input, own);
+  if (localOn !== null)
+    return [
+      `members are reached by localhost on ${localOn}, where others can never reach them`,
+      'make the database anew on hosts with an address: belay agent --address NAME',
+    ];
+  const target = machinesOf(input.observed).find((h) => h.name === replacement.host);
+  if (replacement.host !== null && target === undefined)
+    return [`there is no host ${replacement.host}`, join];
+  if (target !== undefined && !target.schedulable)
+    return [`host ${target.name} takes no new members`, 'set spec.unschedulable of the host to false'];
+  const avoided = replacement.avoidHosts.length === 0 ? '' : `, without ${replacement.avoidHosts.join(', ')}`;
+  return [
+    `no host is left for it (spec.placement: ${wanted}${avoided})`,
+    'let another host join, or name more hosts in spec.placement.hosts',
+  ];
+}
+
+// MongoDB requires that all members of a replica set use localhost, or none.
+const isLocal = (h: Machine): boolean => h.address === 'localhost';
+
+function spread(
+  candidates: readonly Machine[],
+  used: Used,
+  set: Used,
+  replacement: Replacement | null,
+  hosts: readonly Machine[],
+): Machine {
+  const byDomains = byDomainLoad(
+    hosts,
+    set.filter((u) => u.name !== replacement?.of).map((u) => u.host),
+  );
+  // The replaced member does not count, but its host loses a tie.
+  const own = (h: Machine): number =>
+    set.filter((u) => u.host === h.name && u.name !== replacement?.of).length;
+  const old = (h: Machine): number =>
+    set.some((u) => u.host === h.name && u.name === replacement?.of) ? 1 : 0;
+  const held = (h: Machine): number => (h.maintenance === undefined ? 0 : 1);
+  const all = (h: Machine): number => used.filter((u) => u.host === h.name).length;
+  const started = used.length > 0 ? candidates.filter((h) => used.some((u) => u.host === h.name)) : [];
+  const mustBeLocal = started.length > 0 && started.every(isLocal);
+  const pool = mustBeLocal
+    ? started
+    : candidates.some((h) => !isLocal(h))
+      ? candidates.filter((h) => !isLocal(h))
+      : candidates.slice(0, 1);
+  const best = [...pool].sort(
+    (a, b) =>
+      own(a) - own(b) ||
+      byDomains(a, b) ||
+      held(a) - held(b) ||
+      old(a) - old(b) ||
+      all(a) - all(b) ||
+      a.memberCount - b.memberCount ||
+      a.name.localeCompare(b.name),
+  )[0];
+  return best ?? (candidates[0] as Machine);
+}
+
+/** `lost`: ports that the member failed to bind. */
+function choosePort(
+  input: PlacementInput,
+  host: Machine,
+  used: Used,
+  lost: readonly number[],
+): Result<number, PlacementError> {
+  const own = [...lost, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
+  const taken = new Map(host.portsTaken.map((p) => [p.port, p.by]));
+  if (input.desired.port === null) {
+    const from = host.firstPort ?? FIRST_PORT;
+    const free = firstFree(from, taken, own);
+    const fix = `set spec.firstPort of host ${host.name} lower, or name more hosts`;
+    return free === null ? err(noPortLeft(host, from, fix)) : ok(free);
+  }
+  // Reuses the ports of removed members.
+  const port = firstFree(input.desired.port, new Map(), own);
+  if (port === null)
+    return err(
+      noPortLeft(host, input.desired.port, 'set spec.port lower, or leave it out, or name more hosts'),
+    );
+  const by = taken.get(port);
+  if (by === undefined) return ok(port);
+  const free = firstFree(input.desired.port, taken, own);
+  const example = free === null ? '' : `, ${free} for example`;
+  return err(
+    blocked(
+      'PortTaken',
+      'spec',
+      `port ${port} on host ${host.name} is taken by ${by}`,
+      `set spec.port to a free one${example}, or leave it out`,
+    ),
+  );
+}
+
+const noPortLeft = (host: Machine, from: number, fix: string): PlacementError =>
+  blocked('PortTaken', 'spec', `no port from ${from} to ${LAST_PORT} is left on host ${host.name}`, fix);
+
+function firstFree(
+  from: number,
+  taken: ReadonlyMap<number, string>,
+  own: readonly (number | null)[],
+): number | null {
+  let port = from;
+  while (taken.has(port) || own.includes(port)) port++;
+  return port <= LAST_PORT ? port : null;
+}
