@@ -9,7 +9,7 @@ export interface MemberRef {
   readonly host: string;
   readonly serviceId: string;
 }
-/** The last report, kept in memory; reading it costs nothing and asks nobody. */
+/** The last report, cached in memory. */
 export interface MemberReport {
   readonly facts: MemberFacts;
   readonly observedAt: Millis;
@@ -17,36 +17,33 @@ export interface MemberReport {
 export interface HostReport {
   readonly facts: HostFacts;
   readonly connected: boolean;
-  /** Last sign of life. */
+  /** Last heartbeat. */
   readonly seenAt: Millis;
 }
 
-/** What must still hold on the host when an effect begins: what the control plane saw may be over by then. */
+/** Rechecked on the host before an effect, because the control plane's observation may be stale. */
 export interface Precondition {
-  /** Refused with `MemberIsPrimary` (later) while the member leads its set: it is to hand over first (S3). */
+  /** Refused with `MemberIsPrimary` (retryable) until the member steps down. */
   readonly unlessPrimary?: boolean;
 }
 
-/** The agents' channel as the control plane sees it. Commands carry the fence: an agent refuses an older epoch (S9). */
+/** The control plane's interface to agents. An agent rejects requests with a stale fencing epoch. */
 export interface Agents {
   hosts(): readonly HostReport[];
   host(name: string): HostReport | null;
   member(ref: MemberRef): MemberReport | null;
   /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
   observe(ref: MemberRef): Promise<MemberFacts>;
-  /** Gives the member its snapshot; resolves when the agent has it safely on disk, not when the process runs with it. */
+  /** Resolves when the member config is durable, which may be before it takes effect. */
   publish(ref: MemberRef, snapshot: MemberSnapshot, fence: Fence, proviso?: Precondition): Promise<void>;
   run(
     ref: MemberRef,
     command: MemberCommand,
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
   ): Promise<CommandOutcome>;
-  /** Infrastructure on hosts: the platform `hosts` speaks through these. */
+  /** Used by the `hosts` platform. */
   startOperation(host: string, operation: HostOperation, fence: Fence): Promise<void>;
-  /**
-   * How it stands. With a fence the host takes note of the epoch before it answers: what an older holder has sent and has
-   * not arrived by then never lands (S9).
-   */
+  /** With a fence, the agent records the epoch first, so delayed requests of an older holder are rejected. */
   operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts>;
   services(host: string): Promise<readonly ServiceFacts[]>;
   /** Has the host install this version and check this configuration. Touches no member, and is repeated to poll. */
