@@ -216,12 +216,12 @@ export class PbmProcess {
   }
 
   /** pbm-agent cleans up on SIGINT, but not on SIGTERM. */
-  async stop(): Promise<void> {
+  async stop(timeout: Millis = STOP_TIMEOUT): Promise<void> {
     const running = this.#process;
     if (running === null) return;
     for (const name of ['SIGINT', 'SIGKILL'] as const) {
       if (isAlive(running)) signal(running.pid, name);
-      const deadline = Date.now() + STOP_TIMEOUT;
+      const deadline = Date.now() + timeout;
       while (isAlive(running) && Date.now() < deadline) await sleep(25);
     }
     this.#process = null;

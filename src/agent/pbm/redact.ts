@@ -5,7 +5,7 @@ const SECRETS_KEPT = 64;
 const MAX_MESSAGE = 1_000;
 /** The quoting around such a field varies, so the rest of the line is dropped. */
 const SENSITIVE_FIELD =
-  /(?:storedKey|serverKey|\bs?credentials\\*"|\b(?:salt|pwd|password)\\*["=:]|\{(?:salt|pwd) |secret-?access-?key|access-?key-?id\\*["=]|session-?token|X-Amz-(?:Credential|Signature|Security-Token)).*/gi;
+  /(?:storedKey|serverKey|\bcredentials\\*"|\b(?:salt|pwd|password)\\*["=:]|\{(?:salt|pwd) |secret-?access-?key|access-?key-?id\\*["=]|session-?token|X-Amz-(?:Credential|Signature|Security-Token)).*/gi;
 
 export class Redactor {
   readonly #secrets = new Set<string>();

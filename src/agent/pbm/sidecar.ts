@@ -214,7 +214,8 @@ export class Sidecar {
   async stop(): Promise<void> {
     this.close();
     await this.#ticking;
-    await this.#process.stop();
+    // mongod is stopping too, so pbm-agent may be unable to clean up.
+    await this.#process.stop(SECOND);
   }
 
   /** Leaves pbm-agent running. */

@@ -1,0 +1,65 @@
+import { Timestamp } from 'mongodb';
+import { expect, test } from 'vitest';
+import { secret } from '../../base/secret.ts';
+import { errorText, transferArguments } from './cli.ts';
+import { type Chunk, rangesOf } from './metadata.ts';
+import { Redactor } from './redact.ts';
+
+test('a restore is confirmed with --yes only where PBM has the flag', () => {
+  const job = {
+    kind: 'restore',
+    backup: 'b',
+    time: 1_500,
+    namespaces: ['a.*', 'b.c'],
+    remap: { to: 'from', same: 'same' },
+  } as const;
+  const args = [
+    'restore',
+    '--base-snapshot=b',
+    '--time=1970-01-01T00:00:01',
+    '--ns=a.*,b.c',
+    '--replset-remapping=to=from',
+  ];
+  expect(transferArguments(job, '2.9.1')).toEqual(args);
+  expect(transferArguments(job, '2.16.0')).toEqual([...args, '--yes']);
+});
+
+test('errors are read from either output', () => {
+  expect(errorText('{"Error":"connect to mongodb"}\n', '')).toBe('connect to mongodb');
+  expect(errorText('Waiting..', 'Error: one\ntwo\nUsage:\n  pbm')).toBe('one\ntwo');
+});
+
+test.each([
+  'connect mongodb://backup:HIDDEN@host/',
+  'applying {"o":{"credentials":{"SCRAM-SHA-256":{"salt":"HIDDEN"}}}}',
+  'op: [{"Key":"salt","Value":"HIDDEN"},{"Key":"storedKey","Value":"HIDDEN"}]',
+  String.raw`"{\"serverKey\":\"HIDDEN\"}"`,
+  'secret-access-key: HIDDEN',
+  'known/HIDDEN and known%2FHIDDEN',
+])('A12.5 %s is redacted', (line) => {
+  const text = new Redactor().add({ login: [secret('known/HIDDEN')] }).text(`${line}\nnext line`);
+  expect(text).not.toContain('HIDDEN');
+  expect(text).toContain('next line');
+});
+
+test('a range ends at a gap on any replica set, even one within a second', () => {
+  const chunk = (rs: string, from: number, to: number, i = 1): Chunk => ({
+    rs,
+    start_ts: new Timestamp({ t: from, i }),
+    end_ts: new Timestamp({ t: to, i: 1 }),
+  });
+  const chunks = [
+    chunk('a', 5, 9, 2),
+    chunk('a', 1, 3),
+    chunk('a', 3, 5),
+    chunk('b', 2, 8),
+    chunk('b', 3, 4),
+  ];
+  expect(rangesOf(chunks)).toEqual([
+    { start: 2_000, end: 5_000 },
+    { start: 5_000, end: 8_000 },
+  ]);
+  expect(
+    rangesOf(chunks, { replicaSets: ['a', 'c'].map((name) => ({ name, configServer: false })) }),
+  ).toEqual([]);
+});
