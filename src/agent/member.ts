@@ -159,9 +159,17 @@ export class Member {
       certificate: this.#certificate,
       volume: this.#volume,
       newestRun: this.#newestRun,
+      ...this.#assigned,
       ...this.#pbm.facts,
       ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
+  }
+
+  get #assigned(): Pick<MemberFacts, 'assigned'> {
+    const version = this.#record?.version;
+    if (!this.#snapshot || !version) return {};
+    const { configVersion, hash: configHash, tlsMode, cacheGb, restartToken } = this.#snapshot;
+    return { assigned: { version, configVersion, configHash, tlsMode, cacheGb, restartToken } };
   }
 
   get pid(): number | null {

@@ -90,6 +90,14 @@ const member = object({
     usedBytes: number.exactOptional(),
   }).nullable(),
   newestRun: text.nullable().exactOptional(),
+  assigned: object({
+    version: text,
+    configVersion: number,
+    configHash: text,
+    tlsMode: z.enum(['disabled', 'allowTLS', 'preferTLS', 'requireTLS']),
+    cacheGb: number,
+    restartToken: text.nullable(),
+  }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
   enforced: object({ authenticationModes: flag, resourceLimits: flag }).exactOptional(),
 });

@@ -290,6 +290,7 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
   verb(token, 'revoke <id>', 'take an API token back', async (c, _, [id = '']) =>
     (await import('./commands/tokens.ts')).revokeToken(c, id),
   );
+  stateCommands(program, io);
   const key = program.command('key').description('the master key that secrets are sealed with');
   key
     .command('rotate')
@@ -375,11 +376,31 @@ function withStore<T extends { readonly store?: string }>(options: T, io: Io): T
   return store === undefined ? options : { ...options, store };
 }
 
+function stateCommands(program: Command, io: Io): void {
+  const state = program.command('state').description('back up and restore the control plane');
+  const command = (name: 'backup' | 'restore', description: string): Command =>
+    state
+      .command(name)
+      .description(description)
+      .argument('<file>', 'the backup file')
+      .requiredOption('--data <dir>', 'data directory of the control plane')
+      .addOption(storeOption())
+      .action(async (file, o) => (await import('./commands/state.ts'))[name](file, withStore(o, io), io));
+  command(
+    'backup',
+    'copy the store to a new file, without the master key; the control plane can keep running',
+  );
+  command('restore', 'fill an empty store from a backup and pause its databases').option(
+    '--master-key-file <file>',
+    'the master key of the backup; by default DATA/master.key',
+  );
+}
+
 const installing = (command: Command): Command =>
   command
     .option(
       '--install-sources <list>',
-      'where to get missing MongoDB versions, in order, or none (else BELAY_INSTALL_SOURCES, or mirror,conda,vendor)',
+      'where to get missing MongoDB versions, in order, or none (else BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go)',
     )
     .option(
       '--install-mirror <url|dir>',
@@ -388,8 +409,8 @@ const installing = (command: Command): Command =>
 
 function processVerbs(program: Command, io: Io): void {
   installing(program.command('install'))
-    .description('install a MongoDB version on this machine')
-    .argument('<version>', 'an exact version such as 8.0.23, or a series such as 8.0')
+    .description('install a MongoDB version or Percona Backup for MongoDB on this machine')
+    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, or pbm')
     .option('--archive <file>', 'install from this release archive')
     .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
   listen(installing(program.command('up')).description('control plane and a local agent in one go'))

@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { Store } from '../engine/store.ts';
+import type { Dialect } from './dialect.ts';
 import { invalidStoreUrl } from './errors.ts';
 import { STORE_LIMITS, type StoreLimits } from './limits.ts';
 
@@ -20,7 +21,7 @@ export async function openStore(url: string, options: StoreOptions): Promise<Sto
   return await SqlStore.open(await dialectOf(url, options.clock), options.clock, limits);
 }
 
-async function dialectOf(url: string, clock: Clock) {
+export async function dialectOf(url: string, clock: Clock): Promise<Dialect> {
   const scheme = /^([a-z][a-z0-9+]*):/.exec(url)?.[1];
   switch (scheme) {
     case undefined:

@@ -14,7 +14,7 @@ export const read = (name: string): string => readFileSync(path.join(ROOT, name)
 
 /** Commands that run until they are stopped, or need a terminal or a stopped control plane. */
 export const SPELLING_ONLY: RegExp =
-  /belay (up|demo|server|agent|key)\b|belay get .*(-w|--watch)\b|belay connect (?!.*--print)/;
+  /belay (up|demo|server|agent|key|state)\b|belay get .*(-w|--watch)\b|belay connect (?!.*--print)/;
 
 /** The program of a command line, after any variable assignments. */
 export const firstWord = (text: string): string =>

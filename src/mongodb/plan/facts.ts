@@ -4,6 +4,7 @@
  */
 
 import type { Bytes, Millis } from '../../base/units.ts';
+import type { TlsMode } from '../../model/index.ts';
 import type { PbmFacts } from './backup/pbm.ts';
 
 /** The one process an agent supervises for a service. */
@@ -163,6 +164,15 @@ export interface MemberFacts {
    * an agent that cannot tell, for which nothing is proven (S7).
    */
   readonly newestRun?: string | null;
+  /** The binary and config on the agent's disk, for a control plane restored from a backup. */
+  readonly assigned?: {
+    readonly version: string;
+    readonly configVersion: number;
+    readonly configHash: string;
+    readonly tlsMode: TlsMode;
+    readonly cacheGb: number;
+    readonly restartToken: string | null;
+  };
   readonly pbm?: PbmFacts;
 }
 

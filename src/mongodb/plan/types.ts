@@ -299,6 +299,8 @@ export interface State {
   readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
   /** Grows with every new goal. */
   readonly configVersion: number;
+  /** Set by `belay state restore`: lower config versions were issued by the lost control plane. */
+  readonly restoredAtVersion?: number;
   readonly goal: Goal | null;
   /** Next index of each set (and of the routers), by name: never one twice. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;

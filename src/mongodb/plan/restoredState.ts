@@ -1,0 +1,61 @@
+/** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
+import { type Millis, SECOND } from '../../base/units.ts';
+import { type MemberView, views } from './interpret.ts';
+import { pendingOf, withMember } from './state.ts';
+import type { MemberState, Observed, State } from './types.ts';
+
+/** Agents refuse a config version older than theirs. Versions grow more slowly than the clock, so the time is newer. */
+export function markRestored(state: State, now: Millis): State {
+  const configVersion = Math.max(state.configVersion + 1, Math.floor(now / SECOND));
+  return { ...state, configVersion, restoredAtVersion: configVersion };
+}
+
+/** Records the config and binary that members already run, so that an equal spec restarts none of them. */
+export function adoptRunningConfigs(state: State, observed: Observed): State {
+  const { restoredAtVersion } = state;
+  if (typeof restoredAtVersion !== 'number') return state;
+  return views(state, observed).reduce((next, view) => {
+    const change =
+      pendingOf(state, view.member.name) === null ? adopt(view, observed, restoredAtVersion) : null;
+    return change === null ? next : withMember(next, view.member.name, change);
+  }, state);
+}
+
+function adopt(
+  { member, facts }: MemberView,
+  { authority }: Observed,
+  restoredAtVersion: number,
+): Partial<MemberState> | null {
+  const { activated, stage } = member;
+  const known = activated?.configVersion ?? 0;
+  const assigned = facts?.assigned;
+  if (assigned === undefined || Math.max(known, assigned.configVersion) >= restoredAtVersion) return null;
+  const { version, configVersion, configHash, tlsMode, cacheGb, restartToken } = assigned;
+  if (configVersion <= known)
+    return stage === 'active' && member.deployedVersion !== version ? { deployedVersion: version } : null;
+  // Its CA is assumed to be the known one: issuing a new certificate could cut it off from peers after a CA rotation.
+  const issued = activated?.certificate ?? authority;
+  const certificate =
+    facts?.certificate && issued
+      ? {
+          notAfter: facts.certificate.notAfter,
+          fingerprint: facts.certificate.fingerprint.replace(/^sha256:/, ''),
+          issuer: issued.issuer,
+          trust: issued.trust,
+        }
+      : (activated?.certificate ?? null);
+  return {
+    activated: {
+      configVersion,
+      configHash,
+      tlsMode,
+      cacheGb,
+      restartToken,
+      certificate,
+      loginToken: activated?.loginToken ?? null,
+    },
+    deployedVersion: version,
+    unanswered: (member.unanswered ?? []).filter((sent) => sent > configVersion),
+    stage: stage === 'imported' ? 'deployed' : stage,
+  };
+}

@@ -1,0 +1,164 @@
+/** Backup and restore of the control plane's own state. A backup is a SQLite store; its secrets stay encrypted. */
+import { existsSync } from 'node:fs';
+import { chmod, copyFile, link, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { sql } from 'kysely';
+import { BelayError } from '../base/error.ts';
+import { keyOf } from '../engine/informer.ts';
+import type { Store, StoredObject } from '../engine/store.ts';
+import type { MongoDBSpec } from '../model/index.ts';
+import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
+import type { State } from '../mongodb/plan/index.ts';
+import { markRestored } from '../mongodb/plan/restoredState.ts';
+import { syncFolder } from '../security/files.ts';
+import type { MasterKey } from '../security/seal.ts';
+import { openSecrets } from '../security/secrets.ts';
+import { advanceCounters, copyStore } from '../store/copy.ts';
+import type { Dialect } from '../store/dialect.ts';
+import { storeDamaged } from '../store/errors.ts';
+import { dialectOf, openStore } from '../store/open.ts';
+import { systemClock } from './clock.ts';
+
+const CREATED_AT = 'backupCreatedAt';
+
+async function withDialect<T>(url: string, work: (dialect: Dialect) => Promise<T>): Promise<T> {
+  const dialect = await dialectOf(url, systemClock);
+  return work(dialect)
+    .catch((error) => Promise.reject(dialect.translate(error, false)))
+    .finally(() => dialect.db.destroy());
+}
+
+async function withStore<T>(url: string, work: (store: Store) => Promise<T>): Promise<T> {
+  const store = await openStore(url, { clock: systemClock });
+  return work(store).finally(() => store.close());
+}
+
+async function withTemporaryFile<T>(parent: string, work: (file: string) => Promise<T>): Promise<T> {
+  const directory = await mkdir(parent, { recursive: true, mode: 0o700 })
+    .then(() => mkdtemp(join(parent, '.belay-state-')))
+    .catch((error: Error) => {
+      throw new BelayError('FileNotWritable', `cannot write to ${parent}: ${error.message}`, {
+        retry: 'never',
+      });
+    });
+  return work(join(directory, 'state.db')).finally(() => rm(directory, { recursive: true, force: true }));
+}
+
+const copy = (from: string, to: string): Promise<void> =>
+  withDialect(from, (source) => withDialect(to, (target) => copyStore(source, target)));
+
+async function listAll(store: Store, kind: string): Promise<readonly StoredObject[]> {
+  let page = await store.list({ kind });
+  const objects = [...page.items];
+  while (page.continue) {
+    page = await store.list({ kind, continue: page.continue });
+    objects.push(...page.items);
+  }
+  return objects;
+}
+
+const nameOf = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
+const isUnfinished = ({ status }: StoredObject): boolean =>
+  !/^(Succeeded|Failed|Cancelled|Unknown)$/.test((status as { state?: string } | null)?.state ?? '');
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+
+/** `file` is an absolute path. It appears complete or not at all, and is never overwritten. */
+export async function backUpState(storeUrl: string, file: string): Promise<void> {
+  if (existsSync(file)) throw usage(`${file} already exists`, 'choose another file name');
+  const path = storeUrl.replace(/^(sqlite|file):(\/\/)?/, '');
+  if (!/^[a-z][a-z0-9+]*:/.test(path) && !existsSync(path))
+    throw usage(
+      `there is no store at ${path}`,
+      'name the data directory of belay server, DATA/server for belay up, or a PostgreSQL URL with --store',
+    );
+  await withTemporaryFile(dirname(file), async (temporary) => {
+    await copy(storeUrl, temporary);
+    await withStore(temporary, async (store) => {
+      await refuseUnfinishedRestores(store);
+      await store.initSetting(CREATED_AT, new Date().toISOString());
+    });
+    await link(temporary, file);
+    await syncFolder(dirname(file));
+  });
+}
+
+/** A restored control plane would run them again, over the data written since. */
+async function refuseUnfinishedRestores(store: Store): Promise<void> {
+  const unfinished = (await listAll(store, 'Restore')).filter(isUnfinished);
+  for (const database of await listAll(store, 'MongoDB')) {
+    const { restore } = ((await store.loadState(database.metadata.uid))?.value ?? {}) as Partial<State>;
+    const cloning =
+      (database.spec as MongoDBSpec).dataSource && (restore?.initialRestore ?? 'pending') === 'pending';
+    if (cloning || restore?.active) unfinished.push(database);
+  }
+  if (unfinished.length > 0)
+    throw new BelayError('Conflict', `a restore is in progress: ${unfinished.map(nameOf).join(', ')}`, {
+      fix: 'back up the state when it has ended',
+    });
+}
+
+interface Restored {
+  readonly createdAt: string;
+  readonly paused: readonly string[];
+  readonly droppedOperations: readonly string[];
+}
+
+/** Prepares a private copy of the backup in `dataDir`, then writes it to the empty store in one transaction. */
+export async function restoreState(
+  file: string,
+  target: { readonly storeUrl: string; readonly dataDir: string; readonly masterKey: MasterKey },
+): Promise<Restored> {
+  return withTemporaryFile(target.dataDir, async (temporary) => {
+    const createdAt = await openBackup(file, temporary);
+    const changes = await withStore(temporary, async (store) => {
+      await openSecrets(store, target.masterKey);
+      return pauseDatabases(store);
+    });
+    await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
+    await copy(temporary, target.storeUrl);
+    return { createdAt, ...changes };
+  });
+}
+
+/** Copies and checks a backup, and returns its time. */
+async function openBackup(file: string, temporary: string): Promise<string> {
+  const fix = 'name a file written by belay state backup';
+  await copyFile(file, temporary).catch((error) => {
+    throw usage(`cannot copy ${file}: ${error.code}`, fix);
+  });
+  await chmod(temporary, 0o600);
+  const setting = await withDialect(temporary, async ({ db }) => {
+    const { rows } = await sql<{ integrity_check: string }>`pragma integrity_check`.execute(db);
+    if (rows[0]?.integrity_check !== 'ok') throw new Error(rows[0]?.integrity_check);
+    return db.deleteFrom('settings').where('name', '=', CREATED_AT).returning('value').executeTakeFirst();
+  }).catch((error) => {
+    throw storeDamaged(file, error);
+  });
+  if (setting === undefined) throw usage(`${file} is a store, but not a state backup`, fix);
+  return setting.value;
+}
+
+/** The specs may be older than the running databases, and operations that were queued have probably run. */
+async function pauseDatabases(store: Store): Promise<Omit<Restored, 'createdAt'>> {
+  const databases = await listAll(store, 'MongoDB');
+  const started = new Set<string | undefined>();
+  for (const database of databases) {
+    await store.update(keyOf(database), { spec: { ...(database.spec as MongoDBSpec), paused: true } });
+    const { uid } = database.metadata;
+    const stored = await store.loadState(uid);
+    if (stored === null) continue;
+    const value = markRestored(stored.value as State, Date.now());
+    started.add(value.operation?.uid);
+    await store.commit({ state: { uid, version: stored.version, value } });
+  }
+  const queued = (await listAll(store, 'Operation')).filter(
+    (operation) => isUnfinished(operation) && !started.has(operation.metadata.uid),
+  );
+  for (const operation of queued) {
+    const key = keyOf(operation);
+    await store.update(key, { delete: true });
+    await store.commit({ releases: [{ key, uid: operation.metadata.uid, finalizer: OPERATION_FINALIZER }] });
+  }
+  return { paused: databases.map(nameOf), droppedOperations: queued.map(nameOf) };
+}
