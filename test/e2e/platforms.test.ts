@@ -91,7 +91,7 @@ describe('a pod-like platform', () => {
   test('a database becomes Ready without any prior agent, resumes at the same addresses and is deleted', async () => {
     const { store, agents } = site.plane;
     const key = clusterKey('orders');
-    const spec = replicaSet({ platform: 'kubernetes', version: MONGODB_8, members: 2 });
+    const spec = replicaSet({ platform: 'kubernetes', version: MONGODB_8 });
     const status = (): Promise<MongoDBStatus | null> => statusOf(store, 'orders');
     expect(agents.hosts()).toEqual([]);
     await create(store, 'MongoDB', 'orders', spec);
@@ -100,7 +100,7 @@ describe('a pod-like platform', () => {
     expect(new Set(ready?.members.map((m) => m.hostName))).toEqual(
       new Set(agents.hosts().map((h) => h.facts.name)),
     );
-    expect(created.toSorted()).toEqual(['orders-0', 'orders-1']);
+    expect(created.toSorted()).toEqual(['orders-0', 'orders-1', 'orders-2']);
 
     // The platform is chosen per database: this one needs a machine, and there is none.
     await create(store, 'MongoDB', 'other', replicaSet({ version: MONGODB_8 }));
@@ -110,7 +110,7 @@ describe('a pod-like platform', () => {
 
     await store.update(key, { spec: admitted('MongoDB', 'orders', { ...spec, suspend: true }) });
     await expect.poll(status, WAIT).toMatchObject({ phase: 'Suspended' });
-    expect(agents.hosts().map((host) => host.connected)).toEqual([false, false]);
+    expect(agents.hosts().map((host) => host.connected)).toEqual([false, false, false]);
     await store.update(key, { spec: admitted('MongoDB', 'orders', spec) });
     await expect
       .poll(status, WAIT)
