@@ -1,5 +1,5 @@
 /** An agent with an empty cache installs from a mirror on loopback, and checks changes before it stops a member. */
-import { rmSync } from 'node:fs';
+import { globSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { scratch } from '../support/agent/scratch.ts';
@@ -88,6 +88,11 @@ test('an upgrade stops nothing until its binary is installed and accepts the con
     .map(({ step }) => step)
     .filter((step) => /reload|upgrade/.test(step));
   expect(restarts).toEqual(['reload', 'reload', 'upgrade']);
+  const agentLog = globSync(path.join(stack.dir, 'agent-*.log'))
+    .map((file) => readFileSync(file, 'utf8'))
+    .join('');
+  expect(agentLog).toMatch(/\bstarted\b/);
+  expect(agentLog).not.toMatch(/\bended\b/);
 });
 
 test('a member restarts after its cache was deleted', async () => {
