@@ -40,7 +40,7 @@ test('S10 S14 what undoes an open step ends it: done again after that, it is an 
   const of = (kind: string): string => (kind === 'deploy' || kind === 'remove' ? 'presence' : kind);
   const at = { clusterUid: 'uid', target: 'x', reason: '', epoch: 1, at: 0, outcome: null };
   const entry = { ...at, id: 'old', step: 'deploy', detail: deploy('x', '8') };
-  const open = new OpenIntents<Deploy>((step) => step.member, [entry], { of, anew: () => false });
+  const open = new OpenIntents<Deploy>((step) => step.member, [entry], { of, needsNewId: () => false });
   const begin = (step: Deploy) => open.identify('uid', step, effort);
   expect(begin(deploy('x', '8')).id).toBe('old');
   const undone = begin({ ...deploy('x', '8'), kind: 'remove' });
@@ -52,7 +52,7 @@ test('S10 S14 what undoes an open step ends it: done again after that, it is an 
 });
 
 test('S14 A3.1 a kind that is done anew gets another id for every try, ends the one before, and waits as long as any', () => {
-  const kinds = { of: (kind: string) => kind, anew: (kind: string) => kind === 'deploy' };
+  const kinds = { of: (kind: string) => kind, needsNewId: (kind: string) => kind === 'deploy' };
   const open = new OpenIntents<Deploy>((step) => step.member, [], kinds);
   const ids: string[] = [];
   for (const wait of [1_000, 2_000, 4_000]) {

@@ -23,7 +23,7 @@ export interface Identified<Step> {
   readonly isNew: boolean;
 }
 
-const DEFAULT_MATCHING: IntentMatching = { of: (kind) => kind, anew: () => false };
+const DEFAULT_MATCHING: IntentMatching = { of: (kind) => kind, needsNewId: () => false };
 
 /** The open intents of one object. */
 export class OpenIntents<Step extends AnyStep> {
@@ -51,7 +51,7 @@ export class OpenIntents<Step extends AnyStep> {
   /** Reuses the id of a matching open intent, or creates one ending in the unique value of `attempt`. */
   identify(uid: string, step: Step, attempt: () => string): Identified<Step> {
     const open = this.#same(step);
-    if (open !== undefined && !this.#kinds.anew(step.kind)) return { id: open.id, step, isNew: false };
+    if (open !== undefined && !this.#kinds.needsNewId(step.kind)) return { id: open.id, step, isNew: false };
     return { id: `${uid}/${step.kind}/${this.#target(step)}/${attempt()}`, step, isNew: true };
   }
 

@@ -15,7 +15,7 @@ export interface IntentMatching {
   /** Maps kinds that undo each other to one group, so that a new step supersedes its opposite. */
   readonly of: (kind: string) => string;
   /** True if each attempt needs a new id because a deduplicated result could be out of date. */
-  readonly anew: (kind: string) => boolean;
+  readonly needsNewId: (kind: string) => boolean;
 }
 /** At most one group of steps, plus all current waits and blocks. */
 export interface AnyPlan<Step extends AnyStep> {

@@ -7,7 +7,7 @@ import { withMember } from './state.ts';
 import { disruptionsOf, startStep, underWay } from './steps.ts';
 import type { Desired, State } from './types.ts';
 
-/** What the whole of a replacement asks the authority for, in order. */
+/** What the whole of a replacement asks the maintenance service for, in order. */
 function askedFor(members: number): readonly string[] {
   const set = new Play(desired({}, members));
   const spec = { type: 'Replace', mongodbResourceRef: { name: 'orders' }, member: 'orders-0' } as const;

@@ -31,9 +31,9 @@ export const definitionOf = (step: Step): StepDefinition<Step> => STEPS[step.kin
 export const targetOf = (step: Step): string => definitionOf(step).target(step);
 
 /** How the executor resumes unfinished steps. The journal may hold kinds from another release. */
-export const EFFORTS = {
+export const INTENT_MATCHING = {
   of: (kind: string): string => STEPS[kind as Step['kind']]?.attemptGroup ?? kind,
-  anew: (kind: string): boolean => STEPS[kind as Step['kind']]?.neverResumed === true,
+  needsNewId: (kind: string): boolean => STEPS[kind as Step['kind']]?.neverResumed === true,
 };
 
 /** Null allows the step. */
