@@ -1,0 +1,49 @@
+/** Rules about several fields of BackupStorage, Backup and a MongoDB's `spec.backup`. */
+import type { Problem } from '../../base/error.ts';
+import { DAY, SECOND } from '../../base/units.ts';
+import { distributionOf } from '../catalog.ts';
+import { booleanAt, type Loose, listAt, mapAt, textAt } from '../paths.ts';
+import { parseDuration } from '../quantity.ts';
+
+type Found = { problems: Problem[]; warnings: Problem[] };
+
+export const physicalBackupProblem = (version: string): string | null =>
+  distributionOf(version) === 'community'
+    ? `physical backups need Percona Server for MongoDB, and ${version} is MongoDB Community; use type logical`
+    : null;
+
+export function backupPolicyProblems(spec: Loose): readonly Problem[] {
+  if (booleanAt(spec, 'backup', 'enabled') === false) return [];
+  const problems: Problem[] = [];
+  const message = physicalBackupProblem(textAt(spec, 'version') ?? '');
+  for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
+    if (message !== null && textAt(schedule, 'type') === 'physical') problems.push({ path: `spec.backup.schedules[${index}].type`, message });
+  const span = parseDuration(textAt(spec, 'backup', 'pitr', 'oplogSpan') ?? '');
+  if (span.ok && (span.value < SECOND || span.value > DAY)) problems.push({ path: 'spec.backup.pitr.oplogSpan', message: 'must be from 1s to 1d' });
+  return problems;
+}
+
+export function backupRules(document: Loose): Found {
+  const own = textAt(document, 'metadata', 'namespace') ?? 'default';
+  const named = textAt(document, 'spec', 'mongodbResourceRef', 'namespace') ?? own;
+  const message = `must be the namespace of the Backup; create the Backup in ${named}`;
+  return { problems: named === own ? [] : [{ path: 'spec.mongodbResourceRef.namespace', message }], warnings: [] };
+}
+
+export function backupStorageRules(document: Loose): Found {
+  const found: Found = { problems: [], warnings: [] };
+  const spec = mapAt(document, 'spec');
+  const unverified = spec['insecureSkipTLSVerify'] === true;
+  const plain = /^http:/i.test(textAt(spec, 'endpointUrl') ?? '');
+  if (unverified) {
+    const message = 'the certificate of the storage is not checked, so backups could go to anybody';
+    found.warnings.push({ path: 'spec.insecureSkipTLSVerify', message });
+  }
+  if (plain) found.warnings.push({ path: 'spec.endpointUrl', message: 'backups travel unencrypted' });
+  if (spec['caBundle'] !== undefined && (plain || unverified))
+    found.warnings.push({ path: 'spec.caBundle', message: 'has no effect, because no certificate is checked' });
+  const encryption = mapAt(spec, 'serverSideEncryption');
+  if (encryption['algorithm'] === 'AES256' && encryption['kmsKeyId'] !== undefined)
+    found.problems.push({ path: 'spec.serverSideEncryption.kmsKeyId', message: 'applies only to algorithm aws:kms' });
+  return found;
+}

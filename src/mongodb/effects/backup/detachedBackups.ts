@@ -1,0 +1,79 @@
+/** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that PBM has released. */
+import { asBelayError } from '../../../base/error.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import type { Reconciler } from '../../../engine/provider.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { isUnfinished, timeText, withPresence } from '../../plan/backup/catalog.ts';
+import { expiryOf } from '../../plan/backup/retention.ts';
+import { completeStatus } from '../../plan/backup/status.ts';
+import type { BackupStatus } from '../../plan/backup/types.ts';
+import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../names.ts';
+import { backupSpecOf, backupStatusOf, databaseKeyOf, isBackupOf } from './objects.ts';
+import type { ReconcilerDeps } from './observe.ts';
+import { storageStatusOf, succeeded } from './storages.ts';
+
+const RETRY: Millis = 15 * SECOND;
+const DELETE_LIMIT: Millis = 5 * MINUTE;
+
+export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
+  kind: 'Backup',
+  pass: (uid) => reconcile(deps, uid),
+  drop: () => {},
+});
+
+async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | null> {
+  const { informer, store, clock, backupIndex } = deps;
+  const backup = informer.byUid(uid);
+  const fence = deps.fenceOf(uid);
+  if (backup === null || fence === null) return null;
+  const status = backupStatusOf(backup);
+  const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
+  const attached = database !== null && isBackupOf(backup, database);
+  if (attached && status.state !== 'Deleting') return null;
+  const key = keyOf(backup);
+  const deleting = backup.metadata.deletionTimestamp !== null;
+  const report = (value: Partial<BackupStatus>): Promise<unknown> =>
+    store.commit({ fence, status: [{ key, uid, value: completeStatus(value, deleting) }] });
+  const neededBy = backupIndex.neededBy(backup);
+  if (deleting) {
+    const obstacle = neededBy === null ? await deleteFiles(deps, backup, attached) : `${neededBy} needs it`;
+    if (obstacle === null) await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
+    else await report({ ...status, message: `deletion is pending: ${obstacle}` });
+    return obstacle === null ? null : clock.now() + RETRY;
+  }
+  const expiry = expiryOf({ spec: backupSpecOf(backup), status });
+  if (expiry <= clock.now() && neededBy === null) await store.update(key, { delete: true }, backup.metadata.resourceVersion);
+  else await report(detachedStatus(deps, backup));
+  return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
+}
+
+function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObject): Partial<BackupStatus> {
+  const status = backupStatusOf(backup);
+  const { namespace, uid, annotations } = backup.metadata;
+  if (!isUnfinished(status)) {
+    const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
+    return withPresence(status, storage !== null && storageStatusOf(storage).missing?.includes(uid) === true);
+  }
+  const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
+  return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'
+    ? { state: 'Waiting', message }
+    : { ...status, state: 'Cancelled', message, finishedAt: timeText(clock.now()) };
+}
+
+/** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
+async function deleteFiles({ storages }: ReconcilerDeps, backup: StoredObject, attached: boolean): Promise<string | null> {
+  const { storage: name, prefix, pbmName, source } = backupStatusOf(backup);
+  if (name === undefined || prefix === undefined || pbmName === undefined) return null;
+  const hosts = source?.hosts ?? [];
+  try {
+    const storage = await storages.resolve(backup.metadata.namespace, name, prefix);
+    succeeded(await storages.run({ kind: 'deleteBackup', storage, backup: pbmName }, hosts, DELETE_LIMIT));
+    if (attached) return null;
+    const { found } = succeeded(await storages.run({ kind: 'list', storage }, hosts, DELETE_LIMIT));
+    if (found.every(({ backups }) => backups.length === 0)) succeeded(await storages.run({ kind: 'purge', storage }, hosts, DELETE_LIMIT));
+    return null;
+  } catch (failure) {
+    return asBelayError(failure).message;
+  }
+}

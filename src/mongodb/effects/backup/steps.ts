@@ -1,0 +1,90 @@
+import { asBelayError } from '../../../base/error.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import type { ObjectChange } from '../../../engine/store.ts';
+import type { PbmGoal, PbmJob } from '../../plan/backup/pbm.ts';
+import { backupState } from '../../plan/backup/state.ts';
+import type { BackupStep, PbmTask } from '../../plan/backup/types.ts';
+import type { StepOf } from '../../plan/index.ts';
+import type { Effect } from '../effect.ts';
+import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
+import { command } from '../steps/commands.ts';
+import { done, type EffectTable, type Work } from '../steps/work.ts';
+import { backupStatusOf, isBackupOf } from './objects.ts';
+import { succeeded } from './storages.ts';
+
+export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
+  pbmGoal: async (work, step) => command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
+  pbmJob: async (work, { via, requestId, task }) => command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
+  cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
+  createBackup,
+  expireBackup: async (work, step) => {
+    await changeBackup(work, step, { delete: true });
+    return done({});
+  },
+  purgeBackups,
+};
+
+async function goalOf({ state, credentials }: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
+  const { rotation, caPem } = backupState(state);
+  const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
+  return {
+    version,
+    run,
+    login: await credentials.login(state.uid, 'backup'),
+    ...(nextLogin === null ? {} : { nextLogin }),
+    ...(caPem === '' ? {} : { storageCaPem: caPem }),
+  };
+}
+
+async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise<PbmJob> {
+  switch (task.kind) {
+    case 'configure': {
+      const storage = await storages.resolve(desired.namespace, task.config.storage, state.backupPrefix);
+      return { kind: 'configure', storage, pitr: task.config.pitr, resync: task.resync };
+    }
+    case 'addProfile':
+      return { kind: 'addProfile', name: task.name, storage: await storages.resolve(desired.namespace, task.name, state.backupPrefix) };
+    case 'backup':
+      return { kind: 'backup', type: task.type, compression: task.compression, ...(task.profile ? { profile: task.storage } : {}) };
+    default:
+      return task;
+  }
+}
+
+async function createBackup({ store, informer, desired }: Work, { name, schedule, storage, type }: StepOf<'createBackup'>): Promise<Effect> {
+  const key = { kind: 'Backup', namespace: desired.namespace, name };
+  const spec = { mongodbResourceRef: { name: desired.name }, schedule, storage, type };
+  const labels = { [OPERATION_TARGET_LABEL]: desired.name };
+  informer.learn((await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })));
+  return done({});
+}
+
+async function changeBackup(
+  { store, informer, desired }: Work,
+  { uid, name }: { readonly uid: string; readonly name: string },
+  change: ObjectChange,
+): Promise<void> {
+  const backup = await store.get({ kind: 'Backup', namespace: desired.namespace, name });
+  if (backup?.metadata.uid !== uid) return;
+  const changed = await store.update(keyOf(backup), change, backup.metadata.resourceVersion);
+  if (changed === null) informer.forget(backup);
+  else informer.learn(changed);
+}
+
+/** Addresses the database's own folder directly. PBM's config may still point at the folder of a clone's source. */
+async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'>): Promise<Effect> {
+  const { storages, desired, state, object, backupIndex } = work;
+  try {
+    const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
+    const hosts = state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])));
+    succeeded(await storages.run({ kind: 'purge', storage }, hosts));
+  } catch (failure) {
+    const { code, message } = asBelayError(failure);
+    // A BackupStorage can only be deleted when it holds no backups.
+    if (code !== 'StorageNotFound') return { outcome: { kind: 'failed', code, message, retry: 'later' } };
+  }
+  for (const backup of backupIndex.backupsNaming(desired))
+    if (isBackupOf(backup, object) && (backupStatusOf(backup).storage ?? name) === name)
+      await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
+  return done({});
+}

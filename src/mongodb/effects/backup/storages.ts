@@ -1,0 +1,100 @@
+/** Turns BackupStorage objects into what agents need, and reaches the storage through a host. */
+import path from 'node:path';
+import { BelayError } from '../../../base/error.ts';
+import type { Secret } from '../../../base/secret.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
+import type { Agents } from '../../../channel/agents.ts';
+import type { Store, StoredObject } from '../../../engine/store.ts';
+import type { BackupStorage } from '../../../model/index.ts';
+import type { PbmStorage, StorageCommand, StorageResult } from '../../plan/backup/pbm.ts';
+import { namedSecret } from '../names.ts';
+import type { UserSecrets } from '../userObjects.ts';
+
+/** Below the time limit of an effect. */
+const STORAGE_LIMIT: Millis = 25 * SECOND;
+
+export const storageSpecOf = ({ spec }: StoredObject): BackupStorage['spec'] => spec as BackupStorage['spec'];
+export const storageStatusOf = ({ status }: StoredObject): Partial<NonNullable<BackupStorage['status']>> => status ?? {};
+
+/** A folder of the storage, without credentials. */
+export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
+  if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
+  const { bucket, region, endpointUrl, forcePathStyle, insecureSkipTLSVerify, caBundle, serverSideEncryption: sse } = spec;
+  return {
+    type: 's3',
+    bucket,
+    region,
+    prefix: path.posix.resolve('/', spec.prefix, folder).slice(1),
+    forcePathStyle,
+    insecureSkipTLSVerify,
+    ...(endpointUrl === undefined ? {} : { endpointUrl }),
+    ...(caBundle === undefined ? {} : { caPem: caBundle }),
+    ...(sse && { serverSideEncryption: { algorithm: sse.algorithm, ...(sse.kmsKeyId === undefined ? {} : { kmsKeyId: sse.kmsKeyId }) } }),
+  };
+}
+
+/** The sealed secrets with the access key id and the secret access key. */
+export function keySecretsOf(storage: StoredObject): readonly string[] {
+  const spec = storageSpecOf(storage);
+  const keys = spec.type === 'S3' ? spec.credentialsSecretRef : undefined;
+  return keys === undefined ? [] : [keys.accessKeyIdKey, keys.secretAccessKeyKey].map((key) => namedSecret(storage.metadata.namespace, keys.name, key));
+}
+
+export class Storages {
+  readonly #store: Pick<Store, 'get'>;
+  readonly #secrets: UserSecrets;
+  readonly #agents: Agents;
+
+  constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents) {
+    this.#store = store;
+    this.#secrets = secrets;
+    this.#agents = agents;
+  }
+
+  /** A folder of the named storage, with credentials. Throws StorageNotFound or SecretMissing. */
+  async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
+    const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
+    if (object === null) throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, { retry: 'later' });
+    const storage = folderOf(storageSpecOf(object), folder);
+    const [accessKeyId, secretAccessKey] = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
+    return storage.type === 's3' && accessKeyId && secretAccessKey ? { ...storage, credentials: { accessKeyId, secretAccessKey } } : storage;
+  }
+
+  async #key(secret: string): Promise<Secret<string>> {
+    const value = await this.#secrets.password(secret);
+    if (value !== null) return value;
+    const [, namespace, name, key] = secret.split('/');
+    throw new BelayError('SecretMissing', `Secret ${namespace}/${name} with key ${key} does not exist; apply it`, { retry: 'later' });
+  }
+
+  /** Changes with the spec and the keys, and reveals neither. */
+  async revision(storage: StoredObject): Promise<string> {
+    const keys = await Promise.all(keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)));
+    return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
+  }
+
+  /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are gone. */
+  async run(command: StorageCommand, preferred: readonly string[], timeoutMillis: Millis = STORAGE_LIMIT): Promise<StorageResult> {
+    const usable = this.#agents
+      .hosts()
+      .filter(({ connected, facts }) => connected && facts.backups === 'supported')
+      .map(({ facts }) => facts.name);
+    const host =
+      usable.find((name) => preferred.includes(name)) ??
+      (command.storage.type === 'filesystem' && (await this.#anyExists(preferred)) ? undefined : usable[0]);
+    if (host === undefined || this.#agents.storage === undefined)
+      throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', { retry: 'later' });
+    return this.#agents.storage(host, command, { timeoutMillis });
+  }
+
+  async #anyExists(hosts: readonly string[]): Promise<boolean> {
+    const objects = await Promise.all(hosts.map((name) => this.#store.get({ kind: 'Host', namespace: 'default', name })));
+    return objects.some((object) => object !== null);
+  }
+}
+
+/** Throws the error of a failed storage command. */
+export function succeeded(result: StorageResult): Extract<StorageResult, { ok: true }> {
+  if (result.ok) return result;
+  throw new BelayError(result.code, result.message, { retry: 'later' });
+}

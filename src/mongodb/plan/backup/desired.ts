@@ -1,0 +1,11 @@
+import { MINUTE } from '../../../base/units.ts';
+import { type MongoDBSpec, parseDuration } from '../../../model/index.ts';
+import type { DesiredBackup } from './types.ts';
+
+export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: DesiredBackup } {
+  if (backup?.enabled !== true) return {};
+  const { storage, schedules, compression, pitr } = backup;
+  const span = parseDuration(pitr.oplogSpan);
+  const oplogSpan = span.ok ? span.value : 10 * MINUTE;
+  return { backup: { storage, schedules, compression, pitr: pitr.enabled, oplogSpan } };
+}

@@ -1,0 +1,94 @@
+/** Follows the one running PBM job to its end. */
+import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import type { Scene } from '../planner.ts';
+import { withFailure, withoutRetry } from '../state.ts';
+import type { State } from '../types.ts';
+import { timeText } from './catalog.ts';
+import { inventoryOf } from './goals.ts';
+import type { PbmRequest } from './pbm.ts';
+import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
+
+/** A job that no agent reports for this long has failed. */
+const SILENCE_LIMIT: Millis = 5 * MINUTE;
+
+type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup'>;
+
+/** From the member that runs the job or, if that is unreachable, from the primary's list of backups. */
+export function reportOf(scene: Scene, job: RunningJob): JobReport | undefined {
+  const own = scene.all.find(({ member }) => member.name === job.via)?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+  const backup = inventoryOf(scene)?.backups.find(({ name }) => name === job.pbmName);
+  return own ?? (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup });
+}
+
+export function followJob(scene: Scene): State {
+  const { state, desired, now } = scene;
+  const known = backupState(state).job;
+  if (known === null) return state;
+  const report = reportOf(scene, known);
+  const job: RunningJob = {
+    ...known,
+    ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
+    silentSince: report === undefined ? (known.silentSince ?? now) : null,
+  };
+  if (report !== undefined && report.state !== 'running') return endJob(state, job, report, now);
+  if (desired.deleting !== null) return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
+  if (now - (job.silentSince ?? now) < SILENCE_LIMIT) return withBackup(state, { job });
+  const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
+  return endJob(state, job, { state: 'failed', message }, now);
+}
+
+function endJob(before: State, job: RunningJob, report: JobReport, now: Millis): State {
+  const { task } = job;
+  const idle = withBackup(before, { job: null });
+  if (task.kind === 'backup') return endBackup(idle, job, task, report, now);
+  if (report.state !== 'succeeded') {
+    // A failed job may have changed the config all the same.
+    const unsure = task.kind === 'configure' ? withBackup(idle, { applied: null }) : idle;
+    return withFailure(unsure, FAILED_JOB, taskTarget(task), 'PbmJobFailed', report.message, now);
+  }
+  const state = withoutRetry(idle, FAILED_JOB, taskTarget(task));
+  switch (task.kind) {
+    case 'configure':
+      return withBackup(withUsedStorage(state, task.config.storage), { applied: { config: task.config, at: now } });
+    case 'addProfile':
+      return withBackup(withUsedStorage(state, task.name), { profiles: { ...backupState(state).profiles, [task.name]: task.revision } });
+    case 'deletePitr':
+      return withBackup(state, { oplogPrunedTo: task.olderThan });
+    default:
+      return state;
+  }
+}
+
+export const startedStatus = (job: RunningJob, task: BackupTask): Partial<BackupStatus> => ({
+  ...task.provenance,
+  storage: task.storage,
+  startedAt: timeText(job.startedAt),
+  ...(job.pbmName === undefined ? {} : { pbmName: job.pbmName }),
+});
+
+export const withResult = (state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State =>
+  withBackup(state, { ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }] });
+
+function endBackup(before: State, job: RunningJob, task: BackupTask, report: JobReport, now: Millis): State {
+  const status = { ...startedStatus(job, task), ...resultOf(report) };
+  const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
+  if (!task.balancerWasOn || state.balancer !== null) return state;
+  return status.state === 'Succeeded'
+    ? { ...state, balancerSet: { on: true, at: now } }
+    : { ...state, balancer: { wasEnabled: true, confirmed: false } };
+}
+
+function resultOf({ state, message, backup }: JobReport): Partial<BackupStatus> {
+  if (state === 'cancelled') return { state: 'Cancelled', message: message || 'cancelled on request' };
+  if (state !== 'succeeded' || backup === undefined) return { state: 'Failed', message };
+  return {
+    state: 'Succeeded',
+    pbmName: backup.name,
+    sizeBytes: backup.sizeBytes,
+    restoreTo: timeText(backup.restoreTo),
+    mongodbVersion: backup.mongodbVersion,
+    featureCompatibilityVersion: backup.fcv,
+    replicaSets: backup.replicaSets.map(({ name }) => name),
+  };
+}

@@ -1,0 +1,146 @@
+/** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
+import type { Plan, Step } from '../decisions.ts';
+import { BALANCER_KNOWN, REQUEUE_CONVERGED } from '../limits.ts';
+import { backingOff, type Scene, soon } from '../planner.ts';
+import { restoreOwnsPbm } from '../restore/state.ts';
+import { workingRouter } from '../sharding/routers.ts';
+import { targetOf } from '../steps.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
+import { reportOf } from './jobs.ts';
+import { databaseObstacle, holdForBackup, otherWork, queueReason } from './queue.ts';
+import { expiredBackups, oplogPruning } from './retention.ts';
+import { creationSteps } from './schedules.ts';
+import { backupState, FAILED_JOB, taskTarget } from './state.ts';
+import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
+
+export function withBackupSteps(scene: Scene, others: Plan): Plan {
+  const { observed, desired, state, now } = scene;
+  if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
+  const busy = otherWork(scene, others);
+  const steps = backupSteps(scene, busy);
+  const running = activeBackup(scene, steps);
+  const plan = running === null ? others : holdForBackup(scene, others, running);
+  const { job, schedules } = backupState(state);
+  const pending = job !== null || state.retries.length > 0 || unfinishedBackups(scene).length > 0;
+  const times = [plan.retryAt ?? 0, pending ? soon(scene) : now + REQUEUE_CONVERGED, ...schedules.map(({ next }) => next)];
+  const timed = { ...plan, backup: { steps, busy }, retryAt: Math.min(...times.filter((time) => time > now)) };
+  if (steps.length === 0) return timed;
+  const act = plan.act ?? { kind: 'act', because: 'Backup', detail: 'backups', steps: [] };
+  return { ...timed, act: { ...act, steps: [...act.steps, ...steps] }, converged: false };
+}
+
+/** The plan as the database's status shows it. */
+export function withoutBackupSteps(plan: Plan): Plan {
+  const own: readonly Step[] = plan.backup?.steps ?? [];
+  if (plan.act === null || own.length === 0) return plan;
+  const steps = plan.act.steps.filter((step) => !own.includes(step));
+  if (steps.length === 0) return { ...plan, act: null, converged: plan.waits.length + plan.blocks.length === 0 };
+  return { ...plan, act: { ...plan.act, steps } };
+}
+
+/** The Backup that is running, or that these steps start. */
+export function activeBackup({ state }: Scene, steps: readonly BackupStep[]): string | null {
+  const task = (backupState(state).job ?? steps.find((step) => step.kind === 'pbmJob'))?.task;
+  return task?.kind === 'backup' ? task.name : null;
+}
+
+function backupSteps(scene: Scene, busy: string | null): readonly BackupStep[] {
+  const due = (steps: readonly BackupStep[]): readonly BackupStep[] =>
+    steps.filter((step) => backingOff(scene, step.kind, targetOf(step)) === null);
+  const { job } = backupState(scene.state);
+  const following = job === null ? [] : jobSteps(scene, job);
+  if (restoreOwnsPbm(scene.state) || scene.desired.suspend) return due(following);
+  // A changed goal restarts pbm-agent, so goals and jobs never overlap.
+  const goals = job === null ? due(goalSteps(scene)) : [];
+  return due([
+    ...following,
+    ...goals,
+    ...(job === null && goals.length === 0 ? nextJob(scene, busy) : []),
+    ...creationSteps(scene),
+    ...expiredBackups(scene).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
+  ]);
+}
+
+function jobSteps(scene: Scene, job: RunningJob): readonly BackupStep[] {
+  const { via, requestId, task } = job;
+  if (!scene.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
+  if (task.kind === 'backup') {
+    const backup = backupsOf(scene).find(({ uid }) => uid === task.uid);
+    if (backup === undefined || backup.cancelRequested || backup.deleting) return [{ kind: 'cancelBackup', via, requestId }];
+  }
+  const lost = reportOf(scene, job) === undefined && Math.abs(scene.now - job.startedAt) >= RESEND_AFTER;
+  return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
+}
+
+/** An agent normally reports a job that it has accepted within this time. */
+const RESEND_AFTER = 3_000;
+
+function nextJob(scene: Scene, busy: string | null): readonly BackupStep[] {
+  const via = pbmLeader(scene)?.member.name;
+  const main = scene.desired.backup?.storage ?? '';
+  if (via === undefined || (databaseObstacle(scene) ?? storageObstacle(scene, main)) !== null) return [];
+  const task = candidateTasks(scene, busy)
+    .filter((candidate) => candidate !== null)
+    .find((candidate) => ['pbmJob', FAILED_JOB].every((action) => backingOff(scene, action, taskTarget(candidate)) === null));
+  if (task === undefined) return [];
+  const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : scene.now}`;
+  return [{ kind: 'pbmJob', via, requestId, task, resend: false }];
+}
+
+/** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
+function candidateTasks(scene: Scene, busy: string | null): readonly (PbmTask | null)[] {
+  const config = configTask(scene);
+  if (config !== null) return isRepeatedRepair(scene, config) ? [] : [config];
+  const on = (backup: BackupRequest, task: PbmTask | null): PbmTask | null => {
+    const storage = storageNameOf(scene, backup);
+    return storageObstacle(scene, storage) === null ? (profileTask(scene, storage) ?? task) : null;
+  };
+  const backups = unfinishedBackups(scene).map((backup) =>
+    on(backup, queueReason(scene, backup, busy) === null ? backupTask(scene, backup) : null),
+  );
+  const cleanup = [
+    ...backupsOf(scene).filter(isDeletable).map((backup) => {
+      const task = deletionTask(scene, backup);
+      return task && on(backup, task);
+    }),
+    oplogPruning(scene),
+  ];
+  // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
+  return scene.state.retries.some(({ action }) => action === FAILED_JOB) ? [...backups, ...cleanup] : [...cleanup, ...backups];
+}
+
+const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>
+  deleting && neededBy === null && !isUnfinished(status);
+
+/** Null if PBM does not list the backup. */
+export function deletionTask(scene: Scene, { status }: BackupRequest): PbmTask | null {
+  const listed = inventoryOf(scene)?.backups.find(({ name }) => name === status.pbmName);
+  return listed === undefined ? null : { kind: 'deleteBackup', name: listed.name };
+}
+
+function backupTask(scene: Scene, backup: BackupRequest): BackupTask {
+  const { desired, state, now } = scene;
+  const storage = storageNameOf(scene, backup);
+  const replicaSets = state.replicaSets
+    .filter(({ role, registered }) => role !== 'shardServer' || registered)
+    .map(({ name, role, shardIndex }) => ({ name, role, ...(shardIndex === null ? {} : { shardIndex }) }));
+  const hosts = [...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? []))))];
+  const switched = state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_KNOWN ? state.balancerSet.on : null;
+  return {
+    kind: 'backup',
+    uid: backup.uid,
+    name: backup.name,
+    type: backup.spec.type,
+    compression: backup.spec.compression ?? desired.backup?.compression ?? 's2',
+    storage,
+    profile: storage !== desired.backup?.storage,
+    provenance: {
+      source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts },
+      prefix: state.backupPrefix,
+      destination: storageOf(scene, storage)?.location ?? '',
+    },
+    balancerWasOn: switched ?? workingRouter(scene.all)?.database?.router?.balancer === 'full',
+  };
+}

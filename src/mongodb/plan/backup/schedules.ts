@@ -1,0 +1,99 @@
+/** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
+import { hash } from '../../../base/rng.ts';
+import { formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import type { Scene } from '../planner.ts';
+import { stable } from '../snapshotInputs.ts';
+import type { State } from '../types.ts';
+import { nextCronRun } from '../windows.ts';
+import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { configObstacle } from './config.ts';
+import { agentObstacle, inventoryOf } from './goals.ts';
+import { backupState, withBackup } from './state.ts';
+import type { BackupStep, ScheduleState } from './types.ts';
+
+/** The first base backup and three replacements. */
+export const BASE_ATTEMPTS = 4;
+const BASE_RETRY: Millis = MINUTE;
+/** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
+export const SLICING_START: Millis = 3 * MINUTE;
+
+/** A DNS label, the same for every attempt to create one run's Backup. */
+function backupName({ desired }: Scene, schedule: string, time: Millis): string {
+  const stem = `${desired.name}-${schedule}`.replace(/[^a-z0-9]+/g, '-').slice(0, 42);
+  const stamp = formatMoment(time).replace(/[-:Z]/g, '').replace('T', '-');
+  return `${stem}-${stamp}-${hash(`${desired.uid}/${schedule}`).toString(36).slice(-4)}`;
+}
+
+/** A run is skipped while the schedule's previous backup is unfinished. Runs missed during an outage become one. */
+export function updateSchedules(scene: Scene): State {
+  const { state, desired, now } = scene;
+  const schedules = (desired.backup?.schedules ?? []).map(({ name, cron }): ScheduleState => {
+    const known = backupState(state).schedules.find((s) => s.name === name && s.cron === cron);
+    if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0 };
+    if (known.next > now) return known;
+    const due = backupName(scene, name, known.next);
+    const overlaps = unfinishedBackups(scene).some((backup) => backup.spec.schedule === name && backup.name !== due);
+    return overlaps ? { ...known, next: nextCronRun(cron, now), skipped: known.skipped + 1 } : known;
+  });
+  return withBackup(state, { schedules });
+}
+
+export function withBackupCreated(state: State, schedule: string, now: Millis): State {
+  const { base, schedules } = backupState(state);
+  if (schedule === BASE_SCHEDULE) return withBackup(state, { base: base && { ...base, attempts: base.attempts + 1 } });
+  return withBackup(state, {
+    schedules: schedules.map((s) => (s.name === schedule ? { ...s, next: nextCronRun(s.cron, now) } : s)),
+  });
+}
+
+/** A restore, another main storage, a new shard, another FCV and a gap in the oplog each need a new base. */
+export function updateBase(scene: Scene): State {
+  const { state, desired, now } = scene;
+  if (desired.backup === undefined) return withBackup(state, { base: null });
+  const restoredAt = state.restore?.restoredAt ?? null;
+  const timeline = stable([
+    restoredAt,
+    desired.backup.pitr,
+    storageOf(scene, desired.backup.storage)?.location ?? null,
+    state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name, fcv }) => [name, fcv ?? null]),
+  ]);
+  const { base } = backupState(state);
+  if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
+  if (!hasBase(scene)) return state;
+  const since = hasOplogGap(scene) ? now : base.since;
+  return withBackup(state, { base: { timeline, since, attempts: 0 }, coveredRestore: restoredAt });
+}
+
+function hasOplogGap(scene: Scene): boolean {
+  const { applied, job } = backupState(scene.state);
+  const pitr = inventoryOf(scene)?.pitr;
+  if (applied?.config.pitr.enabled !== true || job !== null || scene.now - applied.at < SLICING_START) return false;
+  return pitr?.running === false && /insufficient range|backup is required/.test(pitr.error ?? '');
+}
+
+export function needsBase(scene: Scene): boolean {
+  const { state, desired } = scene;
+  const restored = (state.restore?.restoredAt ?? null) !== backupState(state).coveredRestore;
+  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(scene);
+}
+
+export function creationSteps(scene: Scene): readonly BackupStep[] {
+  const { state, desired, now } = scene;
+  const policy = desired.backup;
+  if (policy === undefined) return [];
+  const scheduled = policy.schedules.flatMap(({ name, type, storage = policy.storage }): BackupStep[] => {
+    const due = backupState(state).schedules.find((s) => s.name === name && s.next <= now);
+    return due === undefined ? [] : [{ kind: 'createBackup', name: backupName(scene, name, due.next), schedule: name, type, storage }];
+  });
+  if (scheduled.length > 0 || !isBaseDue(scene, policy.storage)) return scheduled;
+  const name = backupName(scene, BASE_SCHEDULE, now);
+  return [{ kind: 'createBackup', name, schedule: BASE_SCHEDULE, type: 'logical', storage: policy.storage }];
+}
+
+function isBaseDue(scene: Scene, storage: string): boolean {
+  const { base, idleSince } = backupState(scene.state);
+  if (base === null || base.attempts >= BASE_ATTEMPTS || !needsBase(scene)) return false;
+  if (scene.now < idleSince + base.attempts * BASE_RETRY) return false;
+  if (unfinishedBackups(scene).some((backup) => storageNameOf(scene, backup) === storage)) return false;
+  return (agentObstacle(scene) ?? configObstacle(scene, storage)) === null;
+}

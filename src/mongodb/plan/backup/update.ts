@@ -1,0 +1,81 @@
+/** Updates `state.backup` from an observation. */
+import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.ts';
+import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
+import { views } from '../interpret.ts';
+import { rotationUnderWay } from '../operations/rotateUsers.ts';
+import type { Scene } from '../planner.ts';
+import { restoreOwnsPbm } from '../restore/state.ts';
+import type { Desired, Observed, State } from '../types.ts';
+import { isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { followJob, withResult } from './jobs.ts';
+import { queueReason, waitedFor } from './queue.ts';
+import { updateBase, updateSchedules } from './schedules.ts';
+import { backupState, isBackupAction, withBackup } from './state.ts';
+import type { BackupRequest, BackupStatus } from './types.ts';
+
+/** A queued backup that still cannot start after this long fails. */
+const START_DEADLINE: Millis = 2 * HOUR;
+/** A retry that is this overdue belongs to a step that is no longer planned. */
+const ABANDONED_RETRY: Millis = 5 * MINUTE;
+
+const UPDATES = [forgetOld, followJob, updateGoalInputs, releaseConfig, endQueued, updateSchedules, updateBase];
+
+export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {
+  if (observed.backup === undefined) return state;
+  const all = views(state, observed);
+  return UPDATES.reduce((next, update) => update({ state: next, desired, observed, now, all }), state);
+}
+
+function forgetOld({ state, observed, now }: Scene): State {
+  const { ended, goals } = backupState(state);
+  const retries = state.retries.filter(({ action, nextTryAt }) => !isBackupAction(action) || now - nextTryAt < ABANDONED_RETRY);
+  return withBackup(retries.length === state.retries.length ? state : { ...state, retries }, {
+    ended: ended.filter(({ uid }) => observed.backup?.backups.some((backup) => backup.uid === uid && isUnfinished(backup.status))),
+    goals: Object.fromEntries(Object.entries(goals).filter(([member]) => state.members.some(({ name }) => name === member))),
+  });
+}
+
+function updateGoalInputs({ state, observed, now }: Scene): State {
+  const before = backupState(state);
+  const work = rotationUnderWay(state);
+  const rotation =
+    state.operation !== null && work?.staged === true && work.users.includes('backup')
+      ? { uid: state.operation.uid, staged: !work.kept }
+      : before.rotation && { ...before.rotation, staged: false };
+  const restoring = restoreOwnsPbm(state);
+  return withBackup(state, {
+    rotation,
+    restoring,
+    // Another CA restarts pbm-agent, which would interrupt the restore.
+    caPem: before.restoring && restoring ? before.caPem : (observed.backup?.caPem ?? ''),
+    idleSince: before.restoring && !restoring ? now : before.idleSince,
+  });
+}
+
+/** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
+const releaseConfig = ({ state, desired }: Scene): State =>
+  restoreOwnsPbm(state) || state.suspended || desired.backup === undefined ? withBackup(state, { applied: null, profiles: {} }) : state;
+
+function endQueued(scene: Scene): State {
+  const task = backupState(scene.state).job?.task;
+  return unfinishedBackups(scene).reduce((state, backup) => {
+    const result = task?.kind === 'backup' && task.uid === backup.uid ? null : earlyResult(scene, backup);
+    return result === null ? state : withResult(state, backup.uid, result, scene.now);
+  }, scene.state);
+}
+
+function earlyResult(scene: Scene, backup: BackupRequest): Partial<BackupStatus> | null {
+  const { desired, state } = scene;
+  if (desired.deleting !== null) return { state: 'Cancelled', message: 'the database was deleted' };
+  if (backup.cancelRequested || backup.deleting) return { state: 'Cancelled', message: 'cancelled before it started' };
+  const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
+  if (unsupported !== null) return { state: 'Failed', message: unsupported };
+  const name = storageNameOf(scene, backup);
+  const storage = storageOf(scene, name);
+  if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)
+    return { state: 'Failed', message: `BackupStorage ${name}: ${storage.problem.message}` };
+  const { job, restoring } = backupState(state);
+  if (job?.task.kind === 'backup' || restoring || waitedFor(scene, backup) < START_DEADLINE) return null;
+  const reason = queueReason(scene, backup, null);
+  return reason === null ? null : { state: 'Failed', message: `not started within ${formatDuration(START_DEADLINE)}: ${reason}` };
+}
