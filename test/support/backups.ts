@@ -1,0 +1,114 @@
+/** Backups of a stack's databases, driven through the API. */
+import { objectPath } from '../../src/cli/client.ts';
+import type { Condition, MongoDBStatus } from '../../src/model/index.ts';
+import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
+import type { Database, Fields } from './database.ts';
+import type { TestS3 } from './s3.ts';
+import { commandOf, type Stack } from './stack.ts';
+
+export const documentOf = (kind: string, name: string, spec: Fields): Fields => ({ apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec });
+
+export const applyKeys = (stack: Stack, name: string, accessKeyId: string, secretAccessKey: string): Promise<unknown> =>
+  stack.apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData: { accessKeyId, secretAccessKey } });
+
+/** Applies a BackupStorage and a Secret of the same name. */
+export async function applyS3Storage(stack: Stack, s3: TestS3, name: string, fields: Fields = {}): Promise<void> {
+  const { bucket, endpointUrl, caPem } = s3;
+  await applyKeys(stack, name, s3.accessKeyId, s3.secretAccessKey);
+  const ca = caPem === '' ? {} : { caBundle: caPem };
+  await stack.apply(documentOf('BackupStorage', name, { type: 'S3', bucket, endpointUrl, credentialsSecretRef: { name }, ...ca, ...fields }));
+}
+
+async function untilStatus<T>(stack: Stack, plural: string, name: string, reached: (status: T) => boolean): Promise<T> {
+  let status: T | undefined;
+  await stack.until(
+    async () => {
+      status = (await stack.object(plural, name))?.status as T | undefined;
+      return status != null && reached(status);
+    },
+    () => `${plural} ${name}: ${reached}; last: ${JSON.stringify(status)}`,
+  );
+  return status as T;
+}
+
+export class Backups {
+  readonly #database: Database;
+  readonly #stack: Stack;
+
+  constructor(database: Database) {
+    this.#database = database;
+    this.#stack = database.stack;
+  }
+
+  request(name: string, spec: Fields = {}): Promise<unknown> {
+    return this.#stack.apply(documentOf('Backup', name, { mongodbResourceRef: { name: this.#database.name }, ...spec }));
+  }
+
+  until(name: string, reached: (status: BackupStatus) => boolean): Promise<BackupStatus> {
+    return untilStatus(this.#stack, 'backups', name, reached);
+  }
+
+  /** Returns when PBM is working on the backup. */
+  async start(name: string): Promise<BackupStatus> {
+    await this.request(name);
+    return this.until(name, (status) => status.pbmName !== undefined || status.finishedAt !== undefined);
+  }
+
+  finished(name: string): Promise<BackupStatus> {
+    return this.until(name, (status) => status.finishedAt !== undefined);
+  }
+
+  /** Throws unless the backup succeeds. */
+  async take(name: string, spec: Fields = {}): Promise<BackupStatus> {
+    await this.request(name, spec);
+    const status = await this.finished(name);
+    if (status.state !== 'Succeeded') throw new Error(`backup ${name}: ${JSON.stringify(status)}`);
+    return status;
+  }
+
+  cancel(name: string): Promise<unknown> {
+    return this.#stack.server.api.request('POST', `${objectPath('backups', 'default', name)}/cancel`);
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.#stack.server.api.request('DELETE', objectPath('backups', 'default', name));
+    await this.gone(name);
+  }
+
+  async gone(name: string): Promise<void> {
+    let last: unknown;
+    await this.#stack.until(
+      async () => {
+        last = await this.#stack.object('backups', name);
+        return last === null;
+      },
+      () => `backup ${name} gone; last: ${JSON.stringify(last)}`,
+    );
+  }
+
+  async untilSummary(reached: (summary: Summary) => boolean): Promise<Summary> {
+    const status = await this.untilDatabase(({ backup }) => backup !== undefined && reached(backup));
+    return status.backup as Summary;
+  }
+
+  untilDatabase(reached: (status: MongoDBStatus) => boolean): Promise<MongoDBStatus> {
+    return untilStatus(this.#stack, 'mongodb', this.#database.name, reached);
+  }
+
+  /** Waits until BackupReady has this reason, and returns its message. */
+  async condition(reason: string): Promise<string> {
+    const matches = (condition: Condition): boolean => condition.type === 'BackupReady' && condition.reason === reason;
+    const { conditions } = await this.untilDatabase((status) => status.conditions.some(matches));
+    return conditions.find(matches)?.message ?? '';
+  }
+
+  /** Process ids of the database's pbm-agents. */
+  async agents(): Promise<readonly number[]> {
+    const { members } = await this.untilDatabase(() => true);
+    return this.#stack
+      .pbmAgents()
+      .filter((pid) => members.some(({ serviceId }) => commandOf(pid).join(' ').includes(`/${serviceId}/`)));
+  }
+}
+
+type Summary = NonNullable<MongoDBStatus['backup']>;

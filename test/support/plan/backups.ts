@@ -1,0 +1,109 @@
+/** A healthy replica set with PBM set up, for tests of the backup planner. */
+import { DAY, MINUTE } from '../../../src/base/units.ts';
+import { timeText } from '../../../src/mongodb/plan/backup/catalog.ts';
+import { configTask } from '../../../src/mongodb/plan/backup/config.ts';
+import { goalSteps } from '../../../src/mongodb/plan/backup/goals.ts';
+import type { PbmInventory, PbmRequest } from '../../../src/mongodb/plan/backup/pbm.ts';
+import { withBackupSteps } from '../../../src/mongodb/plan/backup/plan.ts';
+import { expiredBackups } from '../../../src/mongodb/plan/backup/retention.ts';
+import { withBackup } from '../../../src/mongodb/plan/backup/state.ts';
+import type { BackupRequest, DesiredBackup, ObservedStorage } from '../../../src/mongodb/plan/backup/types.ts';
+import { advance, applyOutcome, type Desired, type Observed, type Plan, plan, type State, type Step, startStep, views } from '../../../src/mongodb/plan/index.ts';
+import type { Scene } from '../../../src/mongodb/plan/planner.ts';
+import { desired, running, seen } from './fixtures.ts';
+
+export class BackupFixture {
+  now = 100 * DAY;
+  desired: Desired;
+  state: State;
+  backups: BackupRequest[] = [];
+  requests: PbmRequest[] = [];
+  storage: Partial<ObservedStorage> = {};
+  observed: Partial<Observed> = {};
+  waitingTask: string | null = null;
+  inventory: PbmInventory = { storage: '/main', profiles: [], nodes: [], operations: [], backups: [], pitr: { enabled: false, running: false, ranges: [] } };
+
+  constructor(policy: Partial<DesiredBackup> = {}) {
+    this.desired = desired({ backup: { storage: 'main', schedules: [], compression: 's2', pitr: false, oplogSpan: MINUTE, ...policy } });
+    this.state = running(this.desired);
+    this.perform(goalSteps(this.scene()));
+    this.configure();
+  }
+
+  /** Takes the wanted PBM config as applied. */
+  configure(): void {
+    const task = configTask(this.scene());
+    if (task?.kind !== 'configure') return;
+    this.state = withBackup(this.state, { applied: { config: task.config, at: this.now } });
+    this.inventory = { ...this.inventory, pitr: { ...this.inventory.pitr, enabled: task.config.pitr.enabled } };
+  }
+
+  /** Observes, and updates the state. */
+  scene(): Scene {
+    const { desired, now, requests, inventory, waitingTask } = this;
+    const base = seen(this.state, desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
+    const members = base.members.map((member) => {
+      const goalVersion = this.state.backup?.goals[member.name]?.version ?? 0;
+      const agent = desired.deleting === null ? ('running' as const) : ('stopped' as const);
+      const pbm = { goalVersion, acknowledged: goalVersion, agent, message: '', version: null, requests, inventory };
+      return { ...member, facts: member.facts && { ...member.facts, pbm } };
+    });
+    const main = { location: '/main', revision: '1', checkedAt: now, problem: null, missing: [], ...this.storage };
+    const backup = { backups: [...this.backups], storages: new Map([['main', main]]), caPem: '', unsupportedHosts: [], waitingTask };
+    const observed = { ...base, services: null, members, backup, ...this.observed };
+    this.state = advance(this.state, desired, observed, now);
+    return { observed, desired, state: this.state, now, all: views(this.state, observed) };
+  }
+
+  plan(): Plan {
+    const scene = this.scene();
+    return withBackupSteps(scene, plan(scene.observed, scene.desired, scene.state, scene.now));
+  }
+
+  steps(): readonly Step[] {
+    return this.plan().act?.steps ?? [];
+  }
+
+  perform(steps = this.steps()): readonly Step[] {
+    for (const step of steps) {
+      this.state = applyOutcome(startStep(this.state, step, 'id', this.now), step, 'id', { kind: 'done', result: {} }, this.now);
+      if (step.kind === 'createBackup') this.add(step.name, 'Waiting', { schedule: step.schedule });
+    }
+    return steps;
+  }
+
+  /** Adds or replaces a Backup, a second later. */
+  add(name: string, state: 'Waiting' | 'Succeeded' | 'Failed', spec: Partial<BackupRequest['spec']> = {}, change: Partial<BackupRequest> = {}): void {
+    this.now += 1000;
+    const time = timeText(this.now);
+    const result = state === 'Waiting' ? {} : { storage: 'main', pbmName: time, startedAt: time, restoreTo: time, finishedAt: time };
+    this.backups = [
+      ...this.backups.filter((backup) => backup.name !== name),
+      {
+        uid: name,
+        name,
+        createdAt: this.now,
+        spec: { mongodbResourceRef: { name: 'orders' }, type: 'logical', ...spec },
+        status: { state, ...result },
+        cancelRequested: false,
+        deleting: false,
+        neededBy: null,
+        ...change,
+      },
+    ];
+  }
+
+  expired(): readonly string[] {
+    return expiredBackups(this.scene()).map(({ name }) => name).sort();
+  }
+}
+
+/** How a Backup with this spec starts, and whether it is pruned a month after failing. */
+export function backupEffect(spec: unknown): unknown {
+  const fixture = new BackupFixture();
+  fixture.add('backup', 'Waiting', spec as BackupRequest['spec']);
+  const steps = fixture.steps();
+  fixture.add('backup', 'Failed', spec as BackupRequest['spec']);
+  fixture.now += 30 * DAY;
+  return [steps, fixture.expired()];
+}
