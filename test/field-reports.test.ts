@@ -21,10 +21,7 @@ const CASES = path.join(ROOT, 'test/cases/field-reports.yaml');
 const reports = parse(readFileSync(CASES, 'utf8')) as readonly Report[];
 
 /** Reports that cannot apply, each with its reason. */
-const EXCUSED: Readonly<Record<string, string>> = {
-  'DEL-09':
-    'backups are refused at admission (spec.backup), so a deleted database has no snapshots to keep or to delete',
-};
+const EXCUSED: Readonly<Record<string, string>> = {};
 
 /** Ids in the titles of all tests, with the files they stand in. */
 function titled(): ReadonlyMap<string, readonly string[]> {

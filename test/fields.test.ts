@@ -2,12 +2,14 @@
  * Walks every spec field of every kind that users apply. Changing a field must change what its consumer receives, unless
  * the field is listed here as one that warns or is refused. test/real/fields.test.ts reads values back from the servers.
  */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/availability/index.ts';
 import {
+  type BackupStorage,
   findKind,
   KINDS,
   type MaintenanceTask,
@@ -16,10 +18,13 @@ import {
 } from '../src/model/index.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
+import { databaseKeyOf } from '../src/mongodb/effects/backup/objects.ts';
+import { folderOf, keySecretsOf } from '../src/mongodb/effects/backup/storages.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { admit } from '../src/server/admission/admission.ts';
+import { backupEffect } from './support/plan/backups.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
 type Path = readonly (string | number)[];
@@ -48,6 +53,8 @@ const SAMPLES: Loose = {
   featureCompatibilityVersion: '7.0',
   healthMaxAge: '1h',
   memory: '4Gi',
+  oplogSpan: '1m',
+  expireAfter: '1d',
   size: '500Gi',
   spread: 'none',
   start: '04:00',
@@ -172,6 +179,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   kind: 'MongoDB',
   spec: {
     ...spec,
+    backup: { storage: 'main', schedules: [{ name: 'nightly', cron: '0 2 * * *' }] },
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
     security: {
       roles: [
@@ -188,7 +196,6 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   effect: databaseEffect,
   warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
   refused: [
-    'backup',
     'dataAccess',
     'dataSource',
     'exposure',
@@ -226,6 +233,31 @@ const SUBJECTS: readonly Subject[] = [
       clusterKeyOf(user),
       await new UserSecrets(api.control.secrets).desired(user, true),
     ],
+  },
+  {
+    title: 'BackupStorage',
+    kind: 'BackupStorage',
+    spec: {
+      type: 'S3',
+      bucket: 'backups',
+      credentialsSecretRef: { name: 'keys' },
+      serverSideEncryption: { algorithm: 'aws:kms' },
+    },
+    variants: [{ type: 'Filesystem', path: '/mnt/backups' }],
+    effect: (storage) => [
+      folderOf(
+        { prefix: '', path: '/', ...(storage.spec as object) } as unknown as BackupStorage['spec'],
+        'db',
+      ),
+      keySecretsOf(storage),
+    ],
+  },
+  {
+    title: 'Backup',
+    kind: 'Backup',
+    spec: { mongodbResourceRef: { name: 'orders' } },
+    effect: (backup) => [databaseKeyOf(backup), backupEffect(backup.spec)],
+    refused: ['mongodbResourceRef.namespace'],
   },
   { title: 'Host', kind: 'Host', spec: {}, effect: hostEffect },
   {

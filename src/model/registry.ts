@@ -8,6 +8,7 @@ import {
   type Restore,
   restoreSchema,
 } from './kinds/backup.ts';
+import { backupRules, backupStorageRules } from './kinds/backupRules.ts';
 import { type BelayEvent, eventSchema } from './kinds/event.ts';
 import { type Host, hostSchema } from './kinds/host.ts';
 import {
@@ -21,7 +22,7 @@ import { changeProblems as mongodbChanges } from './kinds/mongodbChange.ts';
 import { newFcvProblems } from './kinds/mongodbFcv.ts';
 import { explainMongodbField, mongodbInputSchema, mongodbRules } from './kinds/mongodbRules.ts';
 import { type Operation, operationSchema } from './kinds/operation.ts';
-import { backupStorageRules, fixedSpec, hostRules, taskRules, userChanges } from './kinds/otherRules.ts';
+import { fixedSpec, hostRules, taskRules, userChanges } from './kinds/otherRules.ts';
 import { topologyRules } from './kinds/topologyRules.ts';
 import { type MongoDBUser, mongodbUserSchema } from './kinds/user.ts';
 import { userRules } from './kinds/userRules.ts';
@@ -111,6 +112,7 @@ export const KINDS: readonly KindInfo[] = [
     readOnly: false,
     description: 'One backup of a database.',
     schema: backupObjectSchema,
+    rules: backupRules,
     changes: fixedSpec,
   },
   {

@@ -29,7 +29,14 @@ async function oplogReachesNow(backups: Backups): Promise<void> {
 test.concurrent('A13.4 replica set: password rotation, a TLS change, an upgrade and scaling', async () => {
   const maintenance = { interruption: 'Allowed' };
   const security = { tls: { mode: 'disabled' } };
-  const database = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 1, version: '7.0', maintenance, security, backup });
+  const database = await Database.create(stack, 'orders', {
+    type: 'ReplicaSet',
+    members: 1,
+    version: '7.0',
+    maintenance,
+    security,
+    backup,
+  });
   const backups = new Backups(database);
   await oplogReachesNow(backups);
   await database.operate({ type: 'RotateUsers' });
@@ -53,13 +60,18 @@ test.concurrent('A14.1 sharded cluster: a new shard gets a new base, and a faile
   const backups = new Backups(database);
   const first = await backups.untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined);
   await database.change({ shardCount: 2 });
-  const { lastSuccessful } = await backups.untilSummary((summary) => summary.lastSuccessful?.name !== first.lastSuccessful?.name);
+  const { lastSuccessful } = await backups.untilSummary(
+    (summary) => summary.lastSuccessful?.name !== first.lastSuccessful?.name,
+  );
   const base = await backups.finished(lastSuccessful?.name ?? '');
   expect(base.replicaSets).toHaveLength(3);
   await oplogReachesNow(backups);
 
   const balancer = (mode: string): Promise<void> =>
-    stack.until(async () => (await database.command({ balancerStatus: 1 }))['mode'] === mode, `balancer ${mode}`);
+    stack.until(
+      async () => (await database.command({ balancerStatus: 1 }))['mode'] === mode,
+      `balancer ${mode}`,
+    );
   await backups.request('killed');
   await balancer('off');
   for (const pid of await backups.agents()) kill(pid);
@@ -67,6 +79,8 @@ test.concurrent('A14.1 sharded cluster: a new shard gets a new base, and a faile
   await balancer('full');
 
   await database.delete();
-  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile(),
+  );
   expect(files.filter(({ parentPath }) => parentPath.includes('/events-'))).toEqual([]);
 });

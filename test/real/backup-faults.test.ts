@@ -19,7 +19,12 @@ const SPEC = { type: 'ReplicaSet', members: 1, backup: { storage: 'main' } };
 const IN_ORDER = { concurrent: false };
 
 const fill = (database: Database): Promise<unknown> =>
-  database.withClient((client) => client.db('live').collection('writes').insertMany(Array.from({ length: 100 }, () => ({ bytes: randomBytes(100_000) }))));
+  database.withClient((client) =>
+    client
+      .db('live')
+      .collection('writes')
+      .insertMany(Array.from({ length: 100 }, () => ({ bytes: randomBytes(100_000) }))),
+  );
 
 interface Site {
   stack: Stack;
@@ -43,13 +48,17 @@ function useSite(): Site {
 
 async function expectComplete({ s3 }: Site, status: BackupStatus): Promise<void> {
   expect(status.state, status.message).toBe('Succeeded');
-  const verified = await runStorageCommand({ kind: 'verify', storage: s3.storage(status.prefix), backup: status.pbmName ?? '' }, 60_000);
+  const verified = await runStorageCommand(
+    { kind: 'verify', storage: s3.storage(status.prefix), backup: status.pbmName ?? '' },
+    60_000,
+  );
   expect(verified).toMatchObject({ ok: true, namespaces: expect.arrayContaining(['live.writes']) });
 }
 
 describe.concurrent('killed during a backup:', () => {
   const site = useSite();
-  const stored = async (): Promise<number> => (await site.s3.keys()).filter((key) => key.endsWith('.pbm.json')).length;
+  const stored = async (): Promise<number> =>
+    (await site.s3.keys()).filter((key) => key.endsWith('.pbm.json')).length;
 
   test('A2.7 the control plane; the backup succeeds once', IN_ORDER, async () => {
     const { stack, backups } = site;
@@ -92,10 +101,16 @@ describe.concurrent('killed during a backup:', () => {
     const { backups, s3 } = site;
     await backups.start('storage');
     await s3.stop();
-    expect(await backups.finished('storage')).toMatchObject({ state: 'Failed', message: expect.stringMatching(/connection refused/) });
+    expect(await backups.finished('storage')).toMatchObject({
+      state: 'Failed',
+      message: expect.stringMatching(/connection refused/),
+    });
     await backups.condition('StorageUnavailable');
     await backups.request('after-storage');
-    await backups.until('after-storage', ({ state, message = '' }) => state === 'Waiting' && message.includes('BackupStorage main'));
+    await backups.until(
+      'after-storage',
+      ({ state, message = '' }) => state === 'Waiting' && message.includes('BackupStorage main'),
+    );
     await s3.start();
     await expectComplete(site, await backups.finished('after-storage'));
   });
@@ -133,24 +148,32 @@ describe.concurrent('mistakes:', () => {
     await s3.empty();
     // A change of the BackupStorage brings the periodic check forward.
     const { spec } = (await stack.object('backupstorages', 'main'))!;
-    await stack.apply({ ...documentOf('BackupStorage', 'main', {}), spec, metadata: { name: 'main', annotations: { check: '1' } } });
+    await stack.apply({
+      ...documentOf('BackupStorage', 'main', {}),
+      spec,
+      metadata: { name: 'main', annotations: { check: '1' } },
+    });
     expect(await backups.condition('LastBackupMissing')).toContain('no longer at');
     expect((await backups.untilSummary(() => true)).lastSuccessful).toBeUndefined();
     await expectComplete(site, await backups.take('after-loss'));
     await backups.delete('lost');
   });
 
-  test('A14.1 DEL-09 deleting the database waits for the storage, then removes its backups', IN_ORDER, async () => {
-    const { stack, backups, database, s3 } = site;
-    await backups.start('interrupted');
-    await applyKeys(stack, 'main', s3.accessKeyId, 'not-the-key');
-    await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'orders'));
-    expect(await database.blocked('BackupCleanup')).toContain('--keep-backups');
-    await applyKeys(stack, 'main', s3.accessKeyId, s3.secretAccessKey);
-    await stack.untilGone('orders');
-    expect(await s3.keys()).toEqual([]);
-    expect(await stack.server.api.get(objectPath('backups', 'default'))).toMatchObject({ items: [] });
-  });
+  test(
+    'A14.1 DEL-09 deleting the database waits for the storage, then removes its backups',
+    IN_ORDER,
+    async () => {
+      const { stack, backups, database, s3 } = site;
+      await backups.start('interrupted');
+      await applyKeys(stack, 'main', s3.accessKeyId, 'not-the-key');
+      await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'orders'));
+      expect(await database.blocked('BackupCleanup')).toContain('--keep-backups');
+      await applyKeys(stack, 'main', s3.accessKeyId, s3.secretAccessKey);
+      await stack.untilGone('orders');
+      expect(await s3.keys()).toEqual([]);
+      expect(await stack.server.api.get(objectPath('backups', 'default'))).toMatchObject({ items: [] });
+    },
+  );
 });
 
 describe.concurrent('schedules:', () => {
@@ -159,9 +182,12 @@ describe.concurrent('schedules:', () => {
   test('A11.2 overlapping ones run in turn, and retention moves the point-in-time window', async () => {
     const { backups, database, s3 } = site;
     const schedules = ['a', 'b'].map((name) => ({ name, cron: '* * * * *', keep: 1 }));
-    await database.change({ backup: { storage: 'main', schedules, pitr: { enabled: true, oplogSpan: '3s' } } });
+    await database.change({
+      backup: { storage: 'main', schedules, pitr: { enabled: true, oplogSpan: '3s' } },
+    });
     const runOf = async (schedule: string): Promise<string> =>
-      (await backups.untilSummary(({ running = '' }) => running.startsWith(`orders-${schedule}-`))).running ?? '';
+      (await backups.untilSummary(({ running = '' }) => running.startsWith(`orders-${schedule}-`))).running ??
+      '';
     const names = await Promise.all([runOf('a'), runOf('b')]);
     const runs = await Promise.all(names.map((name) => backups.finished(name)));
     expect(runs).toMatchObject([{ state: 'Succeeded' }, { state: 'Succeeded' }]);
@@ -175,19 +201,24 @@ describe.concurrent('schedules:', () => {
 });
 
 describe.concurrent('full storage:', () => {
-  test.skipIf(!has('unshare', '-rm', 'true'))('the backup fails and the earlier one stays (needs mount namespaces)', async ({ onTestFinished }) => {
-    const stack = await Stack.start({ env: await pbmEnvironment(), agents: [] });
-    onTestFinished(() => stack.stop());
-    const folder = path.join(stack.dir, 'small');
-    mkdirSync(folder);
-    await stack.startAgent('local', { prefix: ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=2m tmpfs "$0" && exec "$@"', folder] });
-    await stack.apply(documentOf('BackupStorage', 'main', { type: 'Filesystem', path: folder }));
-    const database = await Database.create(stack, 'orders', SPEC);
-    const backups = new Backups(database);
-    await backups.take('small');
-    await fill(database);
-    await expect(backups.take('large')).rejects.toThrow('no space left');
-    await backups.delete('large');
-    expect(await backups.condition('Configured')).toContain('the last good backup is small');
-  });
+  test.skipIf(!has('unshare', '-rm', 'true'))(
+    'the backup fails and the earlier one stays (needs mount namespaces)',
+    async ({ onTestFinished }) => {
+      const stack = await Stack.start({ env: await pbmEnvironment(), agents: [] });
+      onTestFinished(() => stack.stop());
+      const folder = path.join(stack.dir, 'small');
+      mkdirSync(folder);
+      await stack.startAgent('local', {
+        prefix: ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=2m tmpfs "$0" && exec "$@"', folder],
+      });
+      await stack.apply(documentOf('BackupStorage', 'main', { type: 'Filesystem', path: folder }));
+      const database = await Database.create(stack, 'orders', SPEC);
+      const backups = new Backups(database);
+      await backups.take('small');
+      await fill(database);
+      await expect(backups.take('large')).rejects.toThrow('no space left');
+      await backups.delete('large');
+      expect(await backups.condition('Configured')).toContain('the last good backup is small');
+    },
+  );
 });

@@ -21,7 +21,11 @@ const remove = (plural: string, name: string, query = {}): Promise<unknown> =>
 
 beforeAll(async () => {
   [s3, stack] = await Promise.all([startS3({ tls: true }), Stack.start({ env: await pbmEnvironment() })]);
-  database = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 1, maintenance: { interruption: 'Allowed' } });
+  database = await Database.create(stack, 'orders', {
+    type: 'ReplicaSet',
+    members: 1,
+    maintenance: { interruption: 'Allowed' },
+  });
   backups = new Backups(database);
   await database.withClient((client) => client.db('live').collection('writes').insertOne({ n: 1 }));
 });
@@ -39,7 +43,12 @@ test('A11.1 A11.8 enabling backups restarts no mongod, and a backup records its 
   const before = stack.mongods();
   await database.change({ backup: { storage: 'main' } });
   const status = await backups.take('first', { compression: 'gzip' });
-  expect(status).toMatchObject({ phase: 'Ready', storage: 'main', replicaSets: ['orders'], source: { name: 'orders', type: 'ReplicaSet' } });
+  expect(status).toMatchObject({
+    phase: 'Ready',
+    storage: 'main',
+    replicaSets: ['orders'],
+    source: { name: 'orders', type: 'ReplicaSet' },
+  });
   expect(await s3.keys()).toContain(`team/${status.prefix}/${status.pbmName}/orders/live.writes.gz`);
   expect(await backups.condition('Configured')).toContain('first');
   expect(stack.mongods()).toEqual(before);
@@ -50,7 +59,9 @@ test('BKP-01 a restart waits for the running backup, and a queued backup for the
   await backups.until('running', ({ state }) => state === 'Running');
   const restart = await stack.operate({ type: 'Restart' }, 'orders');
   await backups.request('queued', { expireAfter: '5s' });
-  await database.untilOperation(restart, ({ message = '' }) => message.includes('waiting for backup running'));
+  await database.untilOperation(restart, ({ message = '' }) =>
+    message.includes('waiting for backup running'),
+  );
   await backups.until('queued', ({ message }) => message === `waiting for operation ${restart}`);
   await database.succeeded(restart);
   expect((await backups.finished('running')).state).toBe('Succeeded');
@@ -62,10 +73,14 @@ test('BKP-01 a restart waits for the running backup, and a queued backup for the
 
 test('A11.2 point-in-time recovery takes its own base, which cannot be deleted, and shows its range', async () => {
   await database.change({ backup: { storage: 'main', pitr: { enabled: true, oplogSpan: '3s' } } });
-  const { restorable, lastSuccessful } = await backups.untilSummary((summary) => summary.pitr === 'Running' && summary.restorable.length > 0);
+  const { restorable, lastSuccessful } = await backups.untilSummary(
+    (summary) => summary.pitr === 'Running' && summary.restorable.length > 0,
+  );
   expect(lastSuccessful?.name).toMatch(/^orders-base-/);
   expect(restorable.at(-1)?.from).toBe(lastSuccessful?.restoreTo);
-  await expect(remove('backups', lastSuccessful?.name ?? '')).rejects.toThrow('base for point-in-time recovery');
+  await expect(remove('backups', lastSuccessful?.name ?? '')).rejects.toThrow(
+    'base for point-in-time recovery',
+  );
 });
 
 test('A11.4 BKP-20 a backup to a second storage leaves the oplog on the main one, and is deleted there', async () => {
@@ -82,8 +97,13 @@ test('A11.4 BKP-20 a backup to a second storage leaves the oplog on the main one
 });
 
 test('A2.6 the storage keys are in no log, journal entry or status', async () => {
-  const logs = readdirSync(stack.dir, { recursive: true, encoding: 'utf8' }).filter((file) => /(server-\d+|agent(-\d+)?)\.log$/.test(file));
-  const shown = [...logs.map((file) => readFileSync(path.join(stack.dir, file), 'utf8')), JSON.stringify([await database.journal(), await database.status()])].join();
+  const logs = readdirSync(stack.dir, { recursive: true, encoding: 'utf8' }).filter((file) =>
+    /(server-\d+|agent(-\d+)?)\.log$/.test(file),
+  );
+  const shown = [
+    ...logs.map((file) => readFileSync(path.join(stack.dir, file), 'utf8')),
+    JSON.stringify([await database.journal(), await database.status()]),
+  ].join();
   expect(shown).toContain('pbmJob');
   expect(shown).not.toContain(s3.secretAccessKey);
 });
@@ -95,7 +115,11 @@ test('DEL-09 A11.8 kept backups outlive the database, and the oplog goes with th
   expect(stack.pbmAgents()).toEqual([]);
   await backups.delete('first');
   await backups.delete('running');
-  expect(await backups.finished(base)).toMatchObject({ state: 'Succeeded', source: { name: 'orders' }, restorableUntil: expect.any(String) });
+  expect(await backups.finished(base)).toMatchObject({
+    state: 'Succeeded',
+    source: { name: 'orders' },
+    restorableUntil: expect.any(String),
+  });
   expect((await s3.keys()).join()).toContain('pbmPITR');
   await backups.delete(base);
   expect(await s3.keys()).toEqual([]);

@@ -6,20 +6,54 @@ import type { Database, Fields } from './database.ts';
 import type { TestS3 } from './s3.ts';
 import { commandOf, type Stack } from './stack.ts';
 
-export const documentOf = (kind: string, name: string, spec: Fields): Fields => ({ apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec });
+export const documentOf = (kind: string, name: string, spec: Fields): Fields => ({
+  apiVersion: 'belay.dev/v1',
+  kind,
+  metadata: { name },
+  spec,
+});
 
-export const applyKeys = (stack: Stack, name: string, accessKeyId: string, secretAccessKey: string): Promise<unknown> =>
-  stack.apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData: { accessKeyId, secretAccessKey } });
+export const applyKeys = (
+  stack: Stack,
+  name: string,
+  accessKeyId: string,
+  secretAccessKey: string,
+): Promise<unknown> =>
+  stack.apply({
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name },
+    stringData: { accessKeyId, secretAccessKey },
+  });
 
 /** Applies a BackupStorage and a Secret of the same name. */
-export async function applyS3Storage(stack: Stack, s3: TestS3, name: string, fields: Fields = {}): Promise<void> {
+export async function applyS3Storage(
+  stack: Stack,
+  s3: TestS3,
+  name: string,
+  fields: Fields = {},
+): Promise<void> {
   const { bucket, endpointUrl, caPem } = s3;
   await applyKeys(stack, name, s3.accessKeyId, s3.secretAccessKey);
   const ca = caPem === '' ? {} : { caBundle: caPem };
-  await stack.apply(documentOf('BackupStorage', name, { type: 'S3', bucket, endpointUrl, credentialsSecretRef: { name }, ...ca, ...fields }));
+  await stack.apply(
+    documentOf('BackupStorage', name, {
+      type: 'S3',
+      bucket,
+      endpointUrl,
+      credentialsSecretRef: { name },
+      ...ca,
+      ...fields,
+    }),
+  );
 }
 
-async function untilStatus<T>(stack: Stack, plural: string, name: string, reached: (status: T) => boolean): Promise<T> {
+async function untilStatus<T>(
+  stack: Stack,
+  plural: string,
+  name: string,
+  reached: (status: T) => boolean,
+): Promise<T> {
   let status: T | undefined;
   await stack.until(
     async () => {
@@ -41,7 +75,9 @@ export class Backups {
   }
 
   request(name: string, spec: Fields = {}): Promise<unknown> {
-    return this.#stack.apply(documentOf('Backup', name, { mongodbResourceRef: { name: this.#database.name }, ...spec }));
+    return this.#stack.apply(
+      documentOf('Backup', name, { mongodbResourceRef: { name: this.#database.name }, ...spec }),
+    );
   }
 
   until(name: string, reached: (status: BackupStatus) => boolean): Promise<BackupStatus> {
@@ -97,7 +133,8 @@ export class Backups {
 
   /** Waits until BackupReady has this reason, and returns its message. */
   async condition(reason: string): Promise<string> {
-    const matches = (condition: Condition): boolean => condition.type === 'BackupReady' && condition.reason === reason;
+    const matches = (condition: Condition): boolean =>
+      condition.type === 'BackupReady' && condition.reason === reason;
     const { conditions } = await this.untilDatabase((status) => status.conditions.some(matches));
     return conditions.find(matches)?.message ?? '';
   }

@@ -31,6 +31,8 @@ export interface NodeSpec {
   readonly role?: string;
   /** What is said of it right now, for sentences. */
   readonly note?: string;
+  /** The running backup of a member's database. */
+  readonly backup?: string;
 }
 
 export interface DiskSpec {

@@ -28,7 +28,11 @@ export function managedFleet(database: ManagedDatabase, hostUp: (host: string) =
     (m) => m.hostName !== undefined && !NOT_THERE.has(m.stage ?? ''),
   );
   const cluster = `${namespace}/${name}`;
-  const nodes = members.map((m) => nodeOf(namespace, cluster, m, hostUp));
+  const backup = status?.backup?.running;
+  const nodes = members.map((m) => ({
+    ...nodeOf(namespace, cluster, m, hostUp),
+    ...(backup === undefined ? {} : { backup }),
+  }));
   const routers = members.filter((m) => m.role === 'router').map((m) => memberKey(namespace, m.name));
   const limits: readonly LimitSetSpec[] =
     routers.length === 0

@@ -12,6 +12,7 @@ const AVAILABILITY = [
   'NoElectableMember',
   'LastCopy',
   'OnlyMember',
+  'BackupRunning',
   'TooManyOnOneHost',
   'ConfigServersUnavailable',
   'NoParity',

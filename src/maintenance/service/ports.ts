@@ -30,4 +30,6 @@ export interface TaskView {
   handOvers(): readonly HandOver[];
   holderOf(node: string): Holder | null;
   hostHolderOf(host: string): Holder | null;
+  /** A task that a backup of one of these replica sets has delayed. */
+  waitingForBackup?(sets: readonly string[]): string | null;
 }

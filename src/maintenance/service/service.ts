@@ -59,7 +59,7 @@ import {
 } from './ledger.ts';
 import { ATTEMPTS, SWEEP_RETRY, WISH_PATIENCE, WISH_REFRESH } from './limits.ts';
 import type { FleetSource, Holder } from './ports.ts';
-import { hostHolders, nodeHolder } from './taskHolders.ts';
+import { hostHolders, nodeHolder, taskWaitingForBackup } from './taskHolders.ts';
 import {
   type HostView,
   hostViews,
@@ -378,6 +378,10 @@ export class MaintenanceService {
   /** Which person's task holds a node, by key; null: none. From memory: as this process last knew it. */
   holderOf(key: string): Holder | null {
     return nodeHolder(this.#desk, key, this.#options.clock.now());
+  }
+
+  waitingForBackup(sets: readonly string[]): string | null {
+    return taskWaitingForBackup(this.#desk, sets);
   }
 
   /** Which person's task holds a host as a whole; null: none. From memory: as this process last knew it. */

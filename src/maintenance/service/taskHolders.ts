@@ -24,3 +24,16 @@ export function* hostHolders(desk: Desk, now: Millis): Iterable<readonly [string
         yield [action.scope.host, { task: entryName(entry), owner, until: deadline }];
   }
 }
+
+/** A task that a backup of one of these replica sets has delayed, and that its owner still refreshes. */
+export function taskWaitingForBackup(desk: Desk, sets: readonly string[]): string | null {
+  for (const entry of desk.entries()) {
+    if (isHold(entry) || entry.stale === true) continue;
+    const blockers = entry.pending.flatMap(({ refusal }) =>
+      refusal?.reason === 'BackupRunning' ? refusal.by : [],
+    );
+    if (blockers.some((blocker) => blocker.kind === 'replicaSet' && sets.includes(blocker.set)))
+      return entryName(entry);
+  }
+  return null;
+}

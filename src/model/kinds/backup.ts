@@ -123,6 +123,7 @@ const backupStatus = z.strictObject({
           }),
         )
         .describe('Its replica sets.'),
+      hosts: z.array(z.string()).optional().describe('Its hosts, which can reach the storage.'),
     })
     .optional()
     .describe('The database at the time of the backup; kept after the database is deleted.'),

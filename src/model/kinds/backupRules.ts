@@ -17,9 +17,11 @@ export function backupPolicyProblems(spec: Loose): readonly Problem[] {
   const problems: Problem[] = [];
   const message = physicalBackupProblem(textAt(spec, 'version') ?? '');
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
-    if (message !== null && textAt(schedule, 'type') === 'physical') problems.push({ path: `spec.backup.schedules[${index}].type`, message });
+    if (message !== null && textAt(schedule, 'type') === 'physical')
+      problems.push({ path: `spec.backup.schedules[${index}].type`, message });
   const span = parseDuration(textAt(spec, 'backup', 'pitr', 'oplogSpan') ?? '');
-  if (span.ok && (span.value < SECOND || span.value > DAY)) problems.push({ path: 'spec.backup.pitr.oplogSpan', message: 'must be from 1s to 1d' });
+  if (span.ok && (span.value < SECOND || span.value > DAY))
+    problems.push({ path: 'spec.backup.pitr.oplogSpan', message: 'must be from 1s to 1d' });
   return problems;
 }
 
@@ -27,7 +29,10 @@ export function backupRules(document: Loose): Found {
   const own = textAt(document, 'metadata', 'namespace') ?? 'default';
   const named = textAt(document, 'spec', 'mongodbResourceRef', 'namespace') ?? own;
   const message = `must be the namespace of the Backup; create the Backup in ${named}`;
-  return { problems: named === own ? [] : [{ path: 'spec.mongodbResourceRef.namespace', message }], warnings: [] };
+  return {
+    problems: named === own ? [] : [{ path: 'spec.mongodbResourceRef.namespace', message }],
+    warnings: [],
+  };
 }
 
 export function backupStorageRules(document: Loose): Found {
@@ -41,9 +46,15 @@ export function backupStorageRules(document: Loose): Found {
   }
   if (plain) found.warnings.push({ path: 'spec.endpointUrl', message: 'backups travel unencrypted' });
   if (spec['caBundle'] !== undefined && (plain || unverified))
-    found.warnings.push({ path: 'spec.caBundle', message: 'has no effect, because no certificate is checked' });
+    found.warnings.push({
+      path: 'spec.caBundle',
+      message: 'has no effect, because no certificate is checked',
+    });
   const encryption = mapAt(spec, 'serverSideEncryption');
   if (encryption['algorithm'] === 'AES256' && encryption['kmsKeyId'] !== undefined)
-    found.problems.push({ path: 'spec.serverSideEncryption.kmsKeyId', message: 'applies only to algorithm aws:kms' });
+    found.problems.push({
+      path: 'spec.serverSideEncryption.kmsKeyId',
+      message: 'applies only to algorithm aws:kms',
+    });
   return found;
 }

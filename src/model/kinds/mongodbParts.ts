@@ -99,7 +99,10 @@ const scheduleSchema = z.strictObject({
 
 /** Scheduled backups and point-in-time recovery (A11). */
 export const backupSchema = z.strictObject({
-  enabled: z.boolean().default(true).describe('Set to false to stop schedules and keep their settings.'),
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe('Set to false to stop all backups and oplog slicing. Existing backups stay.'),
   storage: nameText('minio').describe('Name of the main BackupStorage of this namespace.'),
   schedules: z.array(scheduleSchema).default([]).describe('What runs when and how much of it is kept.'),
   compression: z.enum(COMPRESSIONS).default('s2').describe('How backups are packed.'),

@@ -7,6 +7,7 @@ import { isDnsLabel, isDnsName, isWholeInternet } from '../network.ts';
 import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
+import { backupPolicyProblems } from './backupRules.ts';
 import {
   anyMongodbSpecSchema,
   FIELDS_BY_TYPE,
@@ -300,6 +301,7 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
       problems.push({ path: `${path}.duration`, message: 'must be from 1m to 7d' });
     }
   }
+  problems.push(...backupPolicyProblems(spec));
   const seen = new Set<string>();
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries()) {
     checkCron(`spec.backup.schedules[${index}].cron`, textAt(schedule, 'cron'), problems);

@@ -65,20 +65,6 @@ export function hostRules(document: Loose): Found {
   return found;
 }
 
-/** Rules about several fields of a BackupStorage. */
-export function backupStorageRules(document: Loose): Found {
-  const found: Found = { problems: [], warnings: [] };
-  const spec = mapAt(document, 'spec');
-  if (spec['insecureSkipTLSVerify'] === true) {
-    const message = 'the certificate of the storage is not checked, so backups could go to anybody';
-    found.warnings.push({ path: 'spec.insecureSkipTLSVerify', message });
-  }
-  if (/^http:/i.test(textAt(spec, 'endpointUrl') ?? '')) {
-    found.warnings.push({ path: 'spec.endpointUrl', message: 'backups travel unencrypted' });
-  }
-  return found;
-}
-
 /** A spec that may not change once it was created: these kinds are requests, and a changed request is a new one. */
 export function fixedSpec(before: Loose, after: Loose): Found {
   if (equalValues(before['spec'], after['spec'])) return { problems: [], warnings: [] };

@@ -1,8 +1,10 @@
 /** The table of all effects. An effect does not decide whether it may run; its guard does. */
+
 import { BelayError } from '../../base/error.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
+import { BACKUP_EFFECTS } from './backup/steps.ts';
 import type { Effect } from './effect.ts';
 import type { Reading } from './observe.ts';
 import { BOOTSTRAP_EFFECTS } from './steps/bootstrap.ts';
@@ -19,6 +21,7 @@ import { EFFECT_LIMIT, within } from './within.ts';
 const EFFECTS: EffectTable<Step> = {
   ...PROVISIONING_EFFECTS,
   ...BOOTSTRAP_EFFECTS,
+  ...BACKUP_EFFECTS,
   ...MEMBERSHIP_EFFECTS,
   ...ROLLOUT_EFFECTS,
   ...USER_EFFECTS,

@@ -7,6 +7,8 @@ import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.t
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
+import { withBackupSteps, withoutBackupSteps } from '../plan/backup/plan.ts';
+import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
 import {
   advance,
   applyOutcome,
@@ -33,6 +35,7 @@ import {
   status,
   targetOf,
   underWay,
+  views,
 } from '../plan/index.ts';
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
@@ -87,7 +90,11 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
       seen({ ...cluster, state });
       return state;
     },
-    plan: ({ state, desired }, reading, now) => plan(reading, desired, state, now),
+    plan: ({ state, desired }, reading, now) =>
+      withBackupSteps(
+        { observed: reading, desired, state, now, all: views(state, reading) },
+        plan(reading, desired, state, now),
+      ),
     target: targetOf,
     intentMatching: INTENT_MATCHING,
     start,
@@ -134,7 +141,8 @@ function report(
   now: number,
 ): Report {
   const was = knownStatus(before);
-  const planned = decided as Plan;
+  const planned = withoutBackupSteps(decided as Plan);
+  const scene = { observed: reading, desired, state, now, all: views(state, reading) };
   const warnings = [...warningsOf(object), ...userWarnings(reading.userObjects, state)];
   // Changing a MongoDBUser does not take a Ready database out of Ready.
   const staysReady =
@@ -143,7 +151,7 @@ function report(
   const input = { observed: reading, desired, state, plan: shown, now, warnings, before: was };
   const is = status(input);
   const regarding = { kind: 'MongoDB', name: desired.name, uid: object.metadata.uid };
-  const events = eventsFor(was, is, now, causedByUs(input)).map(
+  const events = [...eventsFor(was, is, now, causedByUs(input)), ...backupEvents(scene, was, is)].map(
     (draft): NewEvent => ({ namespace: desired.namespace, regarding, ...draft, at: now }),
   );
   const leaving = reading.userObjects.filter((user) => mayLeave(user, desired, state));
@@ -151,6 +159,11 @@ function report(
     status: is,
     events,
     others: [
+      ...backupStatuses(scene, planned).map(({ uid, name, status: value }) => ({
+        key: { kind: 'Backup', namespace: desired.namespace, name },
+        uid,
+        value,
+      })),
       ...reading.userObjects
         .filter((user) => !leaving.includes(user))
         .map((user) => ({

@@ -8,8 +8,6 @@ export const USER_FINALIZER = 'belay.dev/database-user';
 export const OPERATION_FINALIZER = 'belay.dev/operation';
 /** Held on a Backup until its files are removed from the storage. */
 export const BACKUP_FINALIZER = 'belay.dev/backup-files';
-/** On a MongoDB or Backup that is being deleted: the backup files stay on the storage. */
-export const KEEP_BACKUPS_ANNOTATION = 'belay.dev/keep-backups';
 /** Label on an Operation: name of the MongoDB it is about, to list by. */
 export const OPERATION_TARGET_LABEL = 'belay.dev/mongodb';
 /** Annotation on an Operation: name of the token it was asked for with. */

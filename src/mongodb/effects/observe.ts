@@ -21,6 +21,7 @@ import {
   type State,
 } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
+import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';
@@ -38,9 +39,10 @@ export interface Reading extends Observed {
   readonly userObjects: readonly UserObject[];
   /** Documents behind `requests`. */
   readonly operationObjects: readonly StoredObject[];
+  readonly restoreObjects?: readonly StoredObject[];
 }
 
-export interface ObserveDeps extends PlatformDeps {
+export interface ObserveDeps extends PlatformDeps, BackupDeps {
   readonly informer: Informer;
   readonly userIndex: UserIndex;
   readonly operationIndex: OperationIndex;
@@ -73,6 +75,7 @@ export async function observe(
   ]);
   return {
     at,
+    ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
     members: state.members.map((member) => readMember(deps.agents, member)),
     ...platform,
     preflights,
@@ -103,7 +106,7 @@ export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null 
  */
 export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
-  if (state.pending.length > 0 || needsServices(cluster)) return null;
+  if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0) return null;
   const parts: unknown[] = [];
   for (const { host, serviceId } of state.members) {

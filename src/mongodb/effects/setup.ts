@@ -14,6 +14,9 @@ import type { TaskView } from '../../maintenance/service/ports.ts';
 import type { Platforms } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
 import { type Desired, everyMember, type State } from '../plan/index.ts';
+import { BackupIndex } from './backup/objects.ts';
+import { addBackupReconcilers } from './backup/setup.ts';
+import { Storages } from './backup/storages.ts';
 import { Credentials } from './credentials.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
@@ -52,7 +55,15 @@ export interface RunningProvider {
 }
 
 /** Kinds the provider keeps in memory. */
-export const PROVIDER_KINDS = ['MongoDB', 'MongoDBUser', 'Host', 'Operation'] as const;
+export const PROVIDER_KINDS = [
+  'MongoDB',
+  'MongoDBUser',
+  'Host',
+  'Operation',
+  'BackupStorage',
+  'Backup',
+  'Restore',
+] as const;
 
 /** Call before the engine opens. */
 export function addProvider(options: ProviderOptions): RunningProvider {
@@ -72,6 +83,8 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     credentials: new Credentials(secrets, options.databaseCas),
     userIndex,
     operationIndex,
+    backupIndex: new BackupIndex(informer),
+    storages: new Storages(store, userSecrets, agents),
     returning,
   };
   const provider = mongodbProvider(deps, (cluster) => places.learn(cluster));
@@ -87,6 +100,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     ...(gate === undefined ? {} : { gate }),
   });
   engine.add(executor);
+  const backups = addBackupReconcilers(engine, deps);
   const stopGate = gate?.onChange(() => {
     const wanted = new Set(gate.handOvers().map(({ node }) => node));
     const moved = places.moved((name) => wanted.has(name) || gate.holderOf(name) !== null);
@@ -102,6 +116,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   });
   const secretChanged = (name: string): void => {
     userSecrets.changed(name);
+    backups.secretChanged(name);
     for (const user of informer.all('MongoDBUser')) {
       if (passwordSecret(user)?.startsWith(name)) wakeCluster(engine, user);
     }
@@ -114,6 +129,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   );
   const stopAgents = agents.onChange((change) => {
     if (change.kind === 'host') returning.heard(change.host);
+    if (change.kind === 'host') backups.hostChanged();
     for (const uid of clustersOf(change, places)) engine.wake('MongoDB', uid);
   });
   return {

@@ -157,6 +157,11 @@ export class UserSecrets {
     return this.#secrets.get(reference);
   }
 
+  /** A keyed hash of a named secret, cached until the secret changes; null if it does not exist. */
+  fingerprint(reference: string): Promise<string | null> {
+    return this.#fingerprint(reference, false, false);
+  }
+
   async #fingerprint(reference: string, fresh: boolean, generated: boolean): Promise<string | null> {
     const known = this.#fingerprints.get(reference);
     if (!fresh && known !== undefined && (known !== null || !generated)) return known;

@@ -1,5 +1,7 @@
 /** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
+
 import type { Millis } from '../../base/units.ts';
+import type { BackupPlan, BackupStep } from './backup/types.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
 import type { MembershipStep } from './membership/types.ts';
 import type { ProvisioningStep } from './provisioning/types.ts';
@@ -14,6 +16,7 @@ import type { UserStep } from './users/types.ts';
 export type Step =
   | ProvisioningStep
   | BootstrapStep
+  | BackupStep
   | MembershipStep
   | RolloutStep
   | UserStep
@@ -27,6 +30,7 @@ export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>
 export type Reason =
   | 'Creating'
   | 'Adopting'
+  | 'Backup'
   | 'Bootstrapping'
   | 'UsersMissing'
   | 'UsersChanged'
@@ -64,6 +68,7 @@ export type WaitReason =
   | 'AgentNotConnected'
   | 'OperationRunning'
   | 'Backoff'
+  | 'BackupRunning'
   | 'ProcessStarting'
   | 'WaitingForPrimary'
   | 'WaitingForMembers'
@@ -92,6 +97,7 @@ export type BlockReason =
   | 'PortTaken'
   | 'NoExecutables'
   | 'NoHosts'
+  | 'BackupCleanup'
   | 'OwnershipConflict'
   | 'ForeignData'
   | 'SplitIdentity'
@@ -139,6 +145,7 @@ export interface Plan {
   readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
   readonly blocks: readonly Extract<Decision, { kind: 'blocked' }>[];
   readonly converged: boolean;
+  readonly backup?: BackupPlan;
   /** The database itself has converged; `act` only changes MongoDBUsers. */
   readonly usersOnly?: boolean;
   /** When a failed MongoDBUser is next retried. */

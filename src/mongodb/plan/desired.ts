@@ -1,4 +1,5 @@
 /** From an admitted document to the planner's terms, and what of the language this version cannot carry out yet. */
+
 import type { Problem } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
 import {
@@ -16,6 +17,7 @@ import {
 import { withMechanisms } from '../../model/mechanisms.ts';
 import { booleanAt, isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
+import { desiredBackup, keepsBackups } from './backup/desired.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
 import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './types.ts';
 
@@ -68,7 +70,11 @@ export function desiredFrom(source: DesiredSource): Desired {
     windows: spec.maintenance.windows.map(windowOf),
     suspend: spec.suspend,
     paused: spec.paused,
-    deleting: metadata.deletionTimestamp === null ? null : { keepVolumes: false },
+    deleting:
+      metadata.deletionTimestamp === null
+        ? null
+        : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
+    ...desiredBackup(spec),
   };
 }
 
@@ -161,7 +167,6 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       message: `platform ${platform} is not part of this version of Belay; use hosts`,
     });
   if (isOn('exposure')) not('spec.exposure', 'public exposure on the platform hosts');
-  if (isOn('backup')) not('spec.backup', 'backup');
   if (spec['dataSource'] !== undefined) not('spec.dataSource', 'filling a new cluster from a backup');
   if (isOn('dataAccess')) not('spec.dataAccess', 'access of assistants');
   const [tls, placement] = [mapAt(spec, 'security', 'tls'), mapAt(spec, 'placement')];

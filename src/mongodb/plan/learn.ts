@@ -1,5 +1,7 @@
 /** Pure updates of the persisted state from an observation. */
+
 import type { Millis } from '../../base/units.ts';
+import { updateBackups } from './backup/update.ts';
 import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
@@ -78,6 +80,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updatePhase(next, desired, observed);
   next = learnOperations(next, desired, observed, now);
   next = learnRefusals(next, desired, observed);
+  next = updateBackups(next, desired, observed, now);
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }
 

@@ -1,6 +1,7 @@
 /** Decides the next safe steps from the observation, the spec and the persisted state. No clock, no I/O. */
 
 import type { Millis } from '../../base/units.ts';
+import { planBackupCleanup } from './backup/cleanup.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
 import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
 import type { Decision, Plan } from './decisions.ts';
@@ -35,6 +36,7 @@ import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
 const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['pending', planPending],
+  ['backup cleanup', planBackupCleanup],
   ['deletion', planDeletion],
   ['suspension', planSuspension],
   ['suspend', planSuspend],

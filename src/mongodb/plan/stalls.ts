@@ -50,6 +50,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
     'check the replication lag, votes and priority of the secondaries',
   ),
   OperationInProgress: indirect(15 * MINUTE, 'see belay operations; remove the cause, or use belay cancel'),
+  BackupRunning: direct(24 * HOUR, 'check the progress of the backup, or cancel it'),
   Backoff: 'retried',
   RepairRetrying: 'retried',
   ClientsLookAgain: 'scheduled',

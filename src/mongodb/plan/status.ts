@@ -3,6 +3,8 @@
 import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
+import { isBackupAction } from './backup/state.ts';
+import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, quorumOf, stateOf, views } from './interpret.ts';
 import { ELECTION_PATIENCE, RETRY_KEEPS_FAILING } from './limits.ts';
@@ -89,6 +91,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...operationsTold(state, input.observed, input.before),
     ...overrideStatus(input),
     ...waitsStatus(input),
+    ...backupSummary({ ...input, all }, plan),
   };
 }
 
@@ -286,7 +289,7 @@ function conditions(input: StatusInput, phase: Phase, all: readonly MemberView[]
     systemUsers(input),
     certificateCondition(input, all),
     { type: 'DiskSpace', ...spaceOf(all, input.observed) },
-    backupReady(),
+    backupCondition({ ...input, all }),
     exposed(),
   ];
   return drafts.map((draft) => {
@@ -347,7 +350,7 @@ function blockedCondition(input: StatusInput): Draft {
     return { type: 'Blocked', status: 'True', reason: block.by, message: all };
   }
   const failing = input.state.retries.find(
-    (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action),
+    (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action) && !isBackupAction(r.action),
   );
   if (failing) {
     const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${saidOf(failing)}`;
@@ -389,12 +392,6 @@ function systemUsers(input: StatusInput): Draft {
       };
 }
 
-const backupReady = (): Draft => ({
-  type: 'BackupReady',
-  status: 'False',
-  reason: 'NotConfigured',
-  message: 'backups are not part of this version',
-});
 const exposed = (): Draft => ({
   type: 'Exposed',
   status: 'False',

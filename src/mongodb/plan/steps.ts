@@ -1,5 +1,7 @@
 /** The table of all step kinds, and the rules that apply to every step. */
+
 import type { Millis } from '../../base/units.ts';
+import { BACKUP_STEPS } from './backup/steps.ts';
 import { BOOTSTRAP_STEPS } from './bootstrap/steps.ts';
 import type { Step, StepOutcome } from './decisions.ts';
 import { type Refusal, refuse } from './guard.ts';
@@ -18,6 +20,7 @@ import { USER_STEPS } from './users/steps.ts';
 export const STEPS: StepTable<Step> = {
   ...PROVISIONING_STEPS,
   ...BOOTSTRAP_STEPS,
+  ...BACKUP_STEPS,
   ...MEMBERSHIP_STEPS,
   ...ROLLOUT_STEPS,
   ...USER_STEPS,

@@ -3,6 +3,7 @@
 import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
+import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
@@ -72,7 +73,9 @@ export interface Desired {
   readonly paused: boolean;
   /** The spec has a `dataSource`. */
   readonly clone?: true;
-  readonly deleting: null | { readonly keepVolumes: boolean };
+  readonly deleting: null | { readonly keepVolumes: boolean; readonly keepBackups?: true };
+  /** Absent unless backups are enabled. */
+  readonly backup?: DesiredBackup;
   /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
   readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
@@ -296,6 +299,7 @@ export interface State {
   readonly schema: 1;
   readonly uid: string;
   readonly backupPrefix: string;
+  readonly backup?: BackupState;
   readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
   /** Grows with every new goal. */
   readonly configVersion: number;
@@ -457,6 +461,8 @@ export interface Observed {
     readonly only?: 'binary' | 'config';
   }[];
   readonly users: readonly DesiredUser[];
+  /** Absent for a database that has never had a backup or restore. */
+  readonly backup?: ObservedBackups;
   /** Operations asked for that have not ended, oldest first. */
   readonly requests: readonly OperationRequest[];
   /** Oldest first. */

@@ -30,7 +30,7 @@ const crons = new Map<string, Cron>();
 /** Cron lines kept ready; there are few different ones. */
 const MOST_CRONS = 200;
 
-function cronOf({ cron, timeZone }: DesiredWindow): Cron {
+function cronOf({ cron, timeZone }: Pick<DesiredWindow, 'cron' | 'timeZone'>): Cron {
   const key = `${timeZone} ${cron}`;
   const known = crons.get(key);
   if (known !== undefined) return known;
@@ -59,3 +59,7 @@ export function closedWindow(
   const at = windowAt(desired.windows, now);
   return at.kind === 'closed' ? at : null;
 }
+
+/** The first run of a cron line in UTC after a time. */
+export const nextCronRun = (cron: string, after: Millis): Millis =>
+  cronOf({ cron, timeZone: 'UTC' }).nextRun(new Date(after))?.getTime() ?? after + YEAR;

@@ -19,7 +19,6 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     members: 'three',
     platform: 'zerops',
     exposure: { cidrs: ['1.2.3.4'] },
-    backup: { storage: 'minio' },
     dataSource: { backup: 'b' },
     dataAccess: {},
     placement: { spread: 'required' },
@@ -29,7 +28,6 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     'spec.exposure.cidrs[0]',
     'spec.platform',
     'spec.exposure',
-    'spec.backup',
     'spec.dataSource',
     'spec.dataAccess',
     'spec.placement.spread',
@@ -41,7 +39,7 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
 
 test('B1.4 nor what only another kind or the time of day shows', () => {
   const backup = { apiVersion: 'belay.dev/v1', kind: 'Backup', metadata: { name: 'B' }, spec: {} };
-  expect(refused(backup)).toEqual(expect.arrayContaining(['metadata.name', 'kind']));
+  expect(refused(backup)).toEqual(expect.arrayContaining(['metadata.name', 'spec.mongodbResourceRef']));
   const nodes = [{ id: 1, startedAt: '2027-01-01T00:00:00Z' }, { startedAt: 'soon' }, 5];
   const topology = { apiVersion: 'belay.dev/v1', kind: 'Topology', metadata: { name: 'y' }, spec: { nodes } };
   expect(refused(topology)).toEqual(

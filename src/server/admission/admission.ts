@@ -14,7 +14,7 @@ import {
   type Warning,
 } from '../../model/index.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
-import { CLUSTER_FINALIZER, USER_FINALIZER } from '../../mongodb/effects/names.ts';
+import { BACKUP_FINALIZER, CLUSTER_FINALIZER, USER_FINALIZER } from '../../mongodb/effects/names.ts';
 import { changeRemarks, remarks, unsupportedFeatures } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { secretProblems } from './secretDocuments.ts';
@@ -36,12 +36,13 @@ export type Admitted =
   | { readonly kind: 'nothing'; readonly warnings: readonly Warning[] };
 
 const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
+  Backup: [BACKUP_FINALIZER],
   MongoDB: [CLUSTER_FINALIZER],
   MongoDBUser: [USER_FINALIZER],
 };
 
 /** Kinds that are in the API schema but not implemented. */
-const NOT_YET: ReadonlySet<string> = new Set(['BackupStorage', 'Backup', 'Restore']);
+const NOT_YET: ReadonlySet<string> = new Set(['Restore']);
 
 /** Defaults the document's namespace to the request's. */
 export function withNamespace(document: unknown, namespace: string): unknown {

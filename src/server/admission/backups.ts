@@ -5,14 +5,24 @@ import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
-import { backupStatusOf, databaseKeyOf, dependentOf, describeObject, isBackupOf, storageNamesOf } from '../../mongodb/effects/backup/objects.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+import {
+  backupStatusOf,
+  databaseKeyOf,
+  dependentOf,
+  describeObject,
+  isBackupOf,
+  storageNamesOf,
+} from '../../mongodb/effects/backup/objects.ts';
 import { isUnfinished, timeOf } from '../../mongodb/plan/backup/catalog.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
 
-async function listAll(store: Store, query: { readonly kind: string; readonly namespace?: string }): Promise<readonly StoredObject[]> {
+async function listAll(
+  store: Store,
+  query: { readonly kind: string; readonly namespace?: string },
+): Promise<readonly StoredObject[]> {
   let page = await store.list({ ...query, limit: 500 });
   const items = [...page.items];
   while (page.continue !== null) {
@@ -22,41 +32,77 @@ async function listAll(store: Store, query: { readonly kind: string; readonly na
   return items;
 }
 
-const backupsOn = async (store: Store, { namespace, name }: Omit<ObjectKey, 'kind'>): Promise<readonly StoredObject[]> =>
-  (await listAll(store, { kind: 'Backup', namespace })).filter((backup) => backupStatusOf(backup).storage === name);
+const backupsOn = async (
+  store: Store,
+  { namespace, name }: Omit<ObjectKey, 'kind'>,
+): Promise<readonly StoredObject[]> =>
+  (await listAll(store, { kind: 'Backup', namespace })).filter(
+    (backup) => backupStatusOf(backup).storage === name,
+  );
 
 /** Problems of a document that has not been validated yet. */
-export async function backupProblems({ store, agents }: Deps, key: ObjectKey | null, document: unknown, current: StoredObject | null): Promise<readonly Problem[]> {
+export async function backupProblems(
+  { store, agents }: Deps,
+  key: ObjectKey | null,
+  document: unknown,
+  current: StoredObject | null,
+): Promise<readonly Problem[]> {
   const spec = mapAt(document, 'spec');
-  const enables = key?.kind === 'MongoDB' && isMap(spec['backup']) && booleanAt(spec, 'backup', 'enabled') !== false;
+  const enables =
+    key?.kind === 'MongoDB' && isMap(spec['backup']) && booleanAt(spec, 'backup', 'enabled') !== false;
   if (key === null || !(enables || key.kind === 'Backup' || key.kind === 'BackupStorage')) return [];
   const hosts = agents.hosts();
   if (hosts.length > 0 && hosts.every(({ facts }) => facts.backups === 'simulated'))
-    return [{ path: enables ? 'spec.backup' : 'kind', message: 'backups need real MongoDB, and the simulator cannot run them; start Belay without --simulate' }];
-  if (key.kind === 'BackupStorage') return [...caProblems(textAt(spec, 'caBundle')), ...(await moveProblems(store, spec, current))];
+    return [
+      {
+        path: enables ? 'spec.backup' : 'kind',
+        message:
+          'backups need real MongoDB, and the simulator cannot run them; start Belay without --simulate',
+      },
+    ];
+  if (key.kind === 'BackupStorage')
+    return [...caProblems(textAt(spec, 'caBundle')), ...(await moveProblems(store, spec, current))];
   if (enables || current !== null) return [];
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const database = await store.get({ kind: 'MongoDB', namespace: key.namespace, name });
   if (database === null) return [];
   const { version, backup } = database.spec as MongoDBSpec;
-  if (backup?.enabled !== true) return [{ path: 'spec.mongodbResourceRef', message: `backups of ${name} are not enabled; set its spec.backup first` }];
+  if (backup?.enabled !== true)
+    return [
+      {
+        path: 'spec.mongodbResourceRef',
+        message: `backups of ${name} are not enabled; set its spec.backup first`,
+      },
+    ];
   const message = spec['type'] === 'physical' ? physicalBackupProblem(version) : null;
   return message === null ? [] : [{ path: 'spec.type', message }];
 }
 
 function caProblems(bundle = ''): readonly Problem[] {
   try {
-    for (const pem of bundle.split(/(?=-----BEGIN CERTIFICATE-----)/)) if (pem.startsWith('-----')) new X509Certificate(pem);
+    for (const pem of bundle.split(/(?=-----BEGIN CERTIFICATE-----)/))
+      if (pem.startsWith('-----')) new X509Certificate(pem);
     return [];
   } catch {
-    return [{ path: 'spec.caBundle', message: 'holds a certificate that cannot be parsed; paste the PEM file as a YAML block (|)' }];
+    return [
+      {
+        path: 'spec.caBundle',
+        message: 'holds a certificate that cannot be parsed; paste the PEM file as a YAML block (|)',
+      },
+    ];
   }
 }
 
 /** Backups are found through their BackupStorage, so it must keep pointing at them. */
-async function moveProblems(store: Store, spec: unknown, current: StoredObject | null): Promise<readonly Problem[]> {
+async function moveProblems(
+  store: Store,
+  spec: unknown,
+  current: StoredObject | null,
+): Promise<readonly Problem[]> {
   if (current === null) return [];
-  const changed = ['type', 'bucket', 'prefix', 'path'].filter((field) => (textAt(spec, field) ?? '') !== (textAt(current.spec, field) ?? ''));
+  const changed = ['type', 'bucket', 'prefix', 'path'].filter(
+    (field) => (textAt(spec, field) ?? '') !== (textAt(current.spec, field) ?? ''),
+  );
   const [backup] = changed.length === 0 ? [] : await backupsOn(store, current.metadata);
   if (backup === undefined) return [];
   const message = `cannot be changed while the storage holds backups, such as ${backup.metadata.name}; create another BackupStorage`;
@@ -64,53 +110,95 @@ async function moveProblems(store: Store, spec: unknown, current: StoredObject |
 }
 
 /** A missing reference is not an error, because objects can be applied in any order. */
-export async function backupWarnings({ store }: Deps, { kind, namespace }: ObjectKey, spec: unknown): Promise<readonly Warning[]> {
+export async function backupWarnings(
+  { store }: Deps,
+  { kind, namespace }: ObjectKey,
+  spec: unknown,
+): Promise<readonly Warning[]> {
   const policy = kind === 'MongoDB' ? (spec as MongoDBSpec).backup : undefined;
   const references: (readonly [path: string, kind: string, name: string | undefined])[] = [];
   if (policy?.enabled === true)
     references.push(
       ['spec.backup.storage', 'BackupStorage', policy.storage],
-      ...policy.schedules.map(({ storage }, i) => [`spec.backup.schedules[${i}].storage`, 'BackupStorage', storage] as const),
+      ...policy.schedules.map(
+        ({ storage }, i) => [`spec.backup.schedules[${i}].storage`, 'BackupStorage', storage] as const,
+      ),
     );
   if (kind === 'Backup')
-    references.push(['spec.storage', 'BackupStorage', textAt(spec, 'storage')], ['spec.mongodbResourceRef', 'MongoDB', textAt(spec, 'mongodbResourceRef', 'name')]);
+    references.push(
+      ['spec.storage', 'BackupStorage', textAt(spec, 'storage')],
+      ['spec.mongodbResourceRef', 'MongoDB', textAt(spec, 'mongodbResourceRef', 'name')],
+    );
   const warnings: Warning[] = [];
   for (const [path, other, name] of references)
     if (name !== undefined && (await store.get({ kind: other, namespace, name })) === null)
-      warnings.push({ path, message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it` });
+      warnings.push({
+        path,
+        message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
+      });
   return warnings;
 }
 
-const refused = (message: string, fix: string): BelayError => new BelayError('Refused', message, { retry: 'never', fix });
+const refused = (message: string, fix: string): BelayError =>
+  new BelayError('Refused', message, { retry: 'never', fix });
 
 /** Refuses a deletion that would lose a backup in use. Returns what `keep` adds to the deletion. */
-export async function backupDeletion({ store }: Deps, object: StoredObject, keep: boolean): Promise<ObjectChange> {
+export async function backupDeletion(
+  { store }: Deps,
+  object: StoredObject,
+  keep: boolean,
+): Promise<ObjectChange> {
   const { kind, metadata } = object;
-  if (keep && kind !== 'MongoDB' && kind !== 'Backup') throw new BelayError('Malformed', 'keepBackups is for the kinds MongoDB and Backup', { retry: 'never' });
+  if (keep && kind !== 'MongoDB' && kind !== 'Backup')
+    throw new BelayError('Malformed', 'keepBackups is for the kinds MongoDB and Backup', { retry: 'never' });
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (kind === 'MongoDB') {
     if (keep) return { annotations: { ...metadata.annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };
-    const own = (await listAll(store, { kind: 'Backup', namespace: metadata.namespace })).filter((backup) => isBackupOf(backup, object));
-    await refuseNeeded(store, own, object, 'wait until the restore has finished, or delete the database with --keep-backups');
+    const own = (await listAll(store, { kind: 'Backup', namespace: metadata.namespace })).filter((backup) =>
+      isBackupOf(backup, object),
+    );
+    await refuseNeeded(
+      store,
+      own,
+      object,
+      'wait until the restore has finished, or delete the database with --keep-backups',
+    );
   }
   if (kind !== 'Backup') return {};
   await refuseNeeded(store, [object], object, 'wait until the restore has finished, or delete its target');
   if (!keep) await refusePitrBase(store, object);
-  return keep && !isUnfinished(backupStatusOf(object)) ? { finalizers: [] } : keep ? refuseUnfinished(object) : {};
+  return keep && !isUnfinished(backupStatusOf(object))
+    ? { finalizers: [] }
+    : keep
+      ? refuseUnfinished(object)
+      : {};
 }
 
 function refuseUnfinished({ metadata }: StoredObject): never {
-  throw refused(`backup ${metadata.name} has not finished, so it has no files to keep`, 'wait for it, or delete it with its files');
+  throw refused(
+    `backup ${metadata.name} has not finished, so it has no files to keep`,
+    'wait for it, or delete it with its files',
+  );
 }
 
-async function refuseNeeded(store: Store, backups: readonly StoredObject[], deleted: StoredObject, fix: string): Promise<void> {
+async function refuseNeeded(
+  store: Store,
+  backups: readonly StoredObject[],
+  deleted: StoredObject,
+  fix: string,
+): Promise<void> {
   if (backups.length === 0) return;
-  const databases = (await listAll(store, { kind: 'MongoDB' })).filter(({ metadata }) => metadata.uid !== deleted.metadata.uid);
+  const databases = (await listAll(store, { kind: 'MongoDB' })).filter(
+    ({ metadata }) => metadata.uid !== deleted.metadata.uid,
+  );
   const readers = [...(await listAll(store, { kind: 'Restore' })), ...databases];
-  const find = (key: ObjectKey): StoredObject | null => databases.find(({ metadata }) => metadata.namespace === key.namespace && metadata.name === key.name) ?? null;
+  const find = (key: ObjectKey): StoredObject | null =>
+    databases.find(({ metadata }) => metadata.namespace === key.namespace && metadata.name === key.name) ??
+    null;
   for (const { metadata } of backups) {
     const dependent = dependentOf(metadata, readers, find);
-    if (dependent !== undefined) throw refused(`${describeObject(dependent)} needs backup ${metadata.name}`, fix);
+    if (dependent !== undefined)
+      throw refused(`${describeObject(dependent)} needs backup ${metadata.name}`, fix);
   }
 }
 
@@ -120,10 +208,17 @@ async function refusePitrBase(store: Store, backup: StoredObject): Promise<void>
   if (state !== 'Succeeded' || database === null || !isBackupOf(backup, database)) return;
   const policy = (database.spec as MongoDBSpec).backup;
   if (policy?.enabled !== true || !policy.pitr.enabled || policy.storage !== storage) return;
-  const superseded = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).some((other) => {
-    const status = backupStatusOf(other);
-    return isBackupOf(other, database) && other.metadata.deletionTimestamp === null && status.state === 'Succeeded' && timeOf(status.restoreTo) > timeOf(restoreTo);
-  });
+  const superseded = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).some(
+    (other) => {
+      const status = backupStatusOf(other);
+      return (
+        isBackupOf(other, database) &&
+        other.metadata.deletionTimestamp === null &&
+        status.state === 'Succeeded' &&
+        timeOf(status.restoreTo) > timeOf(restoreTo)
+      );
+    },
+  );
   if (!superseded)
     throw refused(
       `backup ${backup.metadata.name} is the base for point-in-time recovery of ${database.metadata.name}`,
@@ -133,8 +228,14 @@ async function refusePitrBase(store: Store, backup: StoredObject): Promise<void>
 
 async function refuseUsedStorage(store: Store, { metadata }: StoredObject): Promise<void> {
   const databases = await listAll(store, { kind: 'MongoDB', namespace: metadata.namespace });
-  const users = [...databases.filter((database) => storageNamesOf(database).includes(metadata.name)), ...(await backupsOn(store, metadata))];
+  const users = [
+    ...databases.filter((database) => storageNamesOf(database).includes(metadata.name)),
+    ...(await backupsOn(store, metadata)),
+  ];
   if (users.length === 0) return;
   const more = users.length > 3 ? ` and ${users.length - 3} more` : '';
-  throw refused(`BackupStorage ${metadata.name} is used by ${users.slice(0, 3).map(describeObject).join(', ')}${more}`, 'remove it from spec.backup and delete its Backups first');
+  throw refused(
+    `BackupStorage ${metadata.name} is used by ${users.slice(0, 3).map(describeObject).join(', ')}${more}`,
+    'remove it from spec.backup and delete its Backups first',
+  );
 }

@@ -1,4 +1,5 @@
 /** Create, apply, patch and delete: admission, then one write. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -15,6 +16,7 @@ import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
+import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { diskWarnings } from './disks.ts';
 import { existingNames } from './existingNames.ts';
@@ -133,6 +135,7 @@ async function applyOver(
   const clashes = [
     ...(versioned.problems ?? []),
     ...(await nameClashes(deps, document)),
+    ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
@@ -154,7 +157,7 @@ async function applyOver(
   const missing =
     admitted.key.kind === 'MongoDBUser'
       ? await missingReferences(deps, admitted.key.namespace, admitted.spec as MongoDBUser['spec'])
-      : [];
+      : await backupWarnings(deps, admitted.key, admitted.spec);
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
     return { ...all, warnings: [...all.warnings, ...ungrantable, ...missing] };
@@ -336,13 +339,23 @@ export async function getObject(deps: Pick<ApiDeps, 'store'>, key: ObjectKey): P
 export async function deleteObject(
   deps: ApiDeps,
   key: ObjectKey,
-  options: { readonly keepVolumes: boolean; readonly ifMatch?: string | undefined; readonly by?: string },
+  options: {
+    readonly keepVolumes: boolean;
+    readonly keepBackups?: boolean;
+    readonly ifMatch?: string | undefined;
+    readonly by?: string;
+  },
 ): Promise<StoredObject | null> {
   return untilSettled(async () => {
     const object = await getObject(deps, key);
     if (options.ifMatch !== undefined)
       checkIfMatch(`${key.kind} ${key.namespace}/${key.name}`, object, options.ifMatch);
-    const change = options.keepVolumes ? suspension(object) : await deletionOf(deps, object);
+    const change = options.keepVolumes
+      ? suspension(object)
+      : {
+          ...(await deletionOf(deps, object)),
+          ...(await backupDeletion(deps, object, options.keepBackups === true)),
+        };
     await refuseInUse(deps, key);
     if (await droppedTask(deps, object, options.by)) return null;
     return replaced(deps, object, change);

@@ -24,7 +24,12 @@ export const cancelBackupRoute = (deps: ApiDeps): Route => ({
           retry: 'never',
           fix: `to remove it, run belay delete backup ${key.name}`,
         });
-      return { annotations: { [CANCEL_ANNOTATION]: call.identity?.name ?? 'unknown', ...backup.metadata.annotations } };
+      return {
+        annotations: {
+          [CANCEL_ANNOTATION]: call.identity?.name ?? 'unknown',
+          ...backup.metadata.annotations,
+        },
+      };
     });
     return call.reply.status(202).send(object === null ? undefined : presentObject(object));
   },

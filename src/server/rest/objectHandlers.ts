@@ -193,6 +193,7 @@ function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
 export async function remove(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
   const object = await deleteObject(deps, keyOfCall(call, info), {
     keepVolumes: flag(call, 'keepVolumes'),
+    keepBackups: flag(call, 'keepBackups'),
     ifMatch: etag(call.header('if-match')),
     ...(call.identity === null ? {} : { by: call.identity.name }),
   });

@@ -1,8 +1,10 @@
 /** The routes that all kinds share. */
+
 import { MIB } from '../../base/units.ts';
 import { KINDS, type KindInfo } from '../../model/index.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
+import { cancelBackupRoute } from './backupCancel.ts';
 import {
   apply,
   etag,
@@ -42,6 +44,7 @@ const DRY_RUN = query('dryRun', 'Write nothing. validate: check the request; pla
   type: 'string',
   enum: ['validate', 'plan'],
 });
+const KEEP_BACKUPS = query('keepBackups', 'true: leave the backup files on the storage', { type: 'boolean' });
 const IF_MATCH = header('If-Match', 'Required resourceVersion, or * for any existing object');
 export const DOCUMENT_TYPES = ['application/json', 'application/yaml'];
 
@@ -50,6 +53,7 @@ const TOPOLOGY_LIMIT = 5 * MIB;
 
 export const objectRoutes = (deps: ApiDeps): readonly Route[] => [
   applyRoute(deps),
+  cancelBackupRoute(deps),
   ...KINDS.flatMap((info) => (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info))),
 ];
 
@@ -216,8 +220,8 @@ const deleteRoute = (deps: ApiDeps, info: KindInfo, path: string, suffix: string
   summary: `Delete a ${info.kind}${DELETES[info.kind] ?? ''}`,
   parameters:
     info.kind === 'MongoDB'
-      ? [IF_MATCH, query('keepVolumes', 'Remove only the runtimes', { type: 'boolean' })]
-      : [IF_MATCH],
+      ? [IF_MATCH, query('keepVolumes', 'Remove only the runtimes', { type: 'boolean' }), KEEP_BACKUPS]
+      : [IF_MATCH, ...(info.kind === 'Backup' ? [KEEP_BACKUPS] : [])],
   answers: { 202: { description: 'In progress', schema: ref(info.kind) }, 204: { description: 'Gone' } },
   handle: (call) => remove(deps, call, info),
 });

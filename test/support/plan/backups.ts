@@ -7,8 +7,23 @@ import type { PbmInventory, PbmRequest } from '../../../src/mongodb/plan/backup/
 import { withBackupSteps } from '../../../src/mongodb/plan/backup/plan.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/backup/retention.ts';
 import { withBackup } from '../../../src/mongodb/plan/backup/state.ts';
-import type { BackupRequest, DesiredBackup, ObservedStorage } from '../../../src/mongodb/plan/backup/types.ts';
-import { advance, applyOutcome, type Desired, type Observed, type Plan, plan, type State, type Step, startStep, views } from '../../../src/mongodb/plan/index.ts';
+import type {
+  BackupRequest,
+  DesiredBackup,
+  ObservedStorage,
+} from '../../../src/mongodb/plan/backup/types.ts';
+import {
+  advance,
+  applyOutcome,
+  type Desired,
+  type Observed,
+  type Plan,
+  plan,
+  type State,
+  type Step,
+  startStep,
+  views,
+} from '../../../src/mongodb/plan/index.ts';
 import type { Scene } from '../../../src/mongodb/plan/planner.ts';
 import { desired, running, seen } from './fixtures.ts';
 
@@ -21,10 +36,26 @@ export class BackupFixture {
   storage: Partial<ObservedStorage> = {};
   observed: Partial<Observed> = {};
   waitingTask: string | null = null;
-  inventory: PbmInventory = { storage: '/main', profiles: [], nodes: [], operations: [], backups: [], pitr: { enabled: false, running: false, ranges: [] } };
+  inventory: PbmInventory = {
+    storage: '/main',
+    profiles: [],
+    nodes: [],
+    operations: [],
+    backups: [],
+    pitr: { enabled: false, running: false, ranges: [] },
+  };
 
   constructor(policy: Partial<DesiredBackup> = {}) {
-    this.desired = desired({ backup: { storage: 'main', schedules: [], compression: 's2', pitr: false, oplogSpan: MINUTE, ...policy } });
+    this.desired = desired({
+      backup: {
+        storage: 'main',
+        schedules: [],
+        compression: 's2',
+        pitr: false,
+        oplogSpan: MINUTE,
+        ...policy,
+      },
+    });
     this.state = running(this.desired);
     this.perform(goalSteps(this.scene()));
     this.configure();
@@ -35,7 +66,10 @@ export class BackupFixture {
     const task = configTask(this.scene());
     if (task?.kind !== 'configure') return;
     this.state = withBackup(this.state, { applied: { config: task.config, at: this.now } });
-    this.inventory = { ...this.inventory, pitr: { ...this.inventory.pitr, enabled: task.config.pitr.enabled } };
+    this.inventory = {
+      ...this.inventory,
+      pitr: { ...this.inventory.pitr, enabled: task.config.pitr.enabled },
+    };
   }
 
   /** Observes, and updates the state. */
@@ -45,11 +79,32 @@ export class BackupFixture {
     const members = base.members.map((member) => {
       const goalVersion = this.state.backup?.goals[member.name]?.version ?? 0;
       const agent = desired.deleting === null ? ('running' as const) : ('stopped' as const);
-      const pbm = { goalVersion, acknowledged: goalVersion, agent, message: '', version: null, requests, inventory };
+      const pbm = {
+        goalVersion,
+        acknowledged: goalVersion,
+        agent,
+        message: '',
+        version: null,
+        requests,
+        inventory,
+      };
       return { ...member, facts: member.facts && { ...member.facts, pbm } };
     });
-    const main = { location: '/main', revision: '1', checkedAt: now, problem: null, missing: [], ...this.storage };
-    const backup = { backups: [...this.backups], storages: new Map([['main', main]]), caPem: '', unsupportedHosts: [], waitingTask };
+    const main = {
+      location: '/main',
+      revision: '1',
+      checkedAt: now,
+      problem: null,
+      missing: [],
+      ...this.storage,
+    };
+    const backup = {
+      backups: [...this.backups],
+      storages: new Map([['main', main]]),
+      caPem: '',
+      unsupportedHosts: [],
+      waitingTask,
+    };
     const observed = { ...base, services: null, members, backup, ...this.observed };
     this.state = advance(this.state, desired, observed, now);
     return { observed, desired, state: this.state, now, all: views(this.state, observed) };
@@ -66,17 +121,31 @@ export class BackupFixture {
 
   perform(steps = this.steps()): readonly Step[] {
     for (const step of steps) {
-      this.state = applyOutcome(startStep(this.state, step, 'id', this.now), step, 'id', { kind: 'done', result: {} }, this.now);
+      this.state = applyOutcome(
+        startStep(this.state, step, 'id', this.now),
+        step,
+        'id',
+        { kind: 'done', result: {} },
+        this.now,
+      );
       if (step.kind === 'createBackup') this.add(step.name, 'Waiting', { schedule: step.schedule });
     }
     return steps;
   }
 
   /** Adds or replaces a Backup, a second later. */
-  add(name: string, state: 'Waiting' | 'Succeeded' | 'Failed', spec: Partial<BackupRequest['spec']> = {}, change: Partial<BackupRequest> = {}): void {
+  add(
+    name: string,
+    state: 'Waiting' | 'Succeeded' | 'Failed',
+    spec: Partial<BackupRequest['spec']> = {},
+    change: Partial<BackupRequest> = {},
+  ): void {
     this.now += 1000;
     const time = timeText(this.now);
-    const result = state === 'Waiting' ? {} : { storage: 'main', pbmName: time, startedAt: time, restoreTo: time, finishedAt: time };
+    const result =
+      state === 'Waiting'
+        ? {}
+        : { storage: 'main', pbmName: time, startedAt: time, restoreTo: time, finishedAt: time };
     this.backups = [
       ...this.backups.filter((backup) => backup.name !== name),
       {
@@ -94,7 +163,9 @@ export class BackupFixture {
   }
 
   expired(): readonly string[] {
-    return expiredBackups(this.scene()).map(({ name }) => name).sort();
+    return expiredBackups(this.scene())
+      .map(({ name }) => name)
+      .sort();
   }
 }
 

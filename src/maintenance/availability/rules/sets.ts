@@ -23,14 +23,24 @@ export function checkMember(pass: Pass, n: number): Refusal | null {
   const rest = without(pass, set, n, member);
   if (set.spec.interruption && cannotSpare(set, member)) {
     // The spec accepts the outage; the last copy of several is still not given away.
-    return rest.copies === 0 && set.dataMembers > 1 ? lastCopy(pass, set, n) : null;
+    return rest.copies === 0 && set.dataMembers > 1 ? lastCopy(pass, set, n) : checkBackup(pass, set, n);
   }
   const refusal =
     checkCopies(pass, set, n, rest) ??
     checkVotes(pass, set, n, rest) ??
     checkWrites(pass, set, n, rest) ??
     checkConfig(pass, set, n);
-  return refusal === null ? null : (tooManyOnOneHost(pass, set, n) ?? refusal);
+  return refusal === null ? checkBackup(pass, set, n) : (tooManyOnOneHost(pass, set, n) ?? refusal);
+}
+
+/** PBM chooses the members that it reads from, so any member that is up may be one of them. */
+function checkBackup(pass: Pass, set: ReplicaSet, n: number): Refusal | null {
+  const backup = pass.fleet.told(n)?.backup;
+  if (backup === undefined || pass.fleet.state(n) !== 'up') return null;
+  const message = `backup ${backup} of ${set.spec.key} is running; wait for it, cancel it, or use force`;
+  return refuse('DISALLOW_TEMP', 'BackupRunning', message, [
+    { kind: 'replicaSet', set: set.spec.key, out: [] },
+  ]);
 }
 
 /**

@@ -18,7 +18,7 @@ const DELETE_LIMIT: Millis = 5 * MINUTE;
 
 export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
   kind: 'Backup',
-  pass: (uid) => reconcile(deps, uid),
+  reconcile: (uid) => reconcile(deps, uid),
   drop: () => {},
 });
 
@@ -38,12 +38,14 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
   const neededBy = backupIndex.neededBy(backup);
   if (deleting) {
     const obstacle = neededBy === null ? await deleteFiles(deps, backup, attached) : `${neededBy} needs it`;
-    if (obstacle === null) await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
+    if (obstacle === null)
+      await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
     else await report({ ...status, message: `deletion is pending: ${obstacle}` });
     return obstacle === null ? null : clock.now() + RETRY;
   }
   const expiry = expiryOf({ spec: backupSpecOf(backup), status });
-  if (expiry <= clock.now() && neededBy === null) await store.update(key, { delete: true }, backup.metadata.resourceVersion);
+  if (expiry <= clock.now() && neededBy === null)
+    await store.update(key, { delete: true }, backup.metadata.resourceVersion);
   else await report(detachedStatus(deps, backup));
   return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
 }
@@ -62,7 +64,11 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObjec
 }
 
 /** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
-async function deleteFiles({ storages }: ReconcilerDeps, backup: StoredObject, attached: boolean): Promise<string | null> {
+async function deleteFiles(
+  { storages }: ReconcilerDeps,
+  backup: StoredObject,
+  attached: boolean,
+): Promise<string | null> {
   const { storage: name, prefix, pbmName, source } = backupStatusOf(backup);
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
   const hosts = source?.hosts ?? [];
@@ -71,7 +77,8 @@ async function deleteFiles({ storages }: ReconcilerDeps, backup: StoredObject, a
     succeeded(await storages.run({ kind: 'deleteBackup', storage, backup: pbmName }, hosts, DELETE_LIMIT));
     if (attached) return null;
     const { found } = succeeded(await storages.run({ kind: 'list', storage }, hosts, DELETE_LIMIT));
-    if (found.every(({ backups }) => backups.length === 0)) succeeded(await storages.run({ kind: 'purge', storage }, hosts, DELETE_LIMIT));
+    if (found.every(({ backups }) => backups.length === 0))
+      succeeded(await storages.run({ kind: 'purge', storage }, hosts, DELETE_LIMIT));
     return null;
   } catch (failure) {
     return asBelayError(failure).message;

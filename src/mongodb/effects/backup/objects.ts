@@ -17,10 +17,14 @@ export function databaseKeyOf(object: StoredObject): ObjectKey {
 export function sourceKeyOf({ kind, metadata, spec }: StoredObject): ObjectKey | null {
   if (kind === 'Restore') {
     const { backup, backupNamespace } = spec as Restore['spec'];
-    return backup === undefined ? null : { kind: 'Backup', namespace: backupNamespace ?? metadata.namespace, name: backup };
+    return backup === undefined
+      ? null
+      : { kind: 'Backup', namespace: backupNamespace ?? metadata.namespace, name: backup };
   }
   const { dataSource } = spec as MongoDBSpec;
-  return dataSource === undefined ? null : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
+  return dataSource === undefined
+    ? null
+    : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
 }
 
 type Named = Pick<ObjectKey, 'namespace' | 'name'>;
@@ -28,11 +32,14 @@ const pathOf = ({ namespace, name }: Named): string => `${namespace}/${name}`;
 
 /** A database does not inherit the backups of an earlier one with its name. */
 export const isBackupOf = (backup: StoredObject, { metadata }: StoredObject): boolean =>
-  pathOf(databaseKeyOf(backup)) === pathOf(metadata) && (backupStatusOf(backup).source?.uid ?? metadata.uid) === metadata.uid;
+  pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
+  (backupStatusOf(backup).source?.uid ?? metadata.uid) === metadata.uid;
 
 export function storageNamesOf(database: StoredObject): readonly string[] {
   const { backup } = database.spec as MongoDBSpec;
-  return backup?.enabled === true ? [backup.storage, ...backup.schedules.flatMap(({ storage }) => storage ?? [])] : [];
+  return backup?.enabled === true
+    ? [backup.storage, ...backup.schedules.flatMap(({ storage }) => storage ?? [])]
+    : [];
 }
 
 /** The Restore or MongoDB among `readers` that has yet to prove its restore of a backup. */
@@ -57,7 +64,10 @@ export function dependentOf(
     const target = reader.kind === 'Restore' ? find(databaseKeyOf(reader)) : reader;
     if (target === null || target.metadata.deletionTimestamp !== null) return false;
     if (reader.kind === 'Restore') return !['Succeeded', 'Failed'].includes(stateOf(reader));
-    return (target.status as MongoDBStatus | null)?.phase !== 'Ready' && !restoresOf(target).some((restore) => stateOf(restore) === 'Succeeded');
+    return (
+      (target.status as MongoDBStatus | null)?.phase !== 'Ready' &&
+      !restoresOf(target).some((restore) => stateOf(restore) === 'Succeeded')
+    );
   });
 }
 
@@ -71,7 +81,8 @@ export class BackupIndex {
   constructor(informer: Informer) {
     this.#informer = informer;
     informer.onChange((change) => this.#update(change));
-    for (const kind of ['MongoDB', 'Backup', 'Restore']) for (const after of informer.all(kind)) this.#update({ before: null, after });
+    for (const kind of ['MongoDB', 'Backup', 'Restore'])
+      for (const after of informer.all(kind)) this.#update({ before: null, after });
   }
 
   /** Including those of earlier databases with this name. */
@@ -89,14 +100,18 @@ export class BackupIndex {
   }
 
   neededBy({ metadata }: StoredObject): string | null {
-    const dependent = dependentOf(metadata, this.#group('source', metadata), (key) => this.#informer.get(key));
+    const dependent = dependentOf(metadata, this.#group('source', metadata), (key) =>
+      this.#informer.get(key),
+    );
     return dependent === undefined ? null : describeObject(dependent);
   }
 
   /** Oldest first. */
   #group(relation: string, of: Named): readonly StoredObject[] {
     const order = ({ metadata }: StoredObject): string => `${metadata.creationTimestamp} ${metadata.name}`;
-    return [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])].sort((a, b) => (order(a) < order(b) ? -1 : 1));
+    return [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])].sort((a, b) =>
+      order(a) < order(b) ? -1 : 1,
+    );
   }
 
   #update({ before, after }: ObjectChanged): void {
@@ -106,7 +121,8 @@ export class BackupIndex {
         if (this.#groups.get(key)?.size === 0) this.#groups.delete(key);
       }
     if (after !== null)
-      for (const key of groupsOf(after)) this.#groups.set(key, (this.#groups.get(key) ?? new Map()).set(after.metadata.uid, after));
+      for (const key of groupsOf(after))
+        this.#groups.set(key, (this.#groups.get(key) ?? new Map()).set(after.metadata.uid, after));
   }
 }
 
@@ -120,7 +136,9 @@ function groupsOf(object: StoredObject): readonly string[] {
   if (kind !== 'MongoDB' && kind !== 'Restore') return [];
   const source = sourceKeyOf(object);
   return [
-    ...(kind === 'Restore' ? [`Restore/${pathOf(databaseKeyOf(object))}`] : storageNamesOf(object).map(storage)),
+    ...(kind === 'Restore'
+      ? [`Restore/${pathOf(databaseKeyOf(object))}`]
+      : storageNamesOf(object).map(storage)),
     ...(source === null ? [] : [`source/${pathOf(source)}`]),
   ];
 }

@@ -1,15 +1,23 @@
 /** The backup part of a database's observation. It is read from memory. */
+
+import type { Clock } from '../../../base/clock.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { Subject } from '../../../engine/provider.ts';
-import type { Clock } from '../../../base/clock.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
 import { storageLocation } from '../../plan/backup/pbm.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/backup/types.ts';
 import type { Desired, State } from '../../plan/index.ts';
 import { CANCEL_ANNOTATION } from '../names.ts';
-import { type BackupIndex, backupSpecOf, backupStatusOf, isBackupOf, sourceKeyOf, storageNamesOf } from './objects.ts';
+import {
+  type BackupIndex,
+  backupSpecOf,
+  backupStatusOf,
+  isBackupOf,
+  sourceKeyOf,
+  storageNamesOf,
+} from './objects.ts';
 import { folderOf, type Storages, storageSpecOf, storageStatusOf } from './storages.ts';
 
 export interface BackupDeps {
@@ -46,12 +54,18 @@ export async function observeBackups(
     .backupsNaming(desired)
     .filter((backup) => isBackupOf(backup, object) && backupStatusOf(backup).state !== 'Deleting')
     .map((backup) => requestOf(backup, backupIndex));
-  const names = new Set([...storageNamesOf(object), ...backups.flatMap(({ spec, status }) => status.storage ?? spec.storage ?? [])]);
+  const names = new Set([
+    ...storageNamesOf(object),
+    ...backups.flatMap(({ spec, status }) => status.storage ?? spec.storage ?? []),
+  ]);
   const own = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
   const borrowed = [object, ...restoreObjects].flatMap((reader) => sourceStorageOf(informer, reader) ?? []);
-  const cas = [...own, ...borrowed].map(storageSpecOf).flatMap((spec) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
+  const cas = [...own, ...borrowed]
+    .map(storageSpecOf)
+    .flatMap((spec) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
   const storages = new Map<string, ObservedStorage>();
-  for (const storage of own) storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
+  for (const storage of own)
+    storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
   return {
     restoreObjects,
@@ -60,7 +74,8 @@ export async function observeBackups(
       storages,
       caPem: [...new Set(cas)].sort().join('\n'),
       unsupportedHosts: hosts.filter((host) => host.backups !== 'supported').map(({ name }) => name),
-      waitingTask: deps.gate?.waitingForBackup?.(state.replicaSets.map(({ name }) => `${namespace}/${name}`)) ?? null,
+      waitingTask:
+        deps.gate?.waitingForBackup?.(state.replicaSets.map(({ name }) => `${namespace}/${name}`)) ?? null,
     },
   };
 }
@@ -68,7 +83,14 @@ export async function observeBackups(
 function sourceStorageOf(informer: Informer, reader: StoredObject): StoredObject | null {
   const key = sourceKeyOf(reader);
   const backup = key && informer.get(key);
-  return backup && informer.get({ kind: 'BackupStorage', namespace: backup.metadata.namespace, name: backupStatusOf(backup).storage ?? '' });
+  return (
+    backup &&
+    informer.get({
+      kind: 'BackupStorage',
+      namespace: backup.metadata.namespace,
+      name: backupStatusOf(backup).storage ?? '',
+    })
+  );
 }
 
 function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
@@ -85,13 +107,20 @@ function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
   };
 }
 
-async function observeStorage({ storages }: BackupDeps, storage: StoredObject, prefix: string): Promise<ObservedStorage> {
+async function observeStorage(
+  { storages }: BackupDeps,
+  storage: StoredObject,
+  prefix: string,
+): Promise<ObservedStorage> {
   const { observedGeneration, lastChecked, conditions = [], missing = [] } = storageStatusOf(storage);
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
     location: storageLocation(folderOf(storageSpecOf(storage), prefix)),
     revision: await storages.revision(storage),
-    checkedAt: observedGeneration === storage.metadata.generation && lastChecked !== undefined ? Date.parse(lastChecked) : null,
+    checkedAt:
+      observedGeneration === storage.metadata.generation && lastChecked !== undefined
+        ? Date.parse(lastChecked)
+        : null,
     problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
     missing,
   };

@@ -1,7 +1,7 @@
 /** Adds the BackupStorage and Backup reconcilers, and routes changes to the objects they affect. */
 import { equalValues } from '../../../base/equal.ts';
 import type { Engine } from '../../../engine/engine.ts';
-import { askedForMore, type ObjectChanged } from '../../../engine/informer.ts';
+import { needsReconcile, type ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { isUnfinished } from '../../plan/backup/catalog.ts';
 import { detachedBackups } from './detachedBackups.ts';
@@ -21,12 +21,16 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   const wake = (object: StoredObject | null): void => {
     if (object !== null) engine.wake(object.kind, object.metadata.uid);
   };
-  const recheck = (matches: (storage: StoredObject) => boolean): void => [...storages.values()].filter(matches).forEach(wake);
+  const recheck = (matches: (storage: StoredObject) => boolean): void =>
+    [...storages.values()].filter(matches).forEach(wake);
 
   function storageChanged({ before, after }: ObjectChanged, storage: StoredObject): void {
     if (after === null) storages.delete(storage.metadata.uid);
     else storages.set(storage.metadata.uid, after);
-    const same = equalValues(before && storageStatusOf(before).missing, after && storageStatusOf(after).missing);
+    const same = equalValues(
+      before && storageStatusOf(before).missing,
+      after && storageStatusOf(after).missing,
+    );
     for (const user of backupIndex.usersOf(storage.metadata)) {
       if (user.kind === 'Backup') wake(informer.get(databaseKeyOf(user)));
       if (user.kind === 'MongoDB' || !same) wake(user);
@@ -36,9 +40,16 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   function backupChanged(change: ObjectChanged, backup: StoredObject): void {
     const { namespace } = backup.metadata;
     const status = backupStatusOf(backup);
-    if (askedForMore(change)) wake(informer.get(databaseKeyOf(backup)));
-    if (change.before === null) recheck((storage) => storage.metadata.namespace === namespace && storageStatusOf(storage).phase !== 'Ready');
-    if (isUnfinished(status) || (change.before !== null && backupStatusOf(change.before).state === status.state)) return;
+    if (needsReconcile(change)) wake(informer.get(databaseKeyOf(backup)));
+    if (change.before === null)
+      recheck(
+        (storage) => storage.metadata.namespace === namespace && storageStatusOf(storage).phase !== 'Ready',
+      );
+    if (
+      isUnfinished(status) ||
+      (change.before !== null && backupStatusOf(change.before).state === status.state)
+    )
+      return;
     wake(backup);
     wake(informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' }));
   }
@@ -49,11 +60,13 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     const object = change.after ?? change.before;
     if (object?.kind === 'BackupStorage') storageChanged(change, object);
     if (object?.kind === 'Backup') backupChanged(change, object);
-    if (object?.kind === 'Restore' && askedForMore(change)) wake(informer.get(databaseKeyOf(object)));
-    if (object?.kind === 'MongoDB' && change.after === null) backupIndex.backupsNaming(object.metadata).forEach(wake);
+    if (object?.kind === 'Restore' && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
+    if (object?.kind === 'MongoDB' && change.after === null)
+      backupIndex.backupsNaming(object.metadata).forEach(wake);
   });
   return {
-    secretChanged: (name) => recheck((storage) => keySecretsOf(storage).some((secret) => secret.startsWith(name))),
+    secretChanged: (name) =>
+      recheck((storage) => keySecretsOf(storage).some((secret) => secret.startsWith(name))),
     hostChanged: () => recheck((storage) => storageStatusOf(storage).phase === 'Pending'),
   };
 }

@@ -1,10 +1,11 @@
-import { asBelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { ObjectChange } from '../../../engine/store.ts';
 import type { PbmGoal, PbmJob } from '../../plan/backup/pbm.ts';
 import { backupState } from '../../plan/backup/state.ts';
 import type { BackupStep, PbmTask } from '../../plan/backup/types.ts';
 import type { StepOf } from '../../plan/index.ts';
+import { leavesMongodToPbm, recoveryLogin } from '../../plan/restore/state.ts';
 import type { Effect } from '../effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command } from '../steps/commands.ts';
@@ -13,8 +14,10 @@ import { backupStatusOf, isBackupOf } from './objects.ts';
 import { succeeded } from './storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
-  pbmGoal: async (work, step) => command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
-  pbmJob: async (work, { via, requestId, task }) => command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
+  pbmGoal: async (work, step) =>
+    command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
+  pbmJob: async (work, { via, requestId, task }) =>
+    command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
   createBackup,
   expireBackup: async (work, step) => {
@@ -24,16 +27,27 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   purgeBackups,
 };
 
-async function goalOf({ state, credentials }: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
+async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
+  const { state, credentials } = work;
   const { rotation, caPem } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
   return {
     version,
     run,
-    login: await credentials.login(state.uid, 'backup'),
+    login: await loginOf(work),
+    ...(leavesMongodToPbm(state) ? { physicalRestore: true } : {}),
     ...(nextLogin === null ? {} : { nextLogin }),
     ...(caPem === '' ? {} : { storageCaPem: caPem }),
   };
+}
+
+async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGoal['login']> {
+  const recovery = recoveryLogin(state);
+  if (recovery === null) return credentials.login(state.uid, 'backup');
+  const password = await userSecrets.password(recovery.secret);
+  if (password === null)
+    throw new BelayError('SecretMissing', `the password of ${recovery.user} is gone`, { retry: 'later' });
+  return { user: recovery.user, db: 'admin', password };
 }
 
 async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise<PbmJob> {
@@ -43,19 +57,33 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
       return { kind: 'configure', storage, pitr: task.config.pitr, resync: task.resync };
     }
     case 'addProfile':
-      return { kind: 'addProfile', name: task.name, storage: await storages.resolve(desired.namespace, task.name, state.backupPrefix) };
+      return {
+        kind: 'addProfile',
+        name: task.name,
+        storage: await storages.resolve(desired.namespace, task.name, state.backupPrefix),
+      };
     case 'backup':
-      return { kind: 'backup', type: task.type, compression: task.compression, ...(task.profile ? { profile: task.storage } : {}) };
+      return {
+        kind: 'backup',
+        type: task.type,
+        compression: task.compression,
+        ...(task.profile ? { profile: task.storage } : {}),
+      };
     default:
       return task;
   }
 }
 
-async function createBackup({ store, informer, desired }: Work, { name, schedule, storage, type }: StepOf<'createBackup'>): Promise<Effect> {
+async function createBackup(
+  { store, informer, desired }: Work,
+  { name, schedule, storage, type }: StepOf<'createBackup'>,
+): Promise<Effect> {
   const key = { kind: 'Backup', namespace: desired.namespace, name };
   const spec = { mongodbResourceRef: { name: desired.name }, schedule, storage, type };
   const labels = { [OPERATION_TARGET_LABEL]: desired.name };
-  informer.learn((await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })));
+  informer.upsert(
+    (await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })),
+  );
   return done({});
 }
 
@@ -67,8 +95,8 @@ async function changeBackup(
   const backup = await store.get({ kind: 'Backup', namespace: desired.namespace, name });
   if (backup?.metadata.uid !== uid) return;
   const changed = await store.update(keyOf(backup), change, backup.metadata.resourceVersion);
-  if (changed === null) informer.forget(backup);
-  else informer.learn(changed);
+  if (changed === null) informer.evict(backup);
+  else informer.upsert(changed);
 }
 
 /** Addresses the database's own folder directly. PBM's config may still point at the folder of a clone's source. */

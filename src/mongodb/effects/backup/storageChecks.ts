@@ -36,7 +36,7 @@ export class StorageChecks implements Reconciler {
     for (const uid of this.#listings.keys()) if (belongs(uid)) this.#listings.delete(uid);
   }
 
-  async pass(uid: string): Promise<Millis | null> {
+  async reconcile(uid: string): Promise<Millis | null> {
     const { informer, store, clock, backupIndex, storages, fenceOf } = this.#deps;
     const object = informer.byUid(uid);
     const fence = fenceOf(uid);
@@ -47,11 +47,26 @@ export class StorageChecks implements Reconciler {
     const { namespace, name, generation } = object.metadata;
     const now = clock.now();
     const users = backupIndex.usersOf(object.metadata);
-    const backups = users.filter((user) => user.kind === 'Backup' && user.metadata.deletionTimestamp === null && wasCompleted(backupStatusOf(user)));
+    const backups = users.filter(
+      (user) =>
+        user.kind === 'Backup' &&
+        user.metadata.deletionTimestamp === null &&
+        wasCompleted(backupStatusOf(user)),
+    );
     let { missing = [] } = storageStatusOf(object);
-    let ready = { type: 'Ready', status: 'True', reason: 'Accessible', message: 'a test file was written, read and deleted' };
+    let ready = {
+      type: 'Ready',
+      status: 'True',
+      reason: 'Accessible',
+      message: 'a test file was written, read and deleted',
+    };
     try {
-      succeeded(await storages.run({ kind: 'check', storage: await storages.resolve(namespace, name, '') }, hostsOf(users)));
+      succeeded(
+        await storages.run(
+          { kind: 'check', storage: await storages.resolve(namespace, name, '') },
+          hostsOf(users),
+        ),
+      );
       missing = await this.#findMissing(object, backups, now);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
@@ -69,19 +84,32 @@ export class StorageChecks implements Reconciler {
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       missing,
     };
-    await store.commit({ fence, status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }] });
+    await store.commit({
+      fence,
+      status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
+    });
     return clock.now() + (ready.status === 'True' ? CHECK_INTERVAL : RETRY_INTERVAL);
   }
 
-  async #findMissing({ metadata }: StoredObject, backups: readonly StoredObject[], now: Millis): Promise<readonly string[]> {
+  async #findMissing(
+    { metadata }: StoredObject,
+    backups: readonly StoredObject[],
+    now: Millis,
+  ): Promise<readonly string[]> {
     const { storages } = this.#deps;
     const listings = new Map<string, Listing>();
     for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
-      const inputs = JSON.stringify([metadata.generation, metadata.annotations, expected.map((backup) => backup.metadata.uid)]);
+      const inputs = JSON.stringify([
+        metadata.generation,
+        metadata.annotations,
+        expected.map((backup) => backup.metadata.uid),
+      ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
         const storage = await storages.resolve(metadata.namespace, metadata.name, folder);
-        const { found } = succeeded(await storages.run({ kind: 'list', storage }, hostsOf(expected), LIST_LIMIT));
+        const { found } = succeeded(
+          await storages.run({ kind: 'list', storage }, hostsOf(expected), LIST_LIMIT),
+        );
         const present = new Set(found.find(({ prefix }) => prefix === '')?.backups.map(({ name }) => name));
         const gone = expected.filter((backup) => !present.has(backupStatusOf(backup).pbmName ?? ''));
         listing = { inputs, at: now, missing: gone.map((backup) => backup.metadata.uid) };
@@ -97,7 +125,9 @@ function hostsOf(users: readonly StoredObject[]): readonly string[] {
   const hosts = users.flatMap((user) =>
     user.kind === 'Backup'
       ? (backupStatusOf(user).source?.hosts ?? [])
-      : ((user.status as MongoDBStatus | null)?.members ?? []).flatMap(({ role, hostName }) => (role === 'router' ? [] : (hostName ?? []))),
+      : ((user.status as MongoDBStatus | null)?.members ?? []).flatMap(({ role, hostName }) =>
+          role === 'router' ? [] : (hostName ?? []),
+        ),
   );
   return [...new Set(hosts)];
 }

@@ -14,12 +14,21 @@ import type { UserSecrets } from '../userObjects.ts';
 const STORAGE_LIMIT: Millis = 25 * SECOND;
 
 export const storageSpecOf = ({ spec }: StoredObject): BackupStorage['spec'] => spec as BackupStorage['spec'];
-export const storageStatusOf = ({ status }: StoredObject): Partial<NonNullable<BackupStorage['status']>> => status ?? {};
+export const storageStatusOf = ({ status }: StoredObject): Partial<NonNullable<BackupStorage['status']>> =>
+  status ?? {};
 
 /** A folder of the storage, without credentials. */
 export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
   if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
-  const { bucket, region, endpointUrl, forcePathStyle, insecureSkipTLSVerify, caBundle, serverSideEncryption: sse } = spec;
+  const {
+    bucket,
+    region,
+    endpointUrl,
+    forcePathStyle,
+    insecureSkipTLSVerify,
+    caBundle,
+    serverSideEncryption: sse,
+  } = spec;
   return {
     type: 's3',
     bucket,
@@ -29,7 +38,12 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
     insecureSkipTLSVerify,
     ...(endpointUrl === undefined ? {} : { endpointUrl }),
     ...(caBundle === undefined ? {} : { caPem: caBundle }),
-    ...(sse && { serverSideEncryption: { algorithm: sse.algorithm, ...(sse.kmsKeyId === undefined ? {} : { kmsKeyId: sse.kmsKeyId }) } }),
+    ...(sse && {
+      serverSideEncryption: {
+        algorithm: sse.algorithm,
+        ...(sse.kmsKeyId === undefined ? {} : { kmsKeyId: sse.kmsKeyId }),
+      },
+    }),
   };
 }
 
@@ -37,7 +51,11 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
 export function keySecretsOf(storage: StoredObject): readonly string[] {
   const spec = storageSpecOf(storage);
   const keys = spec.type === 'S3' ? spec.credentialsSecretRef : undefined;
-  return keys === undefined ? [] : [keys.accessKeyIdKey, keys.secretAccessKeyKey].map((key) => namedSecret(storage.metadata.namespace, keys.name, key));
+  return keys === undefined
+    ? []
+    : [keys.accessKeyIdKey, keys.secretAccessKeyKey].map((key) =>
+        namedSecret(storage.metadata.namespace, keys.name, key),
+      );
 }
 
 export class Storages {
@@ -54,17 +72,28 @@ export class Storages {
   /** A folder of the named storage, with credentials. Throws StorageNotFound or SecretMissing. */
   async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
     const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
-    if (object === null) throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, { retry: 'later' });
+    if (object === null)
+      throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {
+        retry: 'later',
+      });
     const storage = folderOf(storageSpecOf(object), folder);
-    const [accessKeyId, secretAccessKey] = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
-    return storage.type === 's3' && accessKeyId && secretAccessKey ? { ...storage, credentials: { accessKeyId, secretAccessKey } } : storage;
+    const [accessKeyId, secretAccessKey] = await Promise.all(
+      keySecretsOf(object).map((secret) => this.#key(secret)),
+    );
+    return storage.type === 's3' && accessKeyId && secretAccessKey
+      ? { ...storage, credentials: { accessKeyId, secretAccessKey } }
+      : storage;
   }
 
   async #key(secret: string): Promise<Secret<string>> {
     const value = await this.#secrets.password(secret);
     if (value !== null) return value;
     const [, namespace, name, key] = secret.split('/');
-    throw new BelayError('SecretMissing', `Secret ${namespace}/${name} with key ${key} does not exist; apply it`, { retry: 'later' });
+    throw new BelayError(
+      'SecretMissing',
+      `Secret ${namespace}/${name} with key ${key} does not exist; apply it`,
+      { retry: 'later' },
+    );
   }
 
   /** Changes with the spec and the keys, and reveals neither. */
@@ -74,7 +103,11 @@ export class Storages {
   }
 
   /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are gone. */
-  async run(command: StorageCommand, preferred: readonly string[], timeoutMillis: Millis = STORAGE_LIMIT): Promise<StorageResult> {
+  async run(
+    command: StorageCommand,
+    preferred: readonly string[],
+    timeoutMillis: Millis = STORAGE_LIMIT,
+  ): Promise<StorageResult> {
     const usable = this.#agents
       .hosts()
       .filter(({ connected, facts }) => connected && facts.backups === 'supported')
@@ -83,12 +116,16 @@ export class Storages {
       usable.find((name) => preferred.includes(name)) ??
       (command.storage.type === 'filesystem' && (await this.#anyExists(preferred)) ? undefined : usable[0]);
     if (host === undefined || this.#agents.storage === undefined)
-      throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', { retry: 'later' });
+      throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', {
+        retry: 'later',
+      });
     return this.#agents.storage(host, command, { timeoutMillis });
   }
 
   async #anyExists(hosts: readonly string[]): Promise<boolean> {
-    const objects = await Promise.all(hosts.map((name) => this.#store.get({ kind: 'Host', namespace: 'default', name })));
+    const objects = await Promise.all(
+      hosts.map((name) => this.#store.get({ kind: 'Host', namespace: 'default', name })),
+    );
     return objects.some((object) => object !== null);
   }
 }

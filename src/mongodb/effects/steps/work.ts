@@ -17,6 +17,8 @@ import {
   stateOf,
   views,
 } from '../../plan/index.ts';
+import type { BackupIndex } from '../backup/objects.ts';
+import type { Storages } from '../backup/storages.ts';
 import type { Credentials } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { Reading } from '../observe.ts';
@@ -30,6 +32,8 @@ export interface EffectDeps {
   readonly clock: Clock;
   readonly credentials: Credentials;
   readonly userSecrets: UserSecrets;
+  readonly backupIndex: BackupIndex;
+  readonly storages: Storages;
   /** Identity of this installation: part of every owner marker. */
   readonly installation: string;
 }

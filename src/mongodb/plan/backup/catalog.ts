@@ -13,7 +13,8 @@ export const isUnfinished = ({ state }: Partial<BackupStatus>): boolean =>
   state === undefined || state === 'Waiting' || state === 'Running';
 
 /** It succeeded, whether or not its files still exist. */
-export const wasCompleted = ({ state }: Partial<BackupStatus>): boolean => state === 'Succeeded' || state === 'Missing';
+export const wasCompleted = ({ state }: Partial<BackupStatus>): boolean =>
+  state === 'Succeeded' || state === 'Missing';
 
 export const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
 export const timeText = (time: Millis): string => new Date(time).toISOString();
@@ -39,7 +40,8 @@ export function backupsOf(scene: Scene): readonly BackupRequest[] {
   const backups =
     cache.get(scene) ??
     (scene.observed.backup?.backups ?? []).map((backup) => {
-      const status = backupState(scene.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
+      const status =
+        backupState(scene.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
       const missing = storageOf(scene, status.storage)?.missing.includes(backup.uid) === true;
       return { ...backup, status: withPresence(status, missing) };
     });
@@ -70,8 +72,10 @@ export function restorableUntil(scene: Scene, { status }: BackupRequest): Millis
   if (status.state !== 'Succeeded') return null;
   const inventory = inventoryOf(scene);
   const { applied, job } = backupState(scene.state);
-  const current = applied !== null && applied.config.storage === status.storage && job?.task.kind !== 'configure';
-  if (inventory === null || !current) return status.restorableUntil === undefined ? null : timeOf(status.restorableUntil);
+  const current =
+    applied !== null && applied.config.storage === status.storage && job?.task.kind !== 'configure';
+  if (inventory === null || !current)
+    return status.restorableUntil === undefined ? null : timeOf(status.restorableUntil);
   const from = timeOf(status.restoreTo);
   return inventory.pitr.ranges.find(({ start, end }) => start <= from && from < end)?.end ?? null;
 }

@@ -6,16 +6,20 @@ import { retryOf } from '../state.ts';
 import { backupsOf, hasBase, storageOf } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
-import type { Obstacle, PbmConfig, PbmTask } from './types.ts';
+import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from './types.ts';
 
 /** The least time between two repairs of an unchanged config. */
 const REPAIR_INTERVAL = MINUTE;
 
 export function storageObstacle(scene: Scene, name: string): Obstacle | null {
   const storage = storageOf(scene, name);
-  if (storage === undefined) return { reason: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
-  if (storage.checkedAt === null) return { reason: 'Starting', message: `BackupStorage ${name} is being checked` };
-  return storage.problem && { ...storage.problem, message: `BackupStorage ${name}: ${storage.problem.message}` };
+  if (storage === undefined)
+    return { reason: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
+  if (storage.checkedAt === null)
+    return { reason: 'Starting', message: `BackupStorage ${name} is being checked` };
+  return (
+    storage.problem && { ...storage.problem, message: `BackupStorage ${name}: ${storage.problem.message}` }
+  );
 }
 
 /** The job that corrects PBM's main config; null if it is right. */
@@ -28,12 +32,17 @@ export function configTask(scene: Scene): PbmTask | null {
   const config: PbmConfig = {
     storage: policy.storage,
     revision: storage.revision,
-    pitr: { enabled: policy.pitr && hasBase(scene), oplogSpanMin: policy.oplogSpan / MINUTE, compression: policy.compression },
+    pitr: {
+      enabled: policy.pitr && hasBase(scene),
+      oplogSpanMin: policy.oplogSpan / MINUTE,
+      compression: policy.compression,
+    },
   };
   const { applied } = backupState(scene.state);
   const emptied = wasEmptied(scene, policy.storage);
   // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
-  const resync = applied?.config.revision !== config.revision || inventory.storage !== storage.location || emptied;
+  const resync =
+    applied?.config.revision !== config.revision || inventory.storage !== storage.location || emptied;
   const drifted = resync || inventory.pitr.enabled !== config.pitr.enabled;
   return drifted || !equalValues(applied?.config, config) ? { kind: 'configure', config, resync } : null;
 }
@@ -42,7 +51,10 @@ function wasEmptied(scene: Scene, storage: string): boolean {
   const inventory = inventoryOf(scene);
   const since = backupState(scene.state).applied?.at ?? 0;
   // pbm-agents keep reporting the error for a while after a resync.
-  if (scene.now - since > REPAIR_INTERVAL && inventory?.nodes.some(({ error }) => error?.includes('not initialized')))
+  if (
+    scene.now - since > REPAIR_INTERVAL &&
+    inventory?.nodes.some(({ error }) => error?.includes('not initialized'))
+  )
     return true;
   if ((storageOf(scene, storage)?.checkedAt ?? 0) < since) return false;
   return backupsOf(scene).some(
@@ -56,13 +68,19 @@ function wasEmptied(scene: Scene, storage: string): boolean {
 /** The same config was applied a moment ago, and PBM does not show it. */
 export function isRepeatedRepair({ state, now }: Scene, task: PbmTask): boolean {
   const { applied } = backupState(state);
-  return task.kind === 'configure' && applied !== null && equalValues(applied.config, task.config) && Math.abs(now - applied.at) < REPAIR_INTERVAL;
+  return (
+    task.kind === 'configure' &&
+    applied !== null &&
+    equalValues(applied.config, task.config) &&
+    Math.abs(now - applied.at) < REPAIR_INTERVAL
+  );
 }
 
 export function profileTask(scene: Scene, name: string): PbmTask | null {
   const revision = storageOf(scene, name)?.revision;
   if (revision === undefined || name === scene.desired.backup?.storage) return null;
-  const current = backupState(scene.state).profiles[name] === revision && inventoryOf(scene)?.profiles.includes(name);
+  const current =
+    backupState(scene.state).profiles[name] === revision && inventoryOf(scene)?.profiles.includes(name);
   return current ? null : { kind: 'addProfile', name, revision };
 }
 
@@ -73,7 +91,8 @@ export function failureOf({ state }: Scene, task: PbmTask): string | undefined {
 
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
 export function configObstacle(scene: Scene, name: string): Obstacle | null {
-  const obstacle = storageObstacle(scene, name) ?? storageObstacle(scene, scene.desired.backup?.storage ?? name);
+  const obstacle =
+    storageObstacle(scene, name) ?? storageObstacle(scene, scene.desired.backup?.storage ?? name);
   const task = configTask(scene) ?? profileTask(scene, name);
   if (obstacle !== null || task === null) return obstacle;
   const failure = failureOf(scene, task);
@@ -81,3 +100,12 @@ export function configObstacle(scene: Scene, name: string): Obstacle | null {
     ? { reason: 'Starting', message: 'PBM is being configured' }
     : { reason: 'ConfigurationFailed', message: `PBM could not be configured: ${failure}` };
 }
+
+/** PBM is not given work while a storage fails its check. A full one must still be freed, so the files are deleted directly. */
+export const bypassesPbm = (scene: Scene, { deleting, neededBy, status }: BackupRequest): boolean =>
+  deleting &&
+  neededBy === null &&
+  status.finishedAt !== undefined &&
+  [status.storage, scene.desired.backup?.storage].some(
+    (name) => storageOf(scene, name)?.problem?.reason === 'StorageUnavailable',
+  );

@@ -2,7 +2,7 @@
 import { hash } from '../../../base/rng.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type Scene, verdict } from '../planner.ts';
-import { recoveryLogin, restoreOwnsPbm } from '../restore/state.ts';
+import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm } from '../restore/state.ts';
 import { stable } from '../snapshotInputs.ts';
 import { pendingOf } from '../state.ts';
 import type { PbmInventory } from './pbm.ts';
@@ -17,18 +17,22 @@ const shouldRun = ({ desired, state }: Scene): boolean =>
 function goalHash(scene: Scene): number {
   if (!shouldRun(scene)) return 0;
   const { rotation, caPem } = backupState(scene.state);
-  return hash(stable([rotation, caPem, recoveryLogin(scene.state)]));
+  return hash(stable([rotation, caPem, recoveryLogin(scene.state), leavesMongodToPbm(scene.state)]));
 }
 
 /** pbm-agent needs the system users, and on a shard the address of the config servers. */
 function pbmMembers(scene: Scene): readonly MemberView[] {
   const { state, observed } = scene;
-  const sets = state.replicaSets.filter((set) => set.stage === 'ready' && (set.role !== 'shardServer' || set.registered));
+  const sets = state.replicaSets.filter(
+    (set) => set.stage === 'ready' && (set.role !== 'shardServer' || set.registered),
+  );
   return scene.all.filter(({ member, facts }) => {
     if (facts === null || observed.backup?.unsupportedHosts.includes(member.host ?? '')) return false;
     if (pendingOf(state, member.name)?.action === 'deleteRuntime') return false;
     if (facts.pbm !== undefined) return true;
-    return shouldRun(scene) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet);
+    return (
+      shouldRun(scene) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet)
+    );
   });
 }
 
@@ -38,7 +42,10 @@ export function goalSteps(scene: Scene): readonly GoalStep[] {
   return pbmMembers(scene).flatMap(({ member, facts }): GoalStep[] => {
     const sent = backupState(scene.state).goals[member.name];
     const onDisk = facts?.pbm?.goalVersion ?? 0;
-    const version = sent?.hash === wanted && onDisk <= sent.version ? sent.version : Math.max(sent?.version ?? 0, onDisk) + 1;
+    const version =
+      sent?.hash === wanted && onDisk <= sent.version
+        ? sent.version
+        : Math.max(sent?.version ?? 0, onDisk) + 1;
     if (version === onDisk) return [];
     return [{ kind: 'pbmGoal', member: member.name, version, hash: wanted, run: shouldRun(scene) }];
   });
@@ -69,7 +76,8 @@ export const pbmGoalsAcknowledged = (scene: Scene): boolean =>
 export const pbmLeader = ({ all }: Scene): MemberView | null =>
   primaryOf(all.filter(({ member }) => member.role === 'replicaSet' || member.role === 'configServer'));
 
-export const inventoryOf = (scene: Scene): PbmInventory | null => pbmLeader(scene)?.facts?.pbm?.inventory ?? null;
+export const inventoryOf = (scene: Scene): PbmInventory | null =>
+  pbmLeader(scene)?.facts?.pbm?.inventory ?? null;
 
 /** Why PBM cannot run a job. A secondary without pbm-agent is no obstacle. */
 export function agentObstacle(scene: Scene): Obstacle | null {

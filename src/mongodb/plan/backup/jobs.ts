@@ -16,9 +16,14 @@ type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup'>;
 
 /** From the member that runs the job or, if that is unreachable, from the primary's list of backups. */
 export function reportOf(scene: Scene, job: RunningJob): JobReport | undefined {
-  const own = scene.all.find(({ member }) => member.name === job.via)?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+  const own = scene.all
+    .find(({ member }) => member.name === job.via)
+    ?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
   const backup = inventoryOf(scene)?.backups.find(({ name }) => name === job.pbmName);
-  return own ?? (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup });
+  return (
+    own ??
+    (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup })
+  );
 }
 
 export function followJob(scene: Scene): State {
@@ -32,7 +37,8 @@ export function followJob(scene: Scene): State {
     silentSince: report === undefined ? (known.silentSince ?? now) : null,
   };
   if (report !== undefined && report.state !== 'running') return endJob(state, job, report, now);
-  if (desired.deleting !== null) return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
+  if (desired.deleting !== null)
+    return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
   if (now - (job.silentSince ?? now) < SILENCE_LIMIT) return withBackup(state, { job });
   const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
   return endJob(state, job, { state: 'failed', message }, now);
@@ -50,9 +56,13 @@ function endJob(before: State, job: RunningJob, report: JobReport, now: Millis):
   const state = withoutRetry(idle, FAILED_JOB, taskTarget(task));
   switch (task.kind) {
     case 'configure':
-      return withBackup(withUsedStorage(state, task.config.storage), { applied: { config: task.config, at: now } });
+      return withBackup(withUsedStorage(state, task.config.storage), {
+        applied: { config: task.config, at: now },
+      });
     case 'addProfile':
-      return withBackup(withUsedStorage(state, task.name), { profiles: { ...backupState(state).profiles, [task.name]: task.revision } });
+      return withBackup(withUsedStorage(state, task.name), {
+        profiles: { ...backupState(state).profiles, [task.name]: task.revision },
+      });
     case 'deletePitr':
       return withBackup(state, { oplogPrunedTo: task.olderThan });
     default:
@@ -68,7 +78,9 @@ export const startedStatus = (job: RunningJob, task: BackupTask): Partial<Backup
 });
 
 export const withResult = (state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State =>
-  withBackup(state, { ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }] });
+  withBackup(state, {
+    ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }],
+  });
 
 function endBackup(before: State, job: RunningJob, task: BackupTask, report: JobReport, now: Millis): State {
   const status = { ...startedStatus(job, task), ...resultOf(report) };

@@ -24,8 +24,16 @@ export function withBackupSteps(scene: Scene, others: Plan): Plan {
   const plan = running === null ? others : holdForBackup(scene, others, running);
   const { job, schedules } = backupState(state);
   const pending = job !== null || state.retries.length > 0 || unfinishedBackups(scene).length > 0;
-  const times = [plan.retryAt ?? 0, pending ? soon(scene) : now + REQUEUE_CONVERGED, ...schedules.map(({ next }) => next)];
-  const timed = { ...plan, backup: { steps, busy }, retryAt: Math.min(...times.filter((time) => time > now)) };
+  const times = [
+    plan.retryAt ?? 0,
+    pending ? soon(scene) : now + REQUEUE_CONVERGED,
+    ...schedules.map(({ next }) => next),
+  ];
+  const timed = {
+    ...plan,
+    backup: { steps, busy },
+    retryAt: Math.min(...times.filter((time) => time > now)),
+  };
   if (steps.length === 0) return timed;
   const act = plan.act ?? { kind: 'act', because: 'Backup', detail: 'backups', steps: [] };
   return { ...timed, act: { ...act, steps: [...act.steps, ...steps] }, converged: false };
@@ -36,7 +44,8 @@ export function withoutBackupSteps(plan: Plan): Plan {
   const own: readonly Step[] = plan.backup?.steps ?? [];
   if (plan.act === null || own.length === 0) return plan;
   const steps = plan.act.steps.filter((step) => !own.includes(step));
-  if (steps.length === 0) return { ...plan, act: null, converged: plan.waits.length + plan.blocks.length === 0 };
+  if (steps.length === 0)
+    return { ...plan, act: null, converged: plan.waits.length + plan.blocks.length === 0 };
   return { ...plan, act: { ...plan.act, steps } };
 }
 
@@ -68,7 +77,8 @@ function jobSteps(scene: Scene, job: RunningJob): readonly BackupStep[] {
   if (!scene.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
   if (task.kind === 'backup') {
     const backup = backupsOf(scene).find(({ uid }) => uid === task.uid);
-    if (backup === undefined || backup.cancelRequested || backup.deleting) return [{ kind: 'cancelBackup', via, requestId }];
+    if (backup === undefined || backup.cancelRequested || backup.deleting)
+      return [{ kind: 'cancelBackup', via, requestId }];
   }
   const lost = reportOf(scene, job) === undefined && Math.abs(scene.now - job.startedAt) >= RESEND_AFTER;
   return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
@@ -83,7 +93,9 @@ function nextJob(scene: Scene, busy: string | null): readonly BackupStep[] {
   if (via === undefined || (databaseObstacle(scene) ?? storageObstacle(scene, main)) !== null) return [];
   const task = candidateTasks(scene, busy)
     .filter((candidate) => candidate !== null)
-    .find((candidate) => ['pbmJob', FAILED_JOB].every((action) => backingOff(scene, action, taskTarget(candidate)) === null));
+    .find((candidate) =>
+      ['pbmJob', FAILED_JOB].every((action) => backingOff(scene, action, taskTarget(candidate)) === null),
+    );
   if (task === undefined) return [];
   const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : scene.now}`;
   return [{ kind: 'pbmJob', via, requestId, task, resend: false }];
@@ -101,14 +113,18 @@ function candidateTasks(scene: Scene, busy: string | null): readonly (PbmTask | 
     on(backup, queueReason(scene, backup, busy) === null ? backupTask(scene, backup) : null),
   );
   const cleanup = [
-    ...backupsOf(scene).filter(isDeletable).map((backup) => {
-      const task = deletionTask(scene, backup);
-      return task && on(backup, task);
-    }),
+    ...backupsOf(scene)
+      .filter(isDeletable)
+      .map((backup) => {
+        const task = deletionTask(scene, backup);
+        return task && on(backup, task);
+      }),
     oplogPruning(scene),
   ];
   // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
-  return scene.state.retries.some(({ action }) => action === FAILED_JOB) ? [...backups, ...cleanup] : [...cleanup, ...backups];
+  return scene.state.retries.some(({ action }) => action === FAILED_JOB)
+    ? [...backups, ...cleanup]
+    : [...cleanup, ...backups];
 }
 
 const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>
@@ -126,8 +142,13 @@ function backupTask(scene: Scene, backup: BackupRequest): BackupTask {
   const replicaSets = state.replicaSets
     .filter(({ role, registered }) => role !== 'shardServer' || registered)
     .map(({ name, role, shardIndex }) => ({ name, role, ...(shardIndex === null ? {} : { shardIndex }) }));
-  const hosts = [...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? []))))];
-  const switched = state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_KNOWN ? state.balancerSet.on : null;
+  const hosts = [
+    ...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])))),
+  ];
+  const switched =
+    state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_KNOWN
+      ? state.balancerSet.on
+      : null;
   return {
     kind: 'backup',
     uid: backup.uid,

@@ -42,13 +42,18 @@ function conflicts({ state, observed, desired, all }: Scene, step: Step): boolea
 export function holdForBackup(scene: Scene, plan: Plan, backup: string): Plan {
   if (plan.act === null || !plan.act.steps.some((step) => conflicts(scene, step))) return plan;
   const detail = `waiting for backup ${backup} to finish or be cancelled; next: ${plan.act.detail}`;
-  return { ...plan, act: null, waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(scene), detail }, ...plan.waits] };
+  return {
+    ...plan,
+    act: null,
+    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(scene), detail }, ...plan.waits],
+  };
 }
 
 /** The rollout, operation or maintenance task that goes before a queued backup. */
 export function otherWork(scene: Scene, plan: Plan): string | null {
   const { state, observed } = scene;
-  const task = observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
+  const task =
+    observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
   if (task != null) return `maintenance task ${task}`;
   const closed = plan.waits.some(({ on }) => on === 'MaintenanceWindow');
   if (state.operation !== null && !closed) return `operation ${state.operation.name}`;
@@ -65,7 +70,8 @@ export const waitedFor = ({ state, now }: Scene, { createdAt }: BackupRequest): 
 /** Why the database can run no PBM job of the backup planner. */
 export function databaseObstacle(scene: Scene): Obstacle | null {
   const { desired, state } = scene;
-  if (desired.backup === undefined) return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
+  if (desired.backup === undefined)
+    return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
   if (desired.deleting !== null) return { reason: 'Deleting', message: 'the database is being deleted' };
   if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
   if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };

@@ -2,7 +2,15 @@
 import { DAY, type Millis } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/index.ts';
 import type { Scene } from '../planner.ts';
-import { BASE_SCHEDULE, backupsOf, goodBackups, mainBackups, restorableUntil, storageOf, timeOf } from './catalog.ts';
+import {
+  BASE_SCHEDULE,
+  backupsOf,
+  goodBackups,
+  mainBackups,
+  restorableUntil,
+  storageOf,
+  timeOf,
+} from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, PbmTask } from './types.ts';
@@ -14,13 +22,16 @@ const FAILED_KEPT = 10;
 /** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
 export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis {
   const lifetime = parseDuration(spec.expireAfter ?? '');
-  return lifetime.ok && status.finishedAt !== undefined ? timeOf(status.finishedAt) + lifetime.value : Number.POSITIVE_INFINITY;
+  return lifetime.ok && status.finishedAt !== undefined
+    ? timeOf(status.finishedAt) + lifetime.value
+    : Number.POSITIVE_INFINITY;
 }
 
 export function expiredBackups(scene: Scene): readonly BackupRequest[] {
   const live = backupsOf(scene).filter(({ deleting }) => !deleting);
   const failed = live.filter(
-    ({ spec, status }) => spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
+    ({ spec, status }) =>
+      spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
   );
   const start = windowStart(scene);
   const expired = new Set([
@@ -28,14 +39,18 @@ export function expiredBackups(scene: Scene): readonly BackupRequest[] {
     ...failed.slice(0, -FAILED_KEPT),
     ...failed.filter(({ status }) => scene.now - timeOf(status.finishedAt) > FAILED_AGE),
     ...scheduleRuns(scene).flatMap(({ runs, keep }) => runs.slice(0, -keep)),
-    ...goodBackups(scene).filter(({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start),
+    ...goodBackups(scene).filter(
+      ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
+    ),
   ]);
   const bases = pitrBases(scene);
   return [...expired].filter((backup) => backup.neededBy === null && !bases.includes(backup));
 }
 
 /** A backup replaces an older one only after a storage check has found its files. */
-function scheduleRuns(scene: Scene): readonly { readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
+function scheduleRuns(
+  scene: Scene,
+): readonly { readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
   const confirmed = goodBackups(scene).filter(({ status }) => {
     const storage = storageOf(scene, status.storage);
     return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
@@ -53,7 +68,9 @@ function windowStart(scene: Scene): Millis {
     runs: runs.slice(-keep).filter(({ status }) => status.storage === scene.desired.backup?.storage),
   }));
   if (!kept.some(({ runs, keep }) => runs.length === keep)) return 0;
-  return Math.min(...kept.flatMap(({ runs }) => runs.slice(0, 1)).map(({ status }) => timeOf(status.restoreTo)));
+  return Math.min(
+    ...kept.flatMap(({ runs }) => runs.slice(0, 1)).map(({ status }) => timeOf(status.restoreTo)),
+  );
 }
 
 /** The newest backup, and the one before it until oplog follows the newest. */
@@ -68,7 +85,8 @@ export function oplogPruning(scene: Scene): PbmTask | null {
   const start = windowStart(scene);
   const bases = pitrBases(scene);
   const oldest = mainBackups(scene).find(
-    (backup) => timeOf(backup.status.restoreTo) >= start || backup.neededBy !== null || bases.includes(backup),
+    (backup) =>
+      timeOf(backup.status.restoreTo) >= start || backup.neededBy !== null || bases.includes(backup),
   );
   const olderThan = timeOf(oldest?.status.restoreTo);
   const first = inventoryOf(scene)?.pitr.ranges[0];

@@ -32,7 +32,9 @@ export function updateSchedules(scene: Scene): State {
     if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0 };
     if (known.next > now) return known;
     const due = backupName(scene, name, known.next);
-    const overlaps = unfinishedBackups(scene).some((backup) => backup.spec.schedule === name && backup.name !== due);
+    const overlaps = unfinishedBackups(scene).some(
+      (backup) => backup.spec.schedule === name && backup.name !== due,
+    );
     return overlaps ? { ...known, next: nextCronRun(cron, now), skipped: known.skipped + 1 } : known;
   });
   return withBackup(state, { schedules });
@@ -40,7 +42,8 @@ export function updateSchedules(scene: Scene): State {
 
 export function withBackupCreated(state: State, schedule: string, now: Millis): State {
   const { base, schedules } = backupState(state);
-  if (schedule === BASE_SCHEDULE) return withBackup(state, { base: base && { ...base, attempts: base.attempts + 1 } });
+  if (schedule === BASE_SCHEDULE)
+    return withBackup(state, { base: base && { ...base, attempts: base.attempts + 1 } });
   return withBackup(state, {
     schedules: schedules.map((s) => (s.name === schedule ? { ...s, next: nextCronRun(s.cron, now) } : s)),
   });
@@ -55,7 +58,9 @@ export function updateBase(scene: Scene): State {
     restoredAt,
     desired.backup.pitr,
     storageOf(scene, desired.backup.storage)?.location ?? null,
-    state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name, fcv }) => [name, fcv ?? null]),
+    state.replicaSets
+      .filter((set) => set.role !== 'shardServer' || set.registered)
+      .map(({ name, fcv }) => [name, fcv ?? null]),
   ]);
   const { base } = backupState(state);
   if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
@@ -67,7 +72,8 @@ export function updateBase(scene: Scene): State {
 function hasOplogGap(scene: Scene): boolean {
   const { applied, job } = backupState(scene.state);
   const pitr = inventoryOf(scene)?.pitr;
-  if (applied?.config.pitr.enabled !== true || job !== null || scene.now - applied.at < SLICING_START) return false;
+  if (applied?.config.pitr.enabled !== true || job !== null || scene.now - applied.at < SLICING_START)
+    return false;
   return pitr?.running === false && /insufficient range|backup is required/.test(pitr.error ?? '');
 }
 
@@ -83,7 +89,9 @@ export function creationSteps(scene: Scene): readonly BackupStep[] {
   if (policy === undefined) return [];
   const scheduled = policy.schedules.flatMap(({ name, type, storage = policy.storage }): BackupStep[] => {
     const due = backupState(state).schedules.find((s) => s.name === name && s.next <= now);
-    return due === undefined ? [] : [{ kind: 'createBackup', name: backupName(scene, name, due.next), schedule: name, type, storage }];
+    return due === undefined
+      ? []
+      : [{ kind: 'createBackup', name: backupName(scene, name, due.next), schedule: name, type, storage }];
   });
   if (scheduled.length > 0 || !isBaseDue(scene, policy.storage)) return scheduled;
   const name = backupName(scene, BASE_SCHEDULE, now);

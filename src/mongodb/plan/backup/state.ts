@@ -9,6 +9,7 @@ const INITIAL: BackupState = {
   goals: {},
   rotation: null,
   caPem: '',
+  restoreUid: null,
   restoring: false,
   applied: null,
   profiles: {},

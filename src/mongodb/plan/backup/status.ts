@@ -3,8 +3,19 @@ import type { Condition, MongoDBStatus, Phase } from '../../../model/index.ts';
 import type { Plan } from '../decisions.ts';
 import type { EventDraft } from '../events.ts';
 import type { Scene } from '../planner.ts';
-import { backupsOf, goodBackups, hasBase, isUnfinished, restorableRanges, restorableUntil, storageNameOf, timeOf, timeText, unfinishedBackups } from './catalog.ts';
-import { configObstacle, failureOf, storageObstacle } from './config.ts';
+import {
+  backupsOf,
+  goodBackups,
+  hasBase,
+  isUnfinished,
+  restorableRanges,
+  restorableUntil,
+  storageNameOf,
+  timeOf,
+  timeText,
+  unfinishedBackups,
+} from './catalog.ts';
+import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
 import { inventoryOf } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { activeBackup, deletionTask } from './plan.ts';
@@ -33,13 +44,20 @@ export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean)
 });
 
 export const backupStatuses = (scene: Scene, plan: Plan): readonly BackupRequest[] =>
-  backupsOf(scene).map((backup) => ({ ...backup, status: completeStatus(statusOf(scene, plan, backup), backup.deleting) }));
+  backupsOf(scene).map((backup) => ({
+    ...backup,
+    status: completeStatus(statusOf(scene, plan, backup), backup.deleting),
+  }));
 
 function statusOf(scene: Scene, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
   const { job } = backupState(scene.state);
   if (job?.task.kind === 'backup' && job.task.uid === backup.uid) {
     const progress = reportOf(scene, job)?.message ?? `waiting for a report from the agent of ${job.via}`;
-    return { ...startedStatus(job, job.task), state: 'Running', message: backup.cancelRequested ? `cancelling: ${progress}` : progress };
+    return {
+      ...startedStatus(job, job.task),
+      state: 'Running',
+      message: backup.cancelRequested ? `cancelling: ${progress}` : progress,
+    };
   }
   if (isUnfinished(backup.status))
     return { state: 'Waiting', message: queueReason(scene, backup, plan.backup?.busy ?? null) ?? 'queued' };
@@ -57,11 +75,15 @@ function statusOf(scene: Scene, plan: Plan, backup: BackupRequest): Partial<Back
 
 function deletionWait(scene: Scene, backup: BackupRequest): string | null {
   if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (backup.status.pbmName === undefined || scene.desired.backup === undefined || scene.state.suspended) return null;
+  if (bypassesPbm(scene, backup)) return null;
+  if (backup.status.pbmName === undefined || scene.desired.backup === undefined || scene.state.suspended)
+    return null;
   const obstacle = databaseObstacle(scene) ?? configObstacle(scene, scene.desired.backup.storage);
   const task = deletionTask(scene, backup);
   if (obstacle !== null || task === null) return obstacle?.message ?? null;
-  return configObstacle(scene, storageNameOf(scene, backup))?.message ?? failureOf(scene, task) ?? 'queued in PBM';
+  return (
+    configObstacle(scene, storageNameOf(scene, backup))?.message ?? failureOf(scene, task) ?? 'queued in PBM'
+  );
 }
 
 export function backupSummary(scene: Scene, plan: Plan): Pick<MongoDBStatus, 'backup'> {
@@ -71,10 +93,19 @@ export function backupSummary(scene: Scene, plan: Plan): Pick<MongoDBStatus, 'ba
   return {
     backup: {
       ...(running === null ? {} : { running }),
-      ...(last?.status.restoreTo === undefined ? {} : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
-      restorable: restorableRanges(scene).map(({ start, end }) => ({ from: timeText(start), to: timeText(end) })),
+      ...(last?.status.restoreTo === undefined
+        ? {}
+        : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
+      restorable: restorableRanges(scene).map(({ start, end }) => ({
+        from: timeText(start),
+        to: timeText(end),
+      })),
       pitr: pitrState(scene),
-      schedules: backupState(scene.state).schedules.map(({ name, next, skipped }) => ({ name, next: timeText(next), skipped })),
+      schedules: backupState(scene.state).schedules.map(({ name, next, skipped }) => ({
+        name,
+        next: timeText(next),
+        skipped,
+      })),
     },
   };
 }
@@ -87,23 +118,40 @@ function pitrState(scene: Scene): NonNullable<MongoDBStatus['backup']>['pitr'] {
 
 export function backupCondition(scene: Scene): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
   const type = 'BackupReady';
-  const obstacle = databaseObstacle(scene) ?? policyObstacle(scene) ?? lastBackupObstacle(scene) ?? pitrObstacle(scene);
+  const obstacle =
+    databaseObstacle(scene) ?? policyObstacle(scene) ?? lastBackupObstacle(scene) ?? pitrObstacle(scene);
   if (obstacle !== null) {
-    const failure = obstacle.reason === 'Starting' ? scene.state.retries.find(({ action }) => isBackupAction(action)) : undefined;
-    return { type, status: 'False', ...obstacle, ...(failure && { message: `${obstacle.message}; last error: ${failure.message}` }) };
+    const failure =
+      obstacle.reason === 'Starting'
+        ? scene.state.retries.find(({ action }) => isBackupAction(action))
+        : undefined;
+    return {
+      type,
+      status: 'False',
+      ...obstacle,
+      ...(failure && { message: `${obstacle.message}; last error: ${failure.message}` }),
+    };
   }
   const last = goodBackups(scene).at(-1);
-  const message = last === undefined ? 'no backup has been taken yet' : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
+  const message =
+    last === undefined
+      ? 'no backup has been taken yet'
+      : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
   return { type, status: 'True', reason: 'Configured', message };
 }
 
 function policyObstacle(scene: Scene): Obstacle | null {
   const { storage: main = '', schedules = [] } = scene.desired.backup ?? {};
-  const obstacle = configObstacle(scene, main) ?? schedules.flatMap(({ storage = main }) => storageObstacle(scene, storage) ?? [])[0];
+  const obstacle =
+    configObstacle(scene, main) ??
+    schedules.flatMap(({ storage = main }) => storageObstacle(scene, storage) ?? [])[0];
   if (obstacle !== undefined) return obstacle;
   const attempts = backupState(scene.state).base?.attempts ?? 0;
   return needsBase(scene) && attempts >= BASE_ATTEMPTS && unfinishedBackups(scene).length === 0
-    ? { reason: 'BaseBackupFailed', message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does` }
+    ? {
+        reason: 'BaseBackupFailed',
+        message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does`,
+      }
     : null;
 }
 
@@ -122,25 +170,46 @@ function pitrObstacle(scene: Scene): Obstacle | null {
   if (pitrState(scene) !== 'Starting' || job?.task.kind === 'backup') return null;
   return scene.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START
     ? { reason: 'Starting', message: 'oplog slicing is starting' }
-    : { reason: 'PitrStopped', message: `the oplog is not being saved: ${inventoryOf(scene)?.pitr.error ?? 'PBM reports no error'}` };
+    : {
+        reason: 'PitrStopped',
+        message: `the oplog is not being saved: ${inventoryOf(scene)?.pitr.error ?? 'PBM reports no error'}`,
+      };
 }
 
 /** Reasons of BackupReady that need an operator's attention. */
 const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr)/;
 
-export function backupEvents(scene: Scene, before: MongoDBStatus | null, after: MongoDBStatus): readonly EventDraft[] {
+export function backupEvents(
+  scene: Scene,
+  before: MongoDBStatus | null,
+  after: MongoDBStatus,
+): readonly EventDraft[] {
   const events: EventDraft[] = [];
   const [ran, runs] = [before?.backup?.running, after.backup?.running];
-  const ended = ran === runs ? undefined : backupsOf(scene).find(({ name, status }) => name === ran && !isUnfinished(status));
+  const ended =
+    ran === runs
+      ? undefined
+      : backupsOf(scene).find(({ name, status }) => name === ran && !isUnfinished(status));
   if (ended !== undefined) {
     const { state, message } = ended.status;
-    events.push({ type: state === 'Succeeded' ? 'Normal' : 'Warning', reason: `Backup${state}`, message: `${ran}: ${message}` });
+    events.push({
+      type: state === 'Succeeded' ? 'Normal' : 'Warning',
+      reason: `Backup${state}`,
+      message: `${ran}: ${message}`,
+    });
   }
-  if (runs !== undefined && runs !== ran) events.push({ type: 'Normal', reason: 'BackupStarted', message: `${runs} started` });
+  if (runs !== undefined && runs !== ran)
+    events.push({ type: 'Normal', reason: 'BackupStarted', message: `${runs} started` });
   for (const { name, skipped } of after.backup?.schedules ?? [])
     if (skipped > (before?.backup?.schedules.find((schedule) => schedule.name === name)?.skipped ?? 0))
-      events.push({ type: 'Warning', reason: 'BackupSkipped', message: `schedule ${name} skipped a run: its previous backup has not finished` });
-  const [was, is] = [before, after].map((status) => status?.conditions.find(({ type }) => type === 'BackupReady'));
+      events.push({
+        type: 'Warning',
+        reason: 'BackupSkipped',
+        message: `schedule ${name} skipped a run: its previous backup has not finished`,
+      });
+  const [was, is] = [before, after].map((status) =>
+    status?.conditions.find(({ type }) => type === 'BackupReady'),
+  );
   if (is !== undefined && is.reason !== was?.reason && ALARMING.test(is.reason))
     events.push({ type: 'Warning', reason: is.reason, message: is.message });
   return events;

@@ -3,7 +3,16 @@ import { type GuardInput, type Refusal, refuse } from '../guard.ts';
 import { views } from '../interpret.ts';
 import type { Scene } from '../planner.ts';
 import type { Model } from '../preview/model.ts';
-import { alwaysAllowed, clusterTarget, memberTarget, NO_STATE_UPDATES, noImpact, notDisruptive, type StepTable, unchanged } from '../stepDefinition.ts';
+import {
+  alwaysAllowed,
+  clusterTarget,
+  memberTarget,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
 import type { State } from '../types.ts';
 import { backupsOf, goodBackups } from './catalog.ts';
 import { configTask } from './config.ts';
@@ -14,17 +23,25 @@ import { withBackupCreated } from './schedules.ts';
 import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
 
-const COMMON = { ...NO_STATE_UPDATES, guard: alwaysAllowed, disruptions: notDisruptive, predict: unchanged<Model>, describe: noImpact };
+const COMMON = {
+  ...NO_STATE_UPDATES,
+  guard: alwaysAllowed,
+  disruptions: notDisruptive,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};
 
 const sceneOf = (input: Omit<Scene, 'all'>): Scene => ({ ...input, all: views(input.state, input.observed) });
 
-const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State => (resend ? state : withBackup(state, { job: null }));
+const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
+  resend ? state : withBackup(state, { job: null });
 
 export const BACKUP_STEPS: StepTable<BackupStep> = {
   pbmGoal: {
     ...COMMON,
     target: memberTarget,
-    onIntent: (state, { member, version, hash }) => withBackup(state, { goals: { ...backupState(state).goals, [member]: { version, hash } } }),
+    onIntent: (state, { member, version, hash }) =>
+      withBackup(state, { goals: { ...backupState(state).goals, [member]: { version, hash } } }),
     predict: predictGoal,
   },
   pbmJob: {
@@ -50,21 +67,29 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     ...COMMON,
     target: ({ name }) => name,
     guard: ({ uid, name }, input) =>
-      expiredBackups(sceneOf(input)).some((backup) => backup.uid === uid) ? null : refuse('Stale', `backup ${name} is still needed`),
+      expiredBackups(sceneOf(input)).some((backup) => backup.uid === uid)
+        ? null
+        : refuse('Stale', `backup ${name} is still needed`),
   },
   purgeBackups: {
     ...COMMON,
     target: ({ storage }) => storage,
     guard: (_, { desired, observed }) =>
-      desired.deleting === null || desired.deleting.keepBackups === true || observed.backup?.backups.some(({ neededBy }) => neededBy !== null)
+      desired.deleting === null ||
+      desired.deleting.keepBackups === true ||
+      observed.backup?.backups.some(({ neededBy }) => neededBy !== null)
         ? refuse('NotDeleting', 'the backups are to be kept')
         : null,
-    onSuccess: (state, { storage }) => withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
+    onSuccess: (state, { storage }) =>
+      withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
     describe: ({ storage }, cluster) => {
       const names = goodBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
         .filter(({ status }) => status.storage === storage)
         .map(({ name }) => name);
-      return { impact: 'cannot be undone', detail: `delete the oplog and backups on ${storage}: ${names.join(', ') || 'none'}` };
+      return {
+        impact: 'cannot be undone',
+        detail: `delete the oplog and backups on ${storage}: ${names.join(', ') || 'none'}`,
+      };
     },
   },
 };
@@ -72,12 +97,17 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
   const scene = sceneOf(input);
-  if (inventoryOf(scene) === null || configTask(scene) !== null) return refuse('Stale', 'the PBM config is not confirmed');
+  if (inventoryOf(scene) === null || configTask(scene) !== null)
+    return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {
     const allowed = oplogPruning(scene);
-    return allowed?.kind === 'deletePitr' && allowed.olderThan >= task.olderThan ? null : refuse('Stale', 'the oplog is still needed');
+    return allowed?.kind === 'deletePitr' && allowed.olderThan >= task.olderThan
+      ? null
+      : refuse('Stale', 'the oplog is still needed');
   }
-  const needed = task.kind === 'deleteBackup' && backupsOf(scene).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
+  const needed =
+    task.kind === 'deleteBackup' &&
+    backupsOf(scene).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
   return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
 }
 

@@ -111,6 +111,8 @@ export interface BackupState {
   /** The last rotation of the backup user's password. */
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
   readonly caPem: string;
+  /** The active restore, during which `caPem` stays fixed. */
+  readonly restoreUid: string | null;
   /** A restore has taken over PBM. */
   readonly restoring: boolean;
   readonly applied: { readonly config: PbmConfig; readonly at: Millis } | null;

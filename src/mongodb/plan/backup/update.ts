@@ -1,4 +1,5 @@
 /** Updates `state.backup` from an observation. */
+
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.ts';
 import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
 import { views } from '../interpret.ts';
@@ -6,7 +7,8 @@ import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import type { Scene } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import type { Desired, Observed, State } from '../types.ts';
-import { isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { bypassesPbm } from './config.ts';
 import { followJob, withResult } from './jobs.ts';
 import { queueReason, waitedFor } from './queue.ts';
 import { updateBase, updateSchedules } from './schedules.ts';
@@ -18,7 +20,15 @@ const START_DEADLINE: Millis = 2 * HOUR;
 /** A retry that is this overdue belongs to a step that is no longer planned. */
 const ABANDONED_RETRY: Millis = 5 * MINUTE;
 
-const UPDATES = [forgetOld, followJob, updateGoalInputs, releaseConfig, endQueued, updateSchedules, updateBase];
+const UPDATES = [
+  forgetOld,
+  followJob,
+  updateGoalInputs,
+  releaseConfig,
+  endQueued,
+  updateSchedules,
+  updateBase,
+];
 
 export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (observed.backup === undefined) return state;
@@ -28,10 +38,16 @@ export function updateBackups(state: State, desired: Desired, observed: Observed
 
 function forgetOld({ state, observed, now }: Scene): State {
   const { ended, goals } = backupState(state);
-  const retries = state.retries.filter(({ action, nextTryAt }) => !isBackupAction(action) || now - nextTryAt < ABANDONED_RETRY);
+  const retries = state.retries.filter(
+    ({ action, nextTryAt }) => !isBackupAction(action) || now - nextTryAt < ABANDONED_RETRY,
+  );
   return withBackup(retries.length === state.retries.length ? state : { ...state, retries }, {
-    ended: ended.filter(({ uid }) => observed.backup?.backups.some((backup) => backup.uid === uid && isUnfinished(backup.status))),
-    goals: Object.fromEntries(Object.entries(goals).filter(([member]) => state.members.some(({ name }) => name === member))),
+    ended: ended.filter(({ uid }) =>
+      observed.backup?.backups.some((backup) => backup.uid === uid && isUnfinished(backup.status)),
+    ),
+    goals: Object.fromEntries(
+      Object.entries(goals).filter(([member]) => state.members.some(({ name }) => name === member)),
+    ),
   });
 }
 
@@ -43,18 +59,28 @@ function updateGoalInputs({ state, observed, now }: Scene): State {
       ? { uid: state.operation.uid, staged: !work.kept }
       : before.rotation && { ...before.rotation, staged: false };
   const restoring = restoreOwnsPbm(state);
+  const restoreUid = state.restore?.active?.uid ?? null;
   return withBackup(state, {
     rotation,
+    restoreUid,
     restoring,
     // Another CA restarts pbm-agent, which would interrupt the restore.
-    caPem: before.restoring && restoring ? before.caPem : (observed.backup?.caPem ?? ''),
+    caPem:
+      restoreUid !== null && restoreUid === before.restoreUid ? before.caPem : (observed.backup?.caPem ?? ''),
     idleSince: before.restoring && !restoring ? now : before.idleSince,
   });
 }
 
 /** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
-const releaseConfig = ({ state, desired }: Scene): State =>
-  restoreOwnsPbm(state) || state.suspended || desired.backup === undefined ? withBackup(state, { applied: null, profiles: {} }) : state;
+function releaseConfig(scene: Scene): State {
+  const { state, desired } = scene;
+  const released =
+    restoreOwnsPbm(state) ||
+    state.suspended ||
+    desired.backup === undefined ||
+    backupsOf(scene).some((backup) => bypassesPbm(scene, backup));
+  return released ? withBackup(state, { applied: null, profiles: {} }) : state;
+}
 
 function endQueued(scene: Scene): State {
   const task = backupState(scene.state).job?.task;
@@ -67,7 +93,8 @@ function endQueued(scene: Scene): State {
 function earlyResult(scene: Scene, backup: BackupRequest): Partial<BackupStatus> | null {
   const { desired, state } = scene;
   if (desired.deleting !== null) return { state: 'Cancelled', message: 'the database was deleted' };
-  if (backup.cancelRequested || backup.deleting) return { state: 'Cancelled', message: 'cancelled before it started' };
+  if (backup.cancelRequested || backup.deleting)
+    return { state: 'Cancelled', message: 'cancelled before it started' };
   const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
   if (unsupported !== null) return { state: 'Failed', message: unsupported };
   const name = storageNameOf(scene, backup);
@@ -77,5 +104,7 @@ function earlyResult(scene: Scene, backup: BackupRequest): Partial<BackupStatus>
   const { job, restoring } = backupState(state);
   if (job?.task.kind === 'backup' || restoring || waitedFor(scene, backup) < START_DEADLINE) return null;
   const reason = queueReason(scene, backup, null);
-  return reason === null ? null : { state: 'Failed', message: `not started within ${formatDuration(START_DEADLINE)}: ${reason}` };
+  return reason === null
+    ? null
+    : { state: 'Failed', message: `not started within ${formatDuration(START_DEADLINE)}: ${reason}` };
 }

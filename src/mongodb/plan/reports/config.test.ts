@@ -97,9 +97,9 @@ test('UPG-01 the compatibility version of a new cluster is "X.Y" of its binary; 
   expect(problems({ featureCompatibilityVersion: '8.0' })).toEqual([]);
 });
 
-test('A4.9 what this version cannot carry out is refused, so that it cannot go wrong half-way: backups', () => {
+test('A4.9 what this version cannot carry out is refused, so that it cannot go wrong half-way: exposure', () => {
   const refused = (spec: unknown) => unsupportedFeatures(spec as MongoDBSpec).map((p) => p.path);
   const spec = admitted({});
   expect(refused(spec)).toEqual([]);
-  expect(refused({ ...spec, backup: { enabled: true } })).toEqual(['spec.backup']);
+  expect(refused({ ...spec, exposure: { enabled: true } })).toEqual(['spec.exposure']);
 });
