@@ -20,6 +20,7 @@ import { learnReplacements } from './membership/replacements.ts';
 import { holdsMembership, learnOperations } from './operations/index.ts';
 import { learnRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
+import { adoptRunningConfigs } from './restoredState.ts';
 import { trackResume } from './resume.ts';
 import { goalOf } from './snapshotInputs.ts';
 import {
@@ -69,6 +70,7 @@ const MAX_ROUNDS = 6;
 function update(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
   for (const pending of state.pending) next = trackPending(next, pending, observed, now);
+  next = adoptRunningConfigs(next, observed);
   next = fillVolumeSizes(next, desired);
   next = clearLostRuntimes(next, observed);
   next = updateStages(next, desired, observed, now);
