@@ -31,7 +31,7 @@ function at(replies: Replies, ownsPort = true) {
     db: (name: string) => ({ client, command: (command: Document) => answer(name, command) }),
   };
   const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
-  const snapshot = { port: 1, tlsMode: 'disabled' } as MemberSnapshot;
+  const snapshot = { product: 'mongod', port: 1, tlsMode: 'disabled' } as MemberSnapshot;
   const context = { snapshot, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {

@@ -1,5 +1,3 @@
-/** Certificates and passwords of a running cluster, by the real engine over a pretended fleet in virtual time. */
-import { X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 import {
   conditionOf,
@@ -34,12 +32,7 @@ async function stateOf(rig: Rig, type: 'RotateTLS' | 'RotateUsers'): Promise<unk
 
 /** What processes present. */
 const presented = (rig: Rig): readonly string[] =>
-  rig.fleet.runtimes.map(({ runs }) => {
-    const pem = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/.exec(
-      runs?.certificatePem.reveal() ?? '',
-    );
-    return new X509Certificate(pem?.[0] ?? '').fingerprint256;
-  });
+  rig.fleet.runtimes.map(({ machine, id }) => machine.runs.get(id)!.certificate!.fingerprint);
 
 /** S12: every agent holds a password that its database accepts. */
 function agentsSee(rig: Rig): void {

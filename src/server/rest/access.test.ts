@@ -426,8 +426,14 @@ test('INI-06 a member that belongs to another set by now is in nobody’s connec
   await clock.advance(5 * SECOND);
   const stray = fleet.runtimes[0];
   if (stray === undefined) throw new Error('no member');
-  stray.volume.data.replicaSetId = 'ffffffffffffffffffffffff';
-  for (const { hostname } of fleet.runtimes) fleet.power(hostname, true);
+  const member = fleet.member.bind(fleet);
+  fleet.member = (ref) => {
+    const report = member(ref);
+    if (ref.serviceId !== stray.id || report?.facts.database?.kind !== 'reachable') return report;
+    const database = { ...report.facts.database, replicaSetId: 'f'.repeat(24) };
+    return { ...report, facts: { ...report.facts, database } };
+  };
+  fleet.connect('db1', true);
   await clock.advance(5 * SECOND);
   const shown = async (method: 'GET' | 'POST', body?: unknown): Promise<string> =>
     (await call(method, `${ORDERS}/connection`, body === undefined ? {} : { body })).body.connectionString;

@@ -87,8 +87,9 @@ test.each([
 // ── changes and their conditions ───────────────────────────────────────────────────────────────────────────────────
 
 test('PUT creates, then replaces; the same document again writes nothing', async () => {
-  const { call, store } = await api();
+  const { call, clock, store } = await api();
   expect((await call('PUT', ORDERS, { body: orders() })).status).toBe(201);
+  await clock.advance(0);
   const writes = store.writes;
   const same = await call('PUT', ORDERS, { body: orders() });
   expect({ status: same.status, writes: store.writes }).toEqual({ status: 200, writes });
@@ -266,8 +267,9 @@ test('A4.9 CFG-02 what this version cannot carry out is refused by field, all of
 });
 
 test('dryRun=validate checks everything and writes nothing', async () => {
-  const { call, store } = await api();
+  const { call, clock, store } = await api();
   await call('PUT', ORDERS, { body: orders() });
+  await clock.advance(0);
   const writes = store.writes;
   const dry = async (body: unknown, as: 'viewer' | 'admin' = 'viewer') =>
     (await call('POST', '/api/v1/apply?dryRun=validate', { body, as })).body;
@@ -345,6 +347,7 @@ test('B1.3 a mongodb.com/v1 document is taken as it is, by apply and by PUT, wit
   expect(applied.body.outcome).toBe('created');
   const paths = applied.body.warnings.map((w: { path: string }) => w.path);
   expect(paths.some((p: string) => p.startsWith('spec.podSpec'))).toBe(true);
+  await clock.advance(0);
   const writes = store.writes;
   const path = '/api/v1/namespaces/default/mongodb/my-replica-set';
   expect((await call('PUT', path, { body: foreign() })).status).toBe(200);
