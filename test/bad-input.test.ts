@@ -50,7 +50,7 @@ test('B1.4 unreadable YAML: file, line and column, exit 4, nothing stored', asyn
 
 test('B1.4 one name twice: both places are named and nothing is stored', async () => {
   const { code, err } = await stack.belay(['apply', '-f', '-'], `${yaml('twice')}---\n${yaml('twice')}`);
-  expect([code, err]).toEqual([4, expect.stringContaining('MongoDB default/twice is given twice')]);
+  expect([code, err]).toEqual([4, expect.stringContaining('MongoDB default/twice is defined twice')]);
   expect(await stack.object('mongodb', 'twice')).toBeNull();
 });
 
@@ -105,7 +105,7 @@ test(
       'blocked by the port',
     );
     const blocked = (await stack.status('second')).conditions?.find((c) => c.type === 'Blocked');
-    expect(blocked?.message).toMatch(new RegExp(`port ${port} .* taken by .*first`));
+    expect(blocked?.message).toMatch(new RegExp(`port ${port} .* in use by .*first`));
     expect(blocked?.message).toMatch(/spec\.port/);
     const [other] = (await freePorts(1)) as [number];
     await stack.apply(standalone('second', { port: other }));

@@ -249,7 +249,7 @@ class Agent implements RunningAgent {
       member.open();
     } catch (failure) {
       // One damaged cache must not keep the other members down.
-      this.#log.error('member not opened', { service: serviceId, error: asBelayError(failure).message });
+      this.#log.error('failed to load member', { service: serviceId, error: asBelayError(failure).message });
     }
     return member;
   }
@@ -309,7 +309,7 @@ class Agent implements RunningAgent {
     this.#options.installer
       ?.probe()
       .then(() => (this.#abort.signal.aborted ? undefined : this.#readHost()))
-      .catch((failure) => this.#log.warn('host facts', { error: String(failure) }));
+      .catch((failure) => this.#log.warn('failed to collect host information', { error: String(failure) }));
   }
 
   // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -323,7 +323,9 @@ class Agent implements RunningAgent {
           this.#log.warn('housekeeping', { error: asBelayError(failure).message });
         }
       }
-      void this.#readHost().catch((failure) => this.#log.warn('host facts', { error: String(failure) }));
+      void this.#readHost().catch((failure) =>
+        this.#log.warn('failed to collect host information', { error: String(failure) }),
+      );
       this.#probe();
       this.#tick();
     });

@@ -16,7 +16,7 @@ export const systemClock: Clock = {
 /** The answer, or a failure after the time one observation may take (A7.1). */
 export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBSERVE_TIMEOUT): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.at(clock.now() + limit, () => reject(new Error(`no answer within ${limit} ms`)));
+    const cancel = clock.at(clock.now() + limit, () => reject(new Error(`no response within ${limit} ms`)));
     answer.then(resolve, reject).finally(cancel);
   });
 }

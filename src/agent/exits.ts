@@ -34,7 +34,7 @@ export function judgeExit(
   const last = reasonOf(exit, tail);
   const say = (text: string): string => (last === '' ? text : `${text}: ${last}`).slice(0, MESSAGE_LENGTH);
   if (!started && (exit.code === 14 || exit.code === 100) && BAD_OPTION.test(last))
-    return { message: say('the options were refused'), rejectsConfig: true, retry: false };
+    return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
   if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED))
     return {
       message: say(
@@ -48,16 +48,16 @@ export function judgeExit(
     return { message: say('the disk of its log file is full or failing'), rejectsConfig: false, retry: true };
   switch (exit.code) {
     case 2:
-      return { message: say('the options were refused'), rejectsConfig: true, retry: false };
+      return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
     case EXIT_PORT:
       return {
-        message: portHolder ?? say('its port could not be opened'),
+        message: portHolder ?? say('it could not bind to its port'),
         rejectsConfig: false,
         retry: true,
       };
     case 62:
       return {
-        message: say('the data was written by a version this one cannot read'),
+        message: say('the data files are incompatible with this MongoDB version'),
         rejectsConfig: false,
         retry: false,
       };
@@ -66,18 +66,20 @@ export function judgeExit(
     case 1:
       return { message: say('it could not start'), rejectsConfig: !started, retry: true };
     case 14:
-      return { message: say('it met an unrecoverable error'), rejectsConfig: false, retry: true };
+      return { message: say('it encountered a fatal error'), rejectsConfig: false, retry: true };
     case 0:
-      return { message: 'it was shut down by somebody else', rejectsConfig: false, retry: true };
+      return { message: 'it was shut down outside Belay', rejectsConfig: false, retry: true };
     case null:
       return {
         message:
-          exit.signal === null ? say('it ended while nobody watched') : say(`it was ended by ${exit.signal}`),
+          exit.signal === null
+            ? say('it exited with an unknown status')
+            : say(`it was terminated by ${exit.signal}`),
         rejectsConfig: false,
         retry: true,
       };
     default:
-      return { message: say(`it ended with code ${exit.code}`), rejectsConfig: false, retry: true };
+      return { message: say(`it exited with code ${exit.code}`), rejectsConfig: false, retry: true };
   }
 }
 

@@ -144,7 +144,7 @@ function fileError(path: string, failure: unknown): BelayError {
   const { code, message } = failure as NodeJS.ErrnoException;
   if (code === 'ENOSPC' || code === 'EDQUOT') {
     return new BelayError('DiskFull', `no space left on the disk for ${path}`, {
-      fix: 'Free space on this disk or make it larger; Belay goes on by itself.',
+      fix: 'Free space on this disk or expand it; Belay recovers automatically.',
       cause: failure,
     });
   }

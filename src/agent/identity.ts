@@ -52,7 +52,7 @@ export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
   // The token may be left over from the first join, and the rejection temporary.
   return join(options).catch((failure: unknown) => {
     if (options.signal.aborted) throw failure;
-    options.log.warn('cannot join again', { error: asBelayError(failure).message });
+    options.log.warn('failed to rejoin', { error: asBelayError(failure).message });
     return stored;
   });
 }
@@ -66,7 +66,7 @@ async function join(options: JoinOptions): Promise<Membership> {
   if (joinToken === null) {
     throw new BelayError('JoinTokenMissing', 'this host has not joined yet and has no join token', {
       retry: 'never',
-      fix: 'Make one on the control plane with `belay host token NAME` and pass it in BELAY_JOIN_TOKEN.',
+      fix: 'Create one on the control plane with `belay host token NAME` and pass it in BELAY_JOIN_TOKEN.',
     });
   }
   for (let attempt = 0; ; attempt++) {
@@ -86,7 +86,7 @@ async function join(options: JoinOptions): Promise<Membership> {
     } catch (failure) {
       const error = asBelayError(failure);
       if (error.retry === 'never') throw error;
-      log.warn('cannot join yet', { url, error: error.message });
+      log.warn('failed to join, retrying', { url, error: error.message });
       await pause(clock, signal);
     }
   }
@@ -94,7 +94,8 @@ async function join(options: JoinOptions): Promise<Membership> {
 
 function pause(clock: Clock, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    const stop = (): void => reject(new BelayError('Closed', 'the agent stops', { retry: 'never' }));
+    const stop = (): void =>
+      reject(new BelayError('Closed', 'the agent is shutting down', { retry: 'never' }));
     if (signal.aborted) stop();
     signal.addEventListener('abort', stop, { once: true });
     clock.at(clock.now() + JOIN_RETRY, () => {
@@ -163,7 +164,7 @@ export function keepRenewed(options: {
       try {
         await renew();
       } catch (failure) {
-        log.warn('certificate not renewed', { error: asBelayError(failure).message });
+        log.warn('failed to renew certificate', { error: asBelayError(failure).message });
       }
     }
     later();

@@ -184,7 +184,8 @@ export class Inventory {
   }
 
   async #discard(folder: string, id: string): Promise<void> {
-    if (!isId(id)) throw new BelayError('Invalid', `"${id}" is no id of this host`, { retry: 'never' });
+    if (!isId(id))
+      throw new BelayError('Invalid', `"${id}" is not a valid ID on this host`, { retry: 'never' });
     if (!existsSync(folder)) return;
     const target = join(this.#layout.trash, `${id}-${process.hrtime.bigint()}`);
     renameSync(folder, target);

@@ -19,15 +19,17 @@ export function takeLock(path: string): () => void {
       if (holder && isAlive(holder)) {
         throw new BelayError(
           'AlreadyRunning',
-          `an agent (process ${holder.pid}) already uses this data folder`,
+          `another agent (process ${holder.pid}) is already using this data directory`,
           {
             retry: 'never',
-            fix: 'Stop it first, or give this one another folder with --data.',
+            fix: 'Stop that agent, or choose another directory with --data.',
           },
         );
       }
       removeQuietly(path);
     }
   }
-  throw new BelayError('AlreadyRunning', 'another agent is starting on this data folder', { retry: 'later' });
+  throw new BelayError('AlreadyRunning', 'another agent is starting on this data directory', {
+    retry: 'later',
+  });
 }

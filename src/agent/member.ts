@@ -225,9 +225,12 @@ export class Member {
     const context = { snapshot, clients: this.#clients, signal: NEVER_ABORTED };
     const leading = await bounded(this.#options.clock, leads(context)).catch(() => null);
     if (leading === true)
-      throw new BelayError('MemberIsPrimary', `${snapshot.member} is primary by now: it hands over first`);
+      throw new BelayError(
+        'MemberIsPrimary',
+        `${snapshot.member} has become primary and must step down first`,
+      );
     if (leading === null && answered)
-      throw new BelayError('MemberIsPrimary', `${snapshot.member} does not say whether it is primary`);
+      throw new BelayError('MemberIsPrimary', `cannot determine whether ${snapshot.member} is primary`);
   }
 
   #keep(snapshot: MemberSnapshot): void {
@@ -265,19 +268,19 @@ export class Member {
     const { inventory } = this.#options;
     const volume = inventory.volume(volumeId);
     if (volume === null)
-      return new BelayError('VolumeNotFound', `the volume ${volumeId} is gone or has no readable owner`);
+      return new BelayError(
+        'VolumeNotFound',
+        `volume ${volumeId} is missing or has no readable owner marker`,
+      );
     const { clusterUid, member } = volume.owner;
     if (clusterUid !== owner.clusterUid || member !== owner.member)
       return new BelayError(
         'ForeignData',
-        `the data folder belongs to ${member} of another cluster (${clusterUid})`,
+        `the data directory belongs to ${member} of another cluster (${clusterUid})`,
       );
     const held = volume.replicaSetId !== null || volume.newestRun !== undefined;
     return held && isEmpty(inventory.dataPath(volumeId))
-      ? new BelayError(
-          'VolumeNotFound',
-          `the data of volume ${volumeId} is gone: its folder is missing or empty`,
-        )
+      ? new BelayError('VolumeNotFound', `the data directory of volume ${volumeId} is missing or empty`)
       : null;
   }
 
@@ -371,7 +374,7 @@ export class Member {
     if (database?.kind === 'reachable') this.#noteRun(database.binaryVersion);
     if (database?.kind === 'reachable' && database.setName !== null && snapshot) {
       if (database.setName !== snapshot.replicaSet) {
-        this.#refuseData(`the data folder belongs to another replica set (${database.setName})`);
+        this.#refuseData(`the data directory belongs to another replica set (${database.setName})`);
       }
     }
     if (snapshot && this.#foreign === null) this.#firstElection.observe(snapshot, database);
@@ -395,7 +398,9 @@ export class Member {
     const known = record ? inventory.volume(record.volumeId)?.replicaSetId : undefined;
     if (!record || known === undefined) return;
     if (known !== null && known !== replicaSetId) {
-      this.#refuseData(`the data folder belongs to another replica set (id ${replicaSetId}, not ${known})`);
+      this.#refuseData(
+        `the data directory belongs to another replica set (id ${replicaSetId}, not ${known})`,
+      );
       return;
     }
     inventory.noteReplicaSet(record.volumeId, replicaSetId);
@@ -410,14 +415,17 @@ export class Member {
   #portHolder(): string | null {
     const { port } = this.#snapshot ?? {};
     const holder = port === undefined ? null : portHolder(port);
-    return holder === null ? null : `port ${port} is taken by ${holder}`;
+    return holder === null ? null : `port ${port} is in use by ${holder}`;
   }
 
   /** S6: only for what the process that runs on the data itself says of it. */
   #refuseData(message: string): void {
     if (this.#foreign !== null || !this.#snapshot || !this.#ownsPort(this.#snapshot)) return;
     this.#foreign = message;
-    this.#options.log.error('foreign data', { service: this.#options.serviceId, message });
+    this.#options.log.error('data directory belongs to another deployment', {
+      service: this.#options.serviceId,
+      message,
+    });
     this.reload(false);
   }
 
@@ -445,7 +453,7 @@ export class Member {
     const snapshot = this.#snapshot;
     const { pid } = this.#supervisor;
     if (!snapshot || pid === null) {
-      return refusedHere('MemberNotRunning', 'the member does not run', 'transient');
+      return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
     }
     const context = { snapshot, clients: this.#clients, ownsPort: () => this.#ownsPort(snapshot) };
     const run = (): Promise<CommandOutcome> =>
@@ -460,16 +468,20 @@ export class Member {
     run: () => Promise<CommandOutcome>,
   ): Promise<CommandOutcome> {
     if (snapshot.configVersion !== configVersion)
-      return refusedHere('StaleSnapshot', `configuration ${configVersion} is not here`, 'transient');
+      return refusedHere(
+        'StaleSnapshot',
+        `the agent does not have configuration ${configVersion}`,
+        'transient',
+      );
     this.#writeCertificates(snapshot);
     const outcome = await run();
     if (outcome.kind !== 'done') return outcome;
     const served = await servedCertificate(snapshot.port);
-    if (served === null) return refusedHere('MemberNotRunning', 'the member does not answer', 'transient');
+    if (served === null) return refusedHere('MemberNotRunning', 'the member is not responding', 'transient');
     if (served.fingerprint !== certificateOf(snapshot)?.fingerprint)
       return refusedHere(
         'CertificateNotTaken',
-        'the process still presents another certificate',
+        'the process has not loaded the new certificate',
         'permanent',
       );
     if (snapshot === this.#snapshot) {

@@ -124,7 +124,7 @@ export class Observer {
     this.#reconnectWait = 0;
     this.#whole = !adopted;
     this.#snapshot = snapshot;
-    this.#show({ kind: 'unreachable', message: `port ${snapshot.port} does not answer yet` });
+    this.#show({ kind: 'unreachable', message: `port ${snapshot.port} is not accepting connections yet` });
     void this.#probe(this.#round, PROBE_FIRST);
   }
 
@@ -283,7 +283,7 @@ export class Observer {
   #strange(): string | null {
     const { port } = this.#snapshot ?? { port: 0 };
     const by = this.#options.stranger(port);
-    return by === null ? null : `port ${port} is taken by ${by}`;
+    return by === null ? null : `port ${port} is in use by ${by}`;
   }
 
   // ── hello ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -428,7 +428,7 @@ export class Observer {
     // No hello of it counted: members of one cluster share their passwords, and a login proves no more than that.
     if (watched.hello === null) {
       dropClient(client);
-      throw new Error(this.#strange() ?? 'another process answered');
+      throw new Error(this.#strange() ?? 'another process responded');
     }
     this.#use(watched);
     this.#loggedIn = true;

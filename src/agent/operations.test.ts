@@ -315,7 +315,7 @@ test('A6.6 STO-04 S4 a volume grows while its disk has room, with what it holds 
   expect(await grow('g3', 2 ** 52)).toMatchObject({
     kind: 'failed',
     code: 'DiskFull',
-    message: expect.stringContaining('no room for'),
+    message: expect.stringContaining('not enough space for'),
   });
   expect(await grow('g4', 6000, 'uid-2')).toMatchObject({ kind: 'failed', code: 'OwnershipConflict' });
   expect(inventory.facts().find((facts) => facts.kind === 'volume')?.sizeBytes).toBe(5000);
@@ -400,6 +400,8 @@ test('S7 A8.4 what a newer major has answered with is not given to an older one,
   expect(await deploy('d3')).toMatchObject({
     kind: 'failed',
     code: 'DataIsNewer',
-    message: expect.stringMatching(/^9\.0 has run on the data of orders-0, and 8\.0/),
+    message: expect.stringMatching(
+      /^the data files of orders-0 have been opened by 9\.0 and cannot be downgraded to 8\.0/,
+    ),
   });
 });

@@ -117,7 +117,7 @@ export class Operations {
     } catch (failure) {
       // A full disk: what is in memory stands; after a restart the operation runs again, which changes nothing.
       this.#journal.entries.set(id, ended);
-      this.#options.log.error('operation not journalled', { id, error: asBelayError(failure).message });
+      this.#options.log.error('failed to record operation', { id, error: asBelayError(failure).message });
     }
     this.#options.changed(id, clusterOf(entry.operation), facts);
   }
@@ -202,7 +202,7 @@ export class Operations {
   /** A recorded volume id is authoritative (A4.4): it must be here and ours, and is never made anew. */
   #checkVolume(id: string, spec: ServiceSpec): void {
     const { inventory } = this.#options;
-    if (!isId(id)) throw conflict(`"${id}" is no volume id of this host`);
+    if (!isId(id)) throw conflict(`"${id}" is not a valid volume ID on this host`);
     const record = inventory.volume(id);
     if (record && !sameOwner(record.owner, spec.owner)) {
       throw conflict(
@@ -210,12 +210,12 @@ export class Operations {
       );
     }
     if (!record && inventory.volumeExists(id) && !this.#system.isEmpty(inventory.dataPath(id))) {
-      throw conflict(`volume ${id} holds data but no readable owner marker`);
+      throw conflict(`volume ${id} contains data but has no readable owner marker`);
     }
     if (!record && spec.volume.id !== null && !inventory.volumeExists(id)) {
       throw new BelayError('VolumeNotFound', `volume ${id} of ${spec.owner.member} is not on this host`, {
         retry: 'never',
-        fix: 'Bring the volume back to this host, or replace the member.',
+        fix: 'Restore the volume on this host, or replace the member.',
       });
     }
   }
@@ -231,7 +231,7 @@ export class Operations {
     ].filter((other) => other.clusterUid === owner.clusterUid && other.member === owner.member);
     if (rivals.some((other) => !sameOwner(other, owner))) {
       throw conflict(
-        `${owner.member} of cluster ${owner.clusterUid} exists here under another ownership proof`,
+        `${owner.member} of cluster ${owner.clusterUid} already exists on this host with a different ownership proof`,
       );
     }
   }
@@ -273,10 +273,10 @@ export class Operations {
     if (newest === undefined || Math.trunc(Number(newest)) <= (majorOf(version) ?? 0)) return;
     throw new BelayError(
       'DataIsNewer',
-      `${newest} has run on the data of ${owner.member}, and ${version} is older`,
+      `the data files of ${owner.member} have been opened by ${newest} and cannot be downgraded to ${version}`,
       {
         retry: 'never',
-        fix: 'Set spec.version to a version of the series that has run on it.',
+        fix: 'Set spec.version to the release series that last opened the data files.',
       },
     );
   }
@@ -284,9 +284,9 @@ export class Operations {
   #checkPort(serviceId: string, port: number): void {
     const by = this.#portUser(serviceId, port);
     if (by === null) return;
-    throw new BelayError('PortTaken', `port ${port} is taken by ${by}`, {
+    throw new BelayError('PortTaken', `port ${port} is in use by ${by}`, {
       retry: 'later',
-      fix: 'Stop what uses the port, or set another one with spec.port.',
+      fix: 'Stop the process that uses the port, or change spec.port.',
     });
   }
 
@@ -325,8 +325,10 @@ export class Operations {
     const used = await this.#system.usedBytes(path);
     const free = space(path)?.freeBytes ?? 0;
     if (used + free < sizeBytes) {
-      const has = `the volume of ${member} holds ${formatBytes(used)} and its disk has ${formatBytes(free)} free`;
-      throw new BelayError('DiskFull', `${has}: no room for ${formatBytes(sizeBytes)}`, { retry: 'later' });
+      const has = `the volume of ${member} uses ${formatBytes(used)} and its disk has ${formatBytes(free)} free`;
+      throw new BelayError('DiskFull', `${has}: not enough space for ${formatBytes(sizeBytes)}`, {
+        retry: 'later',
+      });
     }
     inventory.resizeVolume(volumeId, sizeBytes);
     return { volumeId, volumeBytes: sizeBytes };
@@ -361,7 +363,7 @@ export class Operations {
     if (!record || record.owner.clusterUid !== clusterUid || record.owner.member !== member) {
       const whose = record
         ? `${record.owner.member} of cluster ${record.owner.clusterUid}`
-        : 'nobody it names';
+        : 'an unknown owner';
       throw conflict(`volume ${volumeId} belongs to ${whose}, not to ${member} of cluster ${clusterUid}`);
     }
     const user = inventory.services().find((service) => service.volumeId === volumeId);
@@ -384,6 +386,6 @@ export const clusterOf = (operation: HostOperation): string =>
 function conflict(message: string): BelayError {
   return new BelayError('OwnershipConflict', message, {
     retry: 'never',
-    fix: 'Nothing was touched. Move the foreign data away, or place the member on another host.',
+    fix: 'No data was changed. Move the existing data elsewhere, or place the member on another host.',
   });
 }

@@ -162,10 +162,10 @@ test('an exit is explained by its code and the last error after the last start',
     line(23138, 'I', 'Shutting down', { exitCode: 48 }),
   ];
   expect(judge(48, log).message).toBe(
-    'its port could not be opened: Error setting up listener: Address already in use',
+    'it could not bind to its port: Error setting up listener: Address already in use',
   );
-  expect(judge(14, log.slice(0, 2)).message).toBe('it met an unrecoverable error');
-  expect(judge(null, []).message).toBe('it was ended by SIGKILL');
+  expect(judge(14, log.slice(0, 2)).message).toBe('it encountered a fatal error');
+  expect(judge(null, []).message).toBe('it was terminated by SIGKILL');
 });
 
 test('only bad options, and errors before the first answer, are the configuration’s fault', () => {

@@ -11,10 +11,10 @@ export function probe(address: string): Promise<string | null> {
     const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: PEER_TIMEOUT });
     const end = (reason: string | null): void => {
       socket.destroy();
-      resolve(reason === null ? null : `${address} cannot be reached from here: ${reason}`);
+      resolve(reason === null ? null : `${address} cannot be reached from this host: ${reason}`);
     };
     socket.once('connect', () => end(null));
-    socket.once('timeout', () => end('no answer'));
+    socket.once('timeout', () => end('no response'));
     socket.once('error', (error) => end(error.message));
   });
 }

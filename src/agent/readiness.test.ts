@@ -65,7 +65,7 @@ async function service(replicaSetId: string | null): Promise<string> {
 
 test('without a snapshot there is nothing to wait for; a member that does not answer counts only once its set exists', async () => {
   const folder = await service(null);
-  expect(await checkMember(folder, false)).toEqual({ ok: true, reason: 'no snapshot yet' });
+  expect(await checkMember(folder, false)).toEqual({ ok: true, reason: 'no configuration yet' });
   const given = snapshot('x', { port: await freePort(), tlsMode: 'disabled' });
   writeFileSync(join(folder, 'snapshot.json'), JSON.stringify(revealSnapshot(given)));
   expect(await checkMember(folder, false)).toEqual({ ok: true, reason: 'not initiated yet' });

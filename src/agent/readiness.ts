@@ -66,11 +66,11 @@ export function judgeLiveness(seen: {
 /** The verdict about the member whose service folder this is. */
 export async function checkMember(folder: string, live: boolean): Promise<Verdict> {
   const cached = readJson(servicePaths(folder).snapshot);
-  if (cached === null) return yes('no snapshot yet');
+  if (cached === null) return yes('no configuration yet');
   const snapshot = hideSnapshot(cached);
-  if (snapshot.run === 'stopped') return yes('stopped as asked');
+  if (snapshot.run === 'stopped') return yes('stopped on request');
   const initiated = wasInitiated(folder);
-  if (!(await listens(snapshot.port))) return initiated ? no('it does not listen') : yes('not initiated yet');
+  if (!(await listens(snapshot.port))) return initiated ? no('not listening') : yes('not initiated yet');
   try {
     return await (live ? askLiveness(snapshot, initiated) : askReadiness(snapshot, initiated));
   } catch (failure) {
@@ -111,7 +111,7 @@ async function askLiveness(snapshot: MemberSnapshot, initiated: boolean): Promis
     });
   } catch (failure) {
     // 93: a removed member must not be restarted for that. Without its users it cannot be asked, which is no illness.
-    if ([13, 18, 93, 94].includes(codeOf(failure) ?? 0)) return yes('cannot be asked');
+    if ([13, 18, 93, 94].includes(codeOf(failure) ?? 0)) return yes('cannot be queried');
     if (!initiated) return yes('not initiated yet');
     throw failure;
   } finally {
@@ -146,7 +146,7 @@ export async function main(args: readonly string[]): Promise<number> {
   try {
     const { folder, live } = folderOf(args);
     const late = new Promise<Verdict>((resolve) => {
-      setTimeout(() => resolve(no('no answer in time')), OBSERVE_TIMEOUT).unref();
+      setTimeout(() => resolve(no('timed out')), OBSERVE_TIMEOUT).unref();
     });
     const verdict = await Promise.race([checkMember(folder, live), late]);
     process.stdout.write(`${verdict.ok ? 'ready' : 'not ready'}: ${verdict.reason}\n`);

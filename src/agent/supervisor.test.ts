@@ -232,7 +232,7 @@ exit 2`,
   const facts = await exited(supervisor);
   expect(facts.nextStartAt).toBeNull();
   expect(supervisor.configError).toBe(
-    'the options were refused: Unrecognized option: storage.journal.enabled',
+    'invalid configuration options: Unrecognized option: storage.journal.enabled',
   );
   expect(supervisor.configVersion).toBe(0);
   supervisor.setGoal(run(good, { configVersion: 2, inputs: 'b' }), true);

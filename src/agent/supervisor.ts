@@ -198,7 +198,11 @@ export class Supervisor {
       this.#options.control.writeRecord(record);
     } catch (failure) {
       const { message } = asBelayError(failure);
-      this.#options.log.warn('not noted', { service: this.#options.serviceId, pid: record.pid, message });
+      this.#options.log.warn('failed to record process', {
+        service: this.#options.serviceId,
+        pid: record.pid,
+        message,
+      });
     }
   }
 

@@ -24,12 +24,14 @@ spec: {groups: [{actions: [${hosts.map((host) => `{scope: {host: ${host}}, durat
   expect([held.code, held.out]).toEqual([0, 'maintenancetasks/first created\n']);
   const late = await apply('second', ['y2'], '--timeout', '1m');
   expect(late.code).toBe(3);
-  expect(late.err).toContain('error WaitTimedOut: task second still waits: ');
+  expect(late.err).toContain('error WaitTimedOut: task second is still pending: ');
   const then = await apply('second', ['y2'], '--timeout', '10m');
   expect([then.code, then.out]).toEqual([0, 'maintenancetasks/second unchanged\n']);
   const failed = await apply('third', ['nowhere']);
   expect(failed.code).toBe(4);
-  expect(failed.err).toContain('error Invalid: Maintenance task third was refused: there is no host nowhere');
+  expect(failed.err).toContain(
+    'error Invalid: Maintenance task third was refused: host nowhere does not exist',
+  );
 });
 
 test('a viewer who changes a maintenance task is told that he may not, and not what cannot be changed', async () => {
@@ -48,7 +50,9 @@ spec: {groups: [{actions: [{scope: {host: spare}, duration: ${duration}}]}]}
     });
   const refused = await apply('viewer');
   expect(refused.code).toBe(4);
-  expect(refused.err).toMatch(/^error Forbidden: token the viewer has role viewer, but operator is needed/);
+  expect(refused.err).toMatch(
+    /^error Forbidden: token the viewer has role viewer, but apply requires role operator/,
+  );
   expect(refused.err).not.toContain('cannot be changed');
   const fixed = { code: 4, err: expect.stringContaining('cannot be changed once created') };
   expect(await apply('operator')).toMatchObject(fixed);

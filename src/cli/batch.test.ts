@@ -15,7 +15,7 @@ kind: MongoDB
 metadata: {name: ${name}, namespace: ${namespace}}
 spec: {type: ShardedCluster, shardCount: 2, mongodsPerShardCount: 3, configServerCount: 3, mongosCount: 1}
 `;
-const PART = 'ord-s0 is the name of a part of sharded cluster ord; choose another';
+const PART = 'ord-s0 is already used by a component of sharded cluster ord; choose another name';
 
 test('B1.4 A6.5 of databases that cannot be beside each other none is stored, and a dry run and a plan say so too', async () => {
   for (const verb of [['apply', '--dry-run'], ['apply'], ['plan']]) {
@@ -25,7 +25,7 @@ test('B1.4 A6.5 of databases that cannot be beside each other none is stored, an
   }
   const other = await cli.belay(['apply', '-f', '-'], { stdin: `${set('ord-s0')}---\n${sharded('ord')}` });
   expect(other.code).toBe(4);
-  expect(other.err).toContain('would be called ord-s0, and there is a MongoDB of that name');
+  expect(other.err).toContain('would have the same name as MongoDB ord-s0');
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('');
 });
 

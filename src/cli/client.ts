@@ -81,7 +81,7 @@ export class ApiClient {
     try {
       return JSON.parse(text) as T;
     } catch (cause) {
-      throw new BelayError('NotBelay', `${this.url} answers, but not as a control plane of Belay`, {
+      throw new BelayError('NotBelay', `${this.url} is not a Belay control plane`, {
         retry: 'never',
         fix: 'check the address: --server URL or BELAY_SERVER',
         cause,
@@ -183,9 +183,9 @@ export function serverUrl(text: string): string {
   } catch {
     // said below
   }
-  throw new BelayError('Usage', `${text} is not the address of a control plane`, {
+  throw new BelayError('Usage', `${text} is not a valid control plane URL`, {
     retry: 'never',
-    fix: 'write it like http://127.0.0.1:7717 or https://control:7717',
+    fix: 'use a URL such as http://127.0.0.1:7717 or https://control:7717',
   });
 }
 
@@ -198,9 +198,9 @@ async function trust(file: string): Promise<void> {
     tls.setDefaultCACertificates([...tls.getCACertificates('default'), readFileSync(file, 'utf8')]);
   } catch (cause) {
     const why = (cause as Error).message;
-    throw new BelayError('Usage', `${file} cannot be read as a certificate authority: ${why}`, {
+    throw new BelayError('Usage', `cannot read CA certificate ${file}: ${why}`, {
       retry: 'never',
-      fix: 'name the ca.pem in the data folder of the control plane, or a copy of it',
+      fix: "use ca.pem from the control plane's data directory, or a copy of it",
       cause,
     });
   }
@@ -213,8 +213,8 @@ function unreachable(url: string, failure: unknown): BelayError {
   const cause = (failure as { cause?: { code?: string; message?: string; errors?: { message: string }[] } })
     .cause;
   if (failure instanceof Error && failure.name === 'TimeoutError') {
-    return new BelayError('ServerUnreachable', `no answer from ${url} within ${ANSWER_WITHIN / SECOND} s`, {
-      fix: 'look at its log; it may be overloaded or hang',
+    return new BelayError('ServerUnreachable', `no response from ${url} within ${ANSWER_WITHIN / SECOND} s`, {
+      fix: "check the control plane's log; it may be overloaded or hung",
       cause: failure,
     });
   }
@@ -223,14 +223,14 @@ function unreachable(url: string, failure: unknown): BelayError {
     const [why = ''] = (cause?.message ?? '').split(';');
     return new BelayError('ServerUntrusted', `the certificate of ${url} is not trusted: ${why}`, {
       retry: 'never',
-      fix: 'copy ca.pem from the data folder of the control plane, and name it with --ca-file or BELAY_CA_FILE',
+      fix: "copy ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
       cause: failure,
     });
   }
   // A name with several addresses fails with one error each.
   const why = cause?.errors?.[0]?.message ?? cause?.message ?? (failure as Error)?.message ?? String(failure);
-  return new BelayError('ServerUnreachable', `no answer from ${url}: ${why}`, {
-    fix: 'start it with: belay up   or name another with --server URL (or BELAY_SERVER)',
+  return new BelayError('ServerUnreachable', `no response from ${url}: ${why}`, {
+    fix: 'start the control plane with belay up, or set its address with --server URL or BELAY_SERVER',
     cause: failure,
   });
 }
@@ -242,7 +242,7 @@ async function problemOf(response: Response, url: string): Promise<BelayError> {
   } catch {
     return new BelayError(
       'NotBelay',
-      `${url} answers ${response.status} ${response.statusText}, but not as Belay does`,
+      `${url} returned ${response.status} ${response.statusText}, which is not a Belay API response`,
       {
         retry: response.status >= 500 ? 'later' : 'never',
         fix: 'check the address: --server URL or BELAY_SERVER',

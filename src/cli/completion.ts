@@ -26,7 +26,7 @@ compdef _belay belay`,
 export function completionScript(shell: string): string {
   const script = SCRIPTS[shell];
   if (script !== undefined) return `${script}\n`;
-  throw new BelayError('Usage', `no completion for ${shell}`, {
+  throw new BelayError('Usage', `completion is not available for ${shell}`, {
     retry: 'never',
     fix: `shells: ${Object.keys(SCRIPTS).join(', ')}`,
   });

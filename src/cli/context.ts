@@ -77,7 +77,7 @@ export async function kindOf(name: string): Promise<ApiKind> {
   if (info !== undefined)
     return { kind: info.kind, plural: info.plural, namespaced: info.scope === 'namespace' };
   const said = explain(name.replaceAll('.', ' '));
-  throw new BelayError('Usage', said.kind === 'unknown' ? said.message : `${name} is not a kind`, {
+  throw new BelayError('Usage', said.kind === 'unknown' ? said.message : `unknown kind ${name}`, {
     retry: 'never',
     fix: `kinds: ${[...KINDS.map((k) => k.plural), SECRET.plural].join(', ')}`,
   });
@@ -111,15 +111,19 @@ export async function targetOf(
   const { kind, names } = await targetsOf(words);
   const [name, ...more] = names;
   if (name === undefined || more.length > 0)
-    throw new BelayError('Usage', name === undefined ? `which ${kind.plural}?` : 'one object at a time', {
-      retry: 'never',
-      fix: `write KIND NAME or KIND/NAME, ${kind.plural}/NAME for example`,
-    });
+    throw new BelayError(
+      'Usage',
+      name === undefined ? `no ${kind.plural} specified` : 'only one object can be specified',
+      {
+        retry: 'never',
+        fix: `use KIND NAME or KIND/NAME, for example ${kind.plural}/NAME`,
+      },
+    );
   return { kind, name };
 }
 
 const mixed = (): BelayError =>
-  new BelayError('Usage', 'write KIND NAME… or KIND/NAME…, all of one kind', {
+  new BelayError('Usage', 'expected KIND NAME… or KIND/NAME…, all of the same kind', {
     retry: 'never',
     fix: 'for example: belay get mongodb orders   or   belay get mongodb/orders',
   });

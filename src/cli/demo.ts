@@ -72,7 +72,7 @@ function withReplayableInput(io: Io): Io {
 async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<void> {
   const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-demo-'));
   terminal.err(
-    `  MongoDB executables   ${options.simulate ? 'the simulator (a stand-in, not MongoDB)' : 'real MongoDB, installed if missing'}`,
+    `  MongoDB executables   ${options.simulate ? 'the simulator (not real MongoDB)' : 'real MongoDB, installed if missing'}`,
   );
   let installer: Installer | null = null;
   const before = readProfile();
@@ -91,7 +91,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),
     });
-    terminal.err(`  control plane         ${local.server.url}   state in a scratch folder`);
+    terminal.err(`  control plane         ${local.server.url}   state in a temporary directory`);
     const shown = show(contextFor(local, terminal, io, ended.signal), options, local, scratch);
     // Ctrl-C ends the story wherever it is; how that story would have ended is of no interest then.
     shown.catch(() => undefined);
@@ -127,7 +127,7 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
   const applied = await apply(silent, { files: [file], dryRun: false, waitMillis: null });
   const clusters = applied.filter((o) => o.kind === 'MongoDB');
   if (clusters.length === 0)
-    throw new BelayError('Usage', `${file} holds no MongoDB document`, { retry: 'never' });
+    throw new BelayError('Usage', `${file} contains no MongoDB document`, { retry: 'never' });
   if (options.simulate) {
     const versions = clusters.map(({ spec }) => String(spec['version']));
     simulatedBuilds(
@@ -146,7 +146,7 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
       name,
       timeoutMillis: READY_WITHIN + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
       reached: (object) => isReady(object, options),
-      goal: `Ready of ${name}`,
+      goal: `${name} to be Ready`,
     });
     terminal.err(`  ${'─'.repeat(58)}`);
     terminal.err(`  Ready in ${formatDuration(Date.now() - started)}`);
@@ -224,7 +224,7 @@ async function proveIt(context: Context, cluster: ApiObject, scratch: string): P
       name: `${name}-app`,
       timeoutMillis: READY_WITHIN,
       reached: goalTest('Ready'),
-      goal: 'Ready of user app',
+      goal: 'user app to be Ready',
     },
   );
   const connection = await context.client.request<{ connectionString: string; tls: boolean; caPem: string }>(
@@ -244,7 +244,9 @@ async function proveIt(context: Context, cluster: ApiObject, scratch: string): P
     const { insertedId } = await collection.insertOne({ hello: 'belay' });
     const found = await collection.findOne({ _id: insertedId });
     if (found?.['hello'] !== 'belay')
-      throw new BelayError('DemoFailed', 'the document read back is not the one written', { retry: 'never' });
+      throw new BelayError('DemoFailed', 'the document read back differs from the one written', {
+        retry: 'never',
+      });
     terminal.err(
       `  wrote and read { hello: "belay" } with ${connection.tls ? 'TLS, ' : ''}SCRAM-SHA-256, w: majority\n`,
     );
@@ -259,7 +261,7 @@ function sayNext({ terminal, io }: Context, cluster: ApiObject): void {
   const belay = ownName(io.env);
   terminal.err('  in another terminal:');
   terminal.err(`    connect    ${belay} connect ${name} --user ${name}-app          (mongosh)`);
-  terminal.err(`               ${belay} connect ${name} --user ${name}-app --print  (the string)`);
+  terminal.err(`               ${belay} connect ${name} --user ${name}-app --print  (connection string)`);
   terminal.err(`    try        ${belay} get mongodb        ${belay} describe mongodb ${name}`);
   terminal.err(`               kill any mongod and watch: ${belay} get mongodb ${name} -w`);
 }
@@ -287,7 +289,7 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
     await local.close();
   }
   if (existsSync(scratch)) rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
-  terminal.err('  nothing is left running');
+  terminal.err('  all processes stopped');
 }
 
 async function deleteAll(context: Context): Promise<void> {

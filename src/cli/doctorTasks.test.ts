@@ -28,7 +28,7 @@ test('C6.4 doctor tells what tasks hold, and which are overdue, wait long or wer
   await create('y1', 'kernel', '4h');
   await create('y2', 'late', '1m');
   const held = expect.stringMatching(
-    /^✔ maintenance +held: node 5 by task cordon of the admin; y1 by task kernel of the admin until \S+Z$/,
+    /^✔ maintenance +locked: node 5 by task cordon \(owner the admin\); y1 by task kernel \(owner the admin\) until \S+Z$/,
   );
   expect(await doctor()).toEqual([held]);
   await api.clock.advance(3 * 3_600_000);
@@ -36,17 +36,17 @@ test('C6.4 doctor tells what tasks hold, and which are overdue, wait long or wer
   expect(await doctor()).toEqual([
     held,
     expect.stringMatching(
-      /^! maintenance +task cordon of the admin holds node 5 longer than it asked for, without a deadline$/,
+      /^! maintenance +task cordon \(owner the admin\) has locked node 5 for longer than requested, and the lock does not expire$/,
     ),
-    expect.stringMatching(/^ +fix: when its work is done: belay maintenance complete cordon$/),
+    expect.stringMatching(/^ +fix: when the work is done: belay maintenance complete cordon$/),
     expect.stringMatching(
-      /^! maintenance +task dead waits and nobody has asked for it since \S+: it holds nobody back/,
-    ),
-    expect.stringMatching(
-      /^! maintenance +task late of the admin was asked for 3 h ago and waits for y2: \S/,
+      /^! maintenance +task dead is stale \(last refreshed \S+\) and no longer blocks other tasks/,
     ),
     expect.stringMatching(
-      /^ +fix: see what stands in the way: belay maintenance get late; or give it up: belay maintenance drop late$/,
+      /^! maintenance +task late \(owner the admin\) was created 3 h ago and is waiting for y2: \S/,
+    ),
+    expect.stringMatching(
+      /^ +fix: see why it is pending: belay maintenance get late; or delete the task: belay maintenance drop late$/,
     ),
   ]);
 });

@@ -22,7 +22,7 @@ test('L3 a folder that cannot be used is no bug: the error names it and the way 
       expect(asFailure(failureOf(() => mkdirSync(folder, { recursive: true })))).toMatchObject({
         code: 'FileNotWritable',
         message: expect.stringContaining(file),
-        fix: expect.stringContaining('name another'),
+        fix: expect.stringContaining('choose another'),
       });
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -34,10 +34,10 @@ test('rights, a read-only mount and a full disk each have their own way out', ()
     asFailure(Object.assign(new Error(`${code}: open`), { code, path: '/data/x' }));
   expect(told('EACCES')).toMatchObject({
     code: 'FileNotWritable',
-    fix: expect.stringContaining('another user'),
+    fix: expect.stringContaining('permission denied'),
   });
   expect(told('EROFS')).toMatchObject({ code: 'FileNotWritable', fix: expect.stringContaining('read-only') });
-  expect(told('ENOSPC')).toMatchObject({ code: 'DiskFull', fix: expect.stringContaining('free space') });
+  expect(told('ENOSPC')).toMatchObject({ code: 'DiskFull', fix: expect.stringContaining('free disk space') });
   expect(told('EIO').code).toBe('Internal');
   const own = new BelayError('PortTaken', 'x');
   expect(asFailure(own)).toBe(own);

@@ -4,14 +4,14 @@ import { asBelayError, BelayError } from '../base/error.ts';
 const FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT']);
 /** What stands in the way of using a path, by the name of the failure. */
 const WAYS_OUT: Readonly<Record<string, string>> = {
-  EACCES: 'it belongs to another user or is closed: give it to the user that runs this, or name another',
-  EPERM: 'it belongs to another user or is closed: give it to the user that runs this, or name another',
-  EROFS: 'it lies on a file system that is mounted read-only: name another',
-  ENOTDIR: 'something in this path is a file and no folder: name another',
-  EEXIST: 'there is a file where a folder has to be: name another',
-  EISDIR: 'there is a folder where a file has to be: name another',
-  ELOOP: 'links in this path go round in circles: name another',
-  ENAMETOOLONG: 'the path is too long: name a shorter one',
+  EACCES: 'permission denied: give the current user access, or choose another path',
+  EPERM: 'permission denied: give the current user access, or choose another path',
+  EROFS: 'the file system is read-only: choose another path',
+  ENOTDIR: 'part of the path is not a directory: choose another path',
+  EEXIST: 'expected a directory but found a file: choose another path',
+  EISDIR: 'expected a file but found a directory: choose another path',
+  ELOOP: 'the path has a symbolic link loop: choose another path',
+  ENAMETOOLONG: 'the path is too long: choose a shorter one',
 };
 
 /** As `asBelayError`; a path that cannot be used becomes `FileNotWritable`, a full disk `DiskFull`, both with a fix. */
@@ -26,7 +26,7 @@ export function asFailure(failure: unknown): BelayError {
   if (FULL.has(code))
     return new BelayError('DiskFull', `no space left to write ${path}`, {
       retry: 'never',
-      fix: 'free space, or name another folder',
+      fix: 'free disk space, or choose another directory',
       cause: failure,
     });
   const fix = WAYS_OUT[code];

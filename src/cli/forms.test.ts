@@ -97,7 +97,7 @@ test('-o name where there is no name is refused, not ignored', async () => {
   ]) {
     const { code, out, err } = await cli.belay([...words, '-o', 'name']);
     expect([code, out], words.join(' ')).toEqual([2, '']);
-    expect(err).toContain('has no names to print');
+    expect(err).toContain('does not support -o name');
   }
 });
 
@@ -106,7 +106,7 @@ test('events: the newest last, as the help says, and what a moment amounts to af
   await cli.api.clock.advance(60 * SECOND);
   cli.api.fleet.connect('db2', true);
   await cli.api.clock.advance(60 * SECOND);
-  expect((await cli.belay(['events', '--help'])).out).toContain('the newest last');
+  expect((await cli.belay(['events', '--help'])).out).toContain('oldest first');
   const items = JSON.parse((await cli.belay(['events', 'mongodb', 'orders', '-o', 'json'])).out) as {
     spec: { reason: string };
     lastTimestamp?: string;

@@ -146,7 +146,7 @@ test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
     await until(() => run.seen().includes('at work'));
     run.child.kill(signal);
     expect(await run.ended).toMatchObject({ code: 130, signal: null });
-    expect((await rig.belay(['maintenance', 'list'])).out).toBe('There are no maintenance tasks\n');
+    expect((await rig.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
   },
 );
 

@@ -112,13 +112,13 @@ test('C7.1 describe shows an override of maintenance windows, who asked for it, 
   const { out } = await cli.belay(['describe', 'mongodb', 'orders']);
   expect(out).toMatch(
     new RegExp(
-      `\\nOverride {5}changes do not wait for maintenance windows until \\S+Z \\(the admin, ${name}\\): CVE\\n`,
+      `\\nOverride {5}maintenance windows are overridden until \\S+Z \\(the admin, ${name}\\): CVE\\n`,
     ),
   );
   expect(out).toContain('belay override-windows orders --end');
   expect(out).toContain('WindowsOverridden');
   const none = await cli.belay(['override-windows', 'orders']);
-  expect([none.code, none.err]).toEqual([2, expect.stringContaining('--reason WHY')]);
+  expect([none.code, none.err]).toEqual([2, expect.stringContaining('pass --reason')]);
 });
 
 test('A6.2 describe shows what sets a member apart: hidden, delay, tags', async () => {
@@ -142,7 +142,7 @@ test('describe of a degraded set: what is down, how many more may go, what you c
   expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +2 of 3 voters healthy/);
   expect(out).toMatch(/\n {2}orders-0 +PRIMARY +healthy +8\.0\.32-14 .*priority 1 {2}votes 1/);
   expect(out).toMatch(/\n {2}orders-1 +.* unknown .*host db2 .*agent last seen \d\d:\d\d:\d\d /);
-  expect(out).toMatch(/\nWhat you can do\n {2}host db2 does not answer/);
+  expect(out).toMatch(/\nNext steps\n {2}host db2 is unreachable/);
   expect(out).toMatch(/\nEvents\n[\s\S]*Degraded +mongodb\/orders/);
   const json = JSON.parse((await cli.belay(['describe', 'mongodb', 'orders', '-o', 'json'])).out);
   expect(json).toMatchObject({ object: { kind: 'MongoDB' }, events: expect.any(Array) });
@@ -164,7 +164,7 @@ test('describe of every other kind', async () => {
   const secret = await cli.belay(['describe', 'secret', 'pw']);
   expect(secret.out).toMatch(/keys:\n {4}- password/);
   expect(secret.out).not.toContain('canary');
-  expect((await cli.belay(['describe', 'mongodb'])).err).toContain('which mongodb?');
+  expect((await cli.belay(['describe', 'mongodb'])).err).toContain('no mongodb specified');
   expect((await cli.belay(['describe', 'events', 'x'])).code).toBe(2);
 });
 

@@ -45,7 +45,8 @@ function say(error: BelayError, argv: readonly string[], io: Io): void {
   io.err(`error ${code}: ${inBlock(message)}\n`);
   for (const problem of problems) io.err(`  ${inLine(problem.path)}  ${inBlock(problem.message)}\n`);
   if (fix !== undefined) io.err(`fix: ${inBlock(fix)}\n`);
-  else if (code === 'Internal') io.err('fix: this should not happen; BELAY_DEBUG=1 shows where it did\n');
+  else if (code === 'Internal')
+    io.err('fix: this is an internal error; set BELAY_DEBUG=1 to print the stack trace\n');
   if (io.env['BELAY_DEBUG']) io.err(`${(error.cause instanceof Error ? error.cause : error).stack ?? ''}\n`);
 }
 

@@ -30,16 +30,16 @@ test('C6.1 create shows what is on each host, what was granted and what waits fo
   ]);
   expect(granted).toMatch(/^ {8}granted until \S+Z as the-admin-p-1$/);
   expect(waits).toMatch(
-    /^ {8}waits: too many .* strong allows 1; out: node 1 of ydb \(locked by the-admin-p-1 of task kernel \(owner the admin\) until \S+Z\)$/,
+    /^ {8}pending: too many .* strong allows 1; unavailable: node 1 of ydb \(locked by the-admin-p-1 of task kernel \(owner the admin\) until \S+Z\)$/,
   );
   // It waits for its own turn: going without the rules is no advice.
-  expect(when).toMatch(/^ {8}ask again at \S+Z$/);
+  expect(when).toMatch(/^ {8}retry at \S+Z$/);
   const list = await cli.belay(['maintenance', 'list']);
   expect(list.out).toMatch(
     /^NAME +OWNER +MODE +PRIORITY +GRANTED +UNTIL +REASON +ABOUT\nkernel +the admin +strong +0 +1\/2 +\S+Z +– +y1, y2\n$/,
   );
   expect((await cli.belay(['maintenance', 'list', '--owner', 'eve'])).out).toBe(
-    'There are no maintenance tasks of eve\n',
+    'No maintenance tasks owned by eve\n',
   );
 });
 
@@ -50,7 +50,7 @@ test('C1.2 where nobody knows when it becomes possible that is said, with a time
   await cli.api.clock.advance(1);
   const made = await cli.belay(['maintenance', 'create', '--host', 'y1', '--name', 't']);
   expect(lines(made.out).at(-1)).toMatch(
-    /^ +nobody knows when: look again at \S+Z, or: --mode force \(availability is not looked at\)$/,
+    /^ +no estimate; check again at \S+Z, or use --mode force \(skips availability checks\)$/,
   );
 });
 
@@ -84,7 +84,7 @@ test('C6.1 C6.4 list shows on request what the control plane holds itself; get s
   const dropped = await belay(['maintenance', 'drop', own]);
   expect([dropped.code, dropped.err]).toEqual([1, expect.stringContaining('Task not found')]);
   expect(lines((await belay(['maintenance', 'get', 't'])).out)[1]).toBe(
-    '  owner the admin   mode weak   priority 5   primaries hand over first   reason: kernel update',
+    '  owner the admin   mode weak   priority 5   primaries step down first   reason: kernel update',
   );
 });
 
@@ -104,7 +104,7 @@ test('C6.1 refresh, complete and drop; errors name the fix and end with 4', asyn
   expect((await belay(['maintenance', 'drop', 'u'])).out).toBe('task u dropped\n');
   expect(await belay(['maintenance', 'create'])).toMatchObject({ code: 2 });
   const unknown = await belay(['maintenance', 'create', '--host', 'nowhere']);
-  expect([unknown.code, unknown.err]).toEqual([4, expect.stringContaining('there is no host nowhere')]);
+  expect([unknown.code, unknown.err]).toEqual([4, expect.stringContaining('host nowhere does not exist')]);
 });
 
 test('C1.3 C6.1 extend holds longer what is held, all of it or what is named; only for its owner and admins', async () => {
@@ -149,7 +149,7 @@ test('C1.3 C6.1 an extension that ends before what is held says that nothing cha
   const shorter = await belay(['maintenance', 'extend', 't', '--duration', '1h']);
   expect([shorter.code, shorter.err]).toEqual([
     0,
-    `nothing changed for y1: held until ${until} already, which is longer (give back before: belay maintenance complete t)\n`,
+    `y1 unchanged: already locked until ${until}, which is longer (to release early: belay maintenance complete t)\n`,
   ]);
   expect((await belay(['maintenance', 'extend', 't', '--duration', '3h'])).err).toBe('');
   const never = await belay(['maintenance', 'extend', 't', '--duration', '1h', '--action', 'foo']);
@@ -174,16 +174,14 @@ test('C6.1 a task that has ended is told from one that there never was: how, whe
   ];
   await belay(['maintenance', 'create', '--host', 'y1', '--duration', '5s', '--name', 'short']);
   await api.clock.advance(6000);
-  expect(await told('extend', 'short', '--duration', '1h')).toEqual(
-    gone('short', 'past their deadline and free again: host y1'),
-  );
+  expect(await told('extend', 'short', '--duration', '1h')).toEqual(gone('short', 'locks expired: host y1'));
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'done']);
   await belay(['maintenance', 'complete', 'done']);
-  expect(await told('complete', 'done')).toEqual(gone('done', 'given back by the admin: host y1'));
-  expect(await told('get', 'done')).toEqual(gone('done', 'given back by the admin: host y1'));
+  expect(await told('complete', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
+  expect(await told('get', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'away']);
   await belay(['maintenance', 'drop', 'away']);
-  expect(await told('drop', 'away')).toEqual(gone('away', 'given back by the admin: host y1'));
+  expect(await told('drop', 'away')).toEqual(gone('away', 'released by the admin: host y1'));
   expect(await told('drop', 'never')).toEqual([
     1,
     'error NotFound: Task not found: never',
@@ -194,8 +192,8 @@ test('C6.1 a task that has ended is told from one that there never was: how, whe
 test('C6.1 a time limit for no wait is refused, and nothing is asked for', async () => {
   const { belay } = cli;
   const asked = await belay(['maintenance', 'create', '--host', 'y1', '--timeout', '5m']);
-  expect([asked.code, asked.err]).toEqual([2, expect.stringContaining('--timeout is about --wait')]);
-  expect((await belay(['maintenance', 'list'])).out).toBe('There are no maintenance tasks\n');
+  expect([asked.code, asked.err]).toEqual([2, expect.stringContaining('--timeout requires --wait')]);
+  expect((await belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
 test('C6.1 what is mistyped below maintenance points to the help of maintenance; its verbs tell their exit codes', async () => {
@@ -204,10 +202,10 @@ test('C6.1 what is mistyped below maintenance points to the help of maintenance;
     const typo = await belay(['maintenance', ...words]);
     expect([typo.code, typo.err]).toEqual([
       2,
-      expect.stringContaining('belay maintenance --help lists the verbs'),
+      expect.stringContaining('belay maintenance --help lists the commands'),
     ]);
   }
-  expect((await belay(['bogus'])).err).toContain('(belay --help lists the verbs)');
+  expect((await belay(['bogus'])).err).toContain('(belay --help lists the commands)');
   for (const verb of ['create', 'explain', 'run', 'extend', 'complete'])
     expect((await belay(['maintenance', verb, '--help'])).out).toMatch(/\nExit codes: 0 /);
 });
@@ -221,7 +219,7 @@ test('C6.1 explain says what would be granted and changes nothing; it ends with 
     state: 'pending',
     reason: 'TooManyUnavailableVDisks',
   });
-  expect((await cli.belay(['maintenance', 'list'])).out).toBe('There are no maintenance tasks\n');
+  expect((await cli.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
 test('C6.4 nodes, and hosts with who holds and who waits', async () => {
@@ -253,7 +251,7 @@ test('C6.1 run takes host after host, runs the command for each and leaves nothi
   ]);
   expect([ran.code, ran.out]).toEqual([0, '3 of 3 done\n']);
   for (const host of ['y1', 'y2', 'y3']) expect(ran.err).toContain(`${host} | on ${host} as ${host}\n`);
-  expect((await cli.belay(['maintenance', 'list'])).out).toBe('There are no maintenance tasks\n');
+  expect((await cli.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
 test('C6.1 run stops at a command that fails, names it and what it never began, and gives the rest back', async () => {
@@ -270,8 +268,8 @@ test('C6.1 run stops at a command that fails, names it and what it never began, 
     script,
     '{host}',
   ]);
-  expect([ran.code, ran.out]).toEqual([1, '1 of 3 done, failed: y2 (exit 3); not begun: y3\n']);
-  expect((await cli.belay(['maintenance', 'list'])).out).toBe('There are no maintenance tasks\n');
+  expect([ran.code, ran.out]).toEqual([1, '1 of 3 done, failed: y2 (exit 3); not started: y3\n']);
+  expect((await cli.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
   const on = await cli.belay([
     'maintenance',
     'run',
@@ -290,9 +288,9 @@ test('C6.1 run stops at a command that fails, names it and what it never began, 
 
 test('C6.1 members are of the namespace the verb is about; problems name the options that were given', async () => {
   const other = await cli.belay(['maintenance', 'create', '--node', 'orders-0', '-n', 'other']);
-  expect([other.code, other.err]).toEqual([4, expect.stringContaining('there is no node other/orders-0')]);
+  expect([other.code, other.err]).toEqual([4, expect.stringContaining('node other/orders-0 does not exist')]);
   const twice = await cli.belay(['maintenance', 'explain', '--hosts', 'y1,y1', '--hosts', 'y1']);
-  expect([twice.code, twice.err]).toEqual([0, 'y1 is named more than once and is taken once\n']);
+  expect([twice.code, twice.err]).toEqual([0, 'y1 is specified more than once; duplicates are ignored\n']);
   const create = ['maintenance', 'create', '--host', 'y1,y2', '--node', '1', '--topology'];
   const bad = await cli.belay([...create, 'ydb', '--duration', 'long']);
   expect(bad.code).toBe(4);
@@ -305,7 +303,7 @@ test('C6.4 nodes of what is not known is an error; what is gone still has its ev
   const { belay } = cli;
   const unknown = await belay(['maintenance', 'nodes', '--cluster', 'nosuch']);
   expect([unknown.code, unknown.out]).toEqual([1, '']);
-  expect(unknown.err).toContain('nothing is known of a topology or database nosuch');
+  expect(unknown.err).toContain('topology or database nosuch not found');
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 't']);
   const until = (await belay(['get', 'maintenancetasks'])).out;
   expect(until).toMatch(
@@ -328,7 +326,7 @@ test('C1.5 complete with nothing held names the way out; the switch is a verb, a
     'error Invalid: task u has no locks to release\nfix: to delete it: belay maintenance drop u\n',
   ]);
   expect((await belay(['maintenance', 'switch', 'off'])).out).toBe(
-    'nothing new is granted; what is held stays held\n',
+    'no new locks are granted; existing locks are kept\n',
   );
   expect((await belay(['maintenance', 'create', '--host', 'y3'])).err).toContain(
     'belay maintenance switch on',
@@ -381,7 +379,7 @@ test('C6.4 what is in maintenance is described as that, and as no fault', async 
   expect(fault).toContain('belay maintenance create --host db7 --duration 2h');
   expect(fault).toContain('belay replace audit audit-1');
   expect(fault).toContain(
-    'audit-2 is DOWN: the agent starts it again by itself; its log: services/svc-of-audit-2/mongod.log below the data folder of the agent on host db7',
+    "audit-2 is DOWN: the agent restarts it automatically; see services/svc-of-audit-2/mongod.log in the agent's data directory on host db7",
   );
   const running = structuredClone(object);
   running.status.members = ['SECONDARY', 'STARTUP'].map((state, i) => ({
@@ -395,16 +393,16 @@ test('C6.4 what is in maintenance is described as that, and as no fault', async 
     0,
     new Map(),
   );
-  expect(runs).not.toContain('starts it again');
-  expect(runs).toContain('audit-0 runs as SECONDARY and is not well; its log: services/svc-of-audit-0/');
+  expect(runs).not.toContain('restarts it automatically');
+  expect(runs).toContain('audit-0 is SECONDARY and unhealthy; see services/svc-of-audit-0/');
   expect(runs).toContain(
-    'audit-1 runs and does not answer; if it stays so: belay replace audit audit-1; its log:',
+    'audit-1 is running but not responding; if this persists: belay replace audit audit-1; see',
   );
   const words = 'in maintenance: kernel (eve) until 2026-11-30T10:00:00Z';
   const held = await text(new Map(['audit-1', 'audit-2'].map((name) => [name, words])));
   expect(lines(held).filter((line) => line.endsWith(words))).toHaveLength(2);
   expect(held).not.toContain('belay replace');
-  expect(held).not.toContain('its log');
+  expect(held).not.toContain('mongod.log');
 });
 
 test('QRM-01 A14.1 nobody is told to replace a member of what is being deleted, or of a set that has no majority for it', async () => {
@@ -438,11 +436,11 @@ test('QRM-01 A14.1 nobody is told to replace a member of what is being deleted, 
     );
   const lost = await text({});
   expect(lost.match(/belay replace .*/g)).toEqual(['belay replace events s1-2']);
-  expect(lost).toContain('s0 has no majority that is known: bring its members back');
-  expect(lost).not.toContain('s1 has no majority');
+  expect(lost).toContain('s0 has no confirmed majority: recover its members');
+  expect(lost).not.toContain('s1 has no confirmed majority');
   const going = await text({ deletionTimestamp: '1970-01-01T00:00:00Z' });
-  expect(going).not.toMatch(/belay replace|no majority/);
-  expect(going).toContain('host host-of-s1-2 does not answer');
+  expect(going).not.toMatch(/belay replace|no confirmed majority/);
+  expect(going).toContain('host host-of-s1-2 is unreachable');
 });
 
 test('C6.4 S16 whoever gives back or drops what is not theirs is told whose it was, and so is everybody', async () => {
@@ -451,11 +449,14 @@ test('C6.4 S16 whoever gives back or drops what is not theirs is told whose it w
   await belay(['maintenance', 'create', '--host', 'y1,y2', '--name', 't'], { env });
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'u'], { env });
   const done = await belay(['maintenance', 'complete', 't']);
-  expect([done.code, done.err]).toEqual([0, 'task t belongs to the operator, who may still be at work\n']);
+  expect([done.code, done.err]).toEqual([
+    0,
+    'task t belongs to the operator, whose work may still be in progress\n',
+  ]);
   const dropped = await belay(['maintenance', 'drop', 'u']);
-  expect(dropped.err).toBe('task u was of the operator, who may still be at work\n');
+  expect(dropped.err).toBe('task u belonged to the operator, whose work may still be in progress\n');
   expect((await belay(['events', 'maintenancetask', 't'])).out).toContain(
-    'given back by the admin: host y1 (owner the operator)',
+    'released by the admin: host y1 (owner the operator)',
   );
   expect((await belay(['events', 'maintenancetask', 'u'])).out).toContain(
     'dropped by the admin: host y1 (owner the operator)',
@@ -480,7 +481,7 @@ test('C6.4 S16 deleting a task as an object says who did it; get hosts shows a h
     expect((await belay(['delete', 'maintenancetask', name, '--yes'])).code).toBe(0);
   expect(await row()).toMatch(/ –$/);
   expect((await belay(['events', 'maintenancetask', 't'])).out).toContain(
-    'given back by the admin: host db2 (owner the operator)',
+    'released by the admin: host db2 (owner the operator)',
   );
   expect((await belay(['events', 'maintenancetask', 'u'])).out).toContain(
     'dropped by the admin: host y1 (owner the operator)',
@@ -501,14 +502,14 @@ test('C6.4 an agent that is away because somebody works on its host is no fault'
   expect(doctor.out).not.toContain('belay-agent');
   const described = (await belay(['describe', 'host', 'db2'])).out;
   expect(described).toMatch(words);
-  expect(described).not.toContain('start its agent');
+  expect(described).not.toContain('start the agent');
 });
 
 test('C1.5 a group larger than what may be in flight is refused with the option', async () => {
   const args = ['maintenance', 'create', '--host', 'y1', '--host', 'y2', '--together', '--in-flight', '1'];
   const refused = await cli.belay(args);
   expect(refused.code).toBe(4);
-  expect(refused.err).toMatch(/--in-flight +is 1, and a group of 2 is granted whole or not at all/);
+  expect(refused.err).toMatch(/--in-flight +is 1, but a group of 2 actions must be granted together/);
 });
 
 test('C6.4 S16 who switched new grants off and since when is told, and explain goes on explaining', async () => {
@@ -521,7 +522,7 @@ test('C6.4 S16 who switched new grants off and since when is told, and explain g
   const explained = await belay(['maintenance', 'explain', '--hosts', 'y1']);
   expect(explained.code).toBe(4);
   expect(lines(explained.out)[0]).toMatch(
-    /^maintenance is switched off by the admin since \S+Z: nothing new is granted, .*; without that:$/,
+    /^maintenance is switched off by the admin since \S+Z: no new locks are granted, .*; if it were on:$/,
   );
   expect(explained.out).toContain('would be granted');
   const json = await belay(['maintenance', 'explain', '--hosts', 'y1', '-o', 'json']);

@@ -77,11 +77,11 @@ test('C6.1 S13 run says when a host is not locked any more under its command, an
       await cli.belay(['maintenance', 'complete', 'roll', '--host', 'y1']);
     }),
     onText: (text) => {
-      if (text.includes('not locked any more')) void release();
+      if (text.includes('no longer locked')) void release();
     },
   });
   expect(ran.err).toContain(
-    'warning: y1 is not locked any more, and its command still runs: others may take what is on it\n',
+    'warning: y1 is no longer locked but its command is still running; other tasks can now lock its members\n',
   );
   expect([ran.code, ran.out]).toEqual([0, '2 of 2 done\n']);
   expect(await tasks()).toEqual([]);
@@ -109,8 +109,8 @@ test('C6.1 run outlives a control plane that is away for a while, and says so', 
       await release();
     }),
   });
-  expect(ran.err).toContain('connect ECONNREFUSED; it is asked again for 15 min');
-  expect(ran.err).toContain('the control plane is back after 4 min\n');
+  expect(ran.err).toContain('connect ECONNREFUSED; retrying for up to 15 min');
+  expect(ran.err).toContain('reconnected to the control plane after 4 min\n');
   expect([ran.code, ran.out]).toEqual([0, '2 of 2 done\n']);
 });
 
@@ -123,11 +123,11 @@ test('C6.1 run gives a control plane up that stays away, waits for its command, 
     sleep: playedTime(),
     onText: (text) => {
       if (text.includes('started y1')) away = true;
-      if (text.includes('could not be renewed')) void release();
+      if (text.includes('cannot renew the lock')) void release();
     },
   });
   expect(ran.code).toBe(1);
-  expect(ran.err).toContain('warning: the lock of y1 could not be renewed (no answer from');
+  expect(ran.err).toContain('warning: cannot renew the lock on y1 (no response from');
   expect(ran.err).toContain('task roll could not be dropped; y1 is locked until 20');
   expect(ran.err).toContain('error ServerUnreachable');
   expect(cli.api.clock.now() - from).toBeGreaterThanOrEqual(AWAY_LIMIT);
@@ -143,7 +143,7 @@ test('C6.1 create --wait outlives a control plane that is away; Ctrl-C says what
     sleep: playedTime(),
   });
   expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('task second   1 action, granted')]);
-  expect(ran.err).toMatch(/asked again for 15 min[^\n]*\nthe control plane is back after 4 min\n$/);
+  expect(ran.err).toMatch(/retrying for up to 15 min[^\n]*\nreconnected to the control plane after 4 min\n$/);
   const stop = new AbortController();
   const left = await cli.belay([...wait, 'third'], {
     signal: stop.signal,
@@ -151,7 +151,7 @@ test('C6.1 create --wait outlives a control plane that is away; Ctrl-C says what
   });
   expect([left.code, left.err]).toEqual([
     130,
-    'task third stays: 0 granted, 1 still wanted, which holds back less urgent work; give it up: belay maintenance drop third\n',
+    'task third remains: 0 granted, 1 pending, which blocks lower-priority tasks; to delete it: belay maintenance drop third\n',
   ]);
 });
 
@@ -163,7 +163,7 @@ test('C6.1 S13 after Ctrl-C run waits for the command, says so, keeps the host l
     signal: stop.signal,
     onText: (text) => {
       if (text.includes('started y1')) stop.abort();
-      if (text.includes('still runs on'))
+      if (text.includes('stays locked until its command exits'))
         void tasks().then((now) => {
           seen = now;
           return release();
@@ -171,11 +171,11 @@ test('C6.1 S13 after Ctrl-C run waits for the command, says so, keeps the host l
     },
   });
   expect(ran.err).toContain(
-    'nothing more is begun; the command still runs on y1, which stays locked until it ends; Ctrl-C again gives up\n',
+    'no further commands will start; y1 stays locked until its command exits; press Ctrl-C again to stop waiting\n',
   );
   expect(seen.join()).toMatch(/^roll: y1 performed/);
   expect([ran.code, ran.out]).toEqual([130, '']);
-  expect(ran.err).toContain('interrupted: 1 of 2 done; not begun: y2\n');
+  expect(ran.err).toContain('interrupted: 1 of 2 done; not started: y2\n');
   expect(ran.err).not.toContain('started y2');
   expect(await tasks()).toEqual([]);
 });
@@ -198,7 +198,7 @@ test('C6.1 S13 a second Ctrl-C gives up: what stays locked until when is said, a
   });
   expect(ran.code).toBe(130);
   expect(ran.err).toMatch(
-    /y1 stays locked until \S+Z: its command may still run\. When it is well: belay maintenance drop roll\n/,
+    /y1 stays locked until \S+Z: its command may still be running\. Once it is healthy, run: belay maintenance drop roll\n/,
   );
   expect(await tasks()).toEqual(['roll: y1 performed']);
 });
@@ -217,9 +217,9 @@ test('C6.1 S13 a host that does not come back is a failure, and the next is not 
   );
   expect([ran.code, ran.out]).toEqual([
     1,
-    '0 of 2 done, failed: y1 (not up again: node 1 of ydb); not begun: y2\n',
+    '0 of 2 done, failed: y1 (still down: node 1 of ydb); not started: y2\n',
   ]);
-  expect(ran.err).toContain('y1: node 1 of ydb not up again 2 min after the command\n');
+  expect(ran.err).toContain('y1: node 1 of ydb still down 2 min after the command\n');
   expect(ran.err).not.toContain('started y2');
 });
 
@@ -231,8 +231,8 @@ test('C6.1 run whose task somebody drops names what it never began, and does not
       if (text.includes('started y1')) void cli.belay(['maintenance', 'drop', 'roll']).then(release);
     },
   });
-  expect([ran.code, ran.out]).toEqual([1, '1 of 2 done; not begun: y2\n']);
-  expect(ran.err).toContain('task roll is not there any more: nothing more is begun\n');
+  expect([ran.code, ran.out]).toEqual([1, '1 of 2 done; not started: y2\n']);
+  expect(ran.err).toContain('task roll no longer exists; no further commands will start\n');
 });
 
 test('C6.1 {host} and {node} are the machine and the node that was taken; {node} is refused where hosts are', async () => {
@@ -240,13 +240,13 @@ test('C6.1 {host} and {node} are the machine and the node that was taken; {node}
   const nodes = ['--nodes', '3,4,3', '--topology', 'ydb'];
   const ran = await roll(nodes, ['sh', script, '{host}', '{node}'], {});
   expect([ran.code, ran.out]).toEqual([0, '2 of 2 done\n']);
-  expect(ran.err).toContain('3 is named more than once and is taken once\n');
+  expect(ran.err).toContain('3 is specified more than once; duplicates are ignored\n');
   expect(ran.err).toContain('3 | y3 3 y3 3\n');
   expect(ran.err).toContain('4 | y4 4 y4 4\n');
   const hosts = await roll(['--hosts', 'y1'], ['sh', script, '{node}'], {});
   expect([hosts.code, hosts.err]).toEqual([
     2,
-    expect.stringContaining('{node} means nothing where whole hosts are taken'),
+    expect.stringContaining('{node} cannot be used when locking whole hosts'),
   ]);
   expect(await tasks()).toEqual([]);
 });

@@ -24,22 +24,22 @@ function wanting(command: Command, duration: string): Command {
   return command
     .option(
       '--host, --hosts <hosts>',
-      'hosts, with everything on them; commas or several times',
+      'hosts to lock, with all their nodes (comma-separated or repeated)',
       parseNames,
       [],
     )
-    .option('--node, --nodes <names>', 'members (orders-0), or nodes of a topology by number', parseNames, [])
-    .option('--topology <name>', 'topology the nodes belong to; without it those of managed databases')
+    .option('--node, --nodes <names>', 'member names (orders-0) or topology node IDs', parseNames, [])
+    .option('--topology <name>', 'topology of the nodes (default: the managed databases)')
     .addOption(
-      new Option('--mode <mode>', 'how much may be unavailable')
+      new Option('--mode <mode>', 'availability mode, which limits how many nodes may be unavailable')
         .choices(['strong', 'weak', 'smart', 'force'])
         .default('strong'),
     )
-    .option('--duration <duration>', 'how long each is needed; then it counts as done', duration)
-    .option('--priority <number>', 'a smaller number is more urgent', parsePriority, 0)
-    .option('--step-down', 'let primaries there hand over first; then it is granted')
-    .option('--reason <text>', 'why, for others', '')
-    .option('--name <name>', 'name of the task; made up when it is not given');
+    .option('--duration <duration>', 'time after which each lock expires', duration)
+    .option('--priority <number>', 'task priority; lower numbers go first', parsePriority, 0)
+    .option('--step-down', 'step down affected primaries before granting the lock')
+    .option('--reason <text>', 'reason for the maintenance, shown to other users', '')
+    .option('--name <name>', 'task name (default: generated)');
 }
 
 const wantedOf = (o: Options): Wanted => ({
@@ -63,17 +63,17 @@ function waitOf(o: Options): number | null {
   const limit = o['timeout'] as number | undefined;
   if (flag(o, 'wait')) return limit ?? parseTimeout(WAIT_DEFAULT);
   if (limit === undefined) return null;
-  throw new BelayError('Usage', '--timeout is about --wait, which was not given', {
+  throw new BelayError('Usage', '--timeout requires --wait', {
     retry: 'never',
-    fix: 'give --wait as well, or leave --timeout out: without --wait what cannot be granted now is asked for and waits',
+    fix: 'add --wait, or remove --timeout to create the task and return immediately',
   });
 }
 
 /** Parts of what a task holds. */
 const which = (command: Command): Command =>
   command
-    .option('--host, --hosts <hosts>', 'these hosts; without them everything the task holds', parseNames, [])
-    .option('--action <ids>', 'these actions', parseNames, []);
+    .option('--host, --hosts <hosts>', 'only these hosts (default: all locks of the task)', parseNames, [])
+    .option('--action <ids>', 'only these action IDs', parseNames, []);
 
 const whichOf = (o: Options): Which => ({
   hosts: o['hosts'] as readonly string[],
@@ -95,16 +95,16 @@ export function maintenanceVerbs(program: Command, verb: MakeVerb): void {
 function taskVerbs(parent: Command, verb: MakeVerb): void {
   examples(
     wanting(
-      verb(parent, 'create', 'ask for hosts or nodes; what cannot be granted now waits', async (c, o) =>
+      verb(parent, 'create', 'request locks on hosts or nodes', async (c, o) =>
         (await verbs()).create(c, wantedOf(o), waitOf(o)),
       ),
       '30m',
     )
-      .option('--together', 'all of them or none')
-      .option('--in-flight <number>', 'most of them at a time', parseCount)
-      .option('--wait', 'ask again until everything is granted')
+      .option('--together', 'grant all locks together or none')
+      .option('--in-flight <number>', 'maximum number of locks held at a time', parseCount)
+      .option('--wait', 'wait until all locks are granted')
       .addOption(
-        new Option('--timeout <duration>', `how long --wait waits (default: ${WAIT_DEFAULT})`).argParser(
+        new Option('--timeout <duration>', `timeout for --wait (default: ${WAIT_DEFAULT})`).argParser(
           parseTimeout,
         ),
       ),
@@ -112,21 +112,18 @@ function taskVerbs(parent: Command, verb: MakeVerb): void {
   ).addHelpText(
     'after',
     `
-Exit codes: 0 asked for, also when nothing is granted yet; 2 usage; 3 --wait ran out; 4 refused.
-A script gives --wait, or asks first with belay maintenance explain, which ends with 4 while something would wait.`,
+Exit codes: 0 task created, even if still pending; 2 usage error; 3 --wait timed out; 4 refused.
+In scripts, use --wait, or check first with belay maintenance explain, which exits with 4 if a lock would be pending.`,
   );
-  verb(parent, 'list', 'tasks that hold or wait for something', async (c, o) =>
+  verb(parent, 'list', 'list maintenance tasks', async (c, o) =>
     (await verbs()).list(c, text(o, 'owner'), flag(o, 'all')),
   )
-    .option('--owner <name>', 'only this owner’s')
-    .option('--all', 'also what the control plane itself holds and waits for');
-  verb(
-    parent,
-    'get <name>',
-    'one task: whose it is, what it holds, and what it waits for',
-    async (c, _, [name = '']) => (await verbs()).get(c, name),
+    .option('--owner <name>', 'only tasks of this owner')
+    .option('--all', "include the control plane's own locks and requests");
+  verb(parent, 'get <name>', "show a task's owner, locks and pending actions", async (c, _, [name = '']) =>
+    (await verbs()).get(c, name),
   );
-  verb(parent, 'refresh <name>', 'try again what waits', async (c, _, [name = '']) =>
+  verb(parent, 'refresh <name>', "retry a task's pending actions", async (c, _, [name = '']) =>
     (await verbs()).refresh(c, name),
   );
 }
@@ -134,55 +131,48 @@ A script gives --wait, or asks first with belay maintenance explain, which ends 
 /** What becomes of what a task holds. */
 function heldVerbs(parent: Command, verb: MakeVerb): void {
   which(
-    verb(parent, 'extend <name>', 'hold longer what is granted', async (c, o, [name = '']) =>
+    verb(parent, 'extend <name>', "extend a task's locks", async (c, o, [name = '']) =>
       (await verbs()).extend(c, name, String(o['duration']), whichOf(o)),
-    ).requiredOption('--duration <duration>', 'how long it is needed from now on; never shorter than before'),
+    ).requiredOption('--duration <duration>', 'new duration, counted from now; never shortens a lock'),
   ).addHelpText(
     'after',
     `
-Exit codes: 0 held at least that long, also where it was before; 1 no such task, or it does not hold that;
-2 usage; 4 refused: another’s task, or it holds nothing yet.`,
+Exit codes: 0 locked for at least that long; 1 task or lock not found; 2 usage error;
+4 refused: the task has another owner or holds no locks yet.`,
   );
   which(
-    verb(parent, 'complete <name>', 'give back before the deadline', async (c, o, [name = '']) =>
+    verb(parent, 'complete <name>', "release a task's locks before they expire", async (c, o, [name = '']) =>
       (await verbs()).complete(c, name, whichOf(o)),
     ),
   ).addHelpText(
     'after',
-    `
-Exit codes: 0 given back; 1 no such task (any more), or it does not hold that; 2 usage; 4 it holds nothing yet.`,
+    '\nExit codes: 0 released; 1 task or lock not found; 2 usage error; 4 the task holds no locks yet.',
   );
-  verb(parent, 'drop <name>', 'give everything back and want nothing any more', async (c, _, [name = '']) =>
+  verb(parent, 'drop <name>', 'delete a task and release its locks', async (c, _, [name = '']) =>
     (await verbs()).drop(c, name),
   );
 }
 
 /** What is about all machines rather than one task. */
 function fleetVerbs(parent: Command, verb: MakeVerb): void {
-  verb(parent, 'nodes', 'members and nodes with state and holder', async (c, o) =>
+  verb(parent, 'nodes', 'list members and nodes with their state and locks', async (c, o) =>
     (await verbs()).nodes(c, text(o, 'cluster'), flag(o, 'byHost')),
   )
-    .option('--cluster <name>', 'of this topology, or of this database (NAMESPACE/NAME)')
-    .option('--by-host', 'hosts instead, with waiting tasks and warnings');
+    .option('--cluster <name>', 'only this topology or database (NAMESPACE/NAME)')
+    .option('--by-host', 'list hosts instead, with pending tasks and warnings');
   wanting(
-    verb(
-      parent,
-      'explain',
-      'what would be granted now and what stands in the way; changes nothing',
-      async (c, o) => (await verbs()).explain(c, wantedOf(o)),
+    verb(parent, 'explain', 'show which locks would be granted now, and why (dry run)', async (c, o) =>
+      (await verbs()).explain(c, wantedOf(o)),
     ),
     '30m',
   )
-    .option('--together', 'all of them or none')
+    .option('--together', 'grant all locks together or none')
     .addHelpText(
       'after',
-      '\nExit codes: 0 all would be granted; 2 usage; 4 something would wait, new grants are switched off, or it is refused.',
+      '\nExit codes: 0 all locks would be granted; 2 usage error; 4 a lock would be pending or refused, or maintenance is switched off.',
     );
-  verb(
-    parent,
-    'switch <on|off>',
-    'grant nothing new for a while, or go on granting',
-    async (c, _, [to = '']) => (await verbs()).switchGrants(c, to),
+  verb(parent, 'switch <on|off>', 'enable or disable the granting of new locks', async (c, _, [to = '']) =>
+    (await verbs()).switchGrants(c, to),
   );
 }
 
@@ -192,7 +182,7 @@ function runVerb(parent: Command, verb: MakeVerb): void {
       verb(
         parent,
         'run [command...]',
-        'run a command on host after host, as they are granted',
+        'lock each host in turn and run a command for it',
         async (c, o, command) =>
           (await import('./commands/maintenanceRun.ts')).run(c, wantedOf(o), {
             command,
@@ -203,14 +193,13 @@ function runVerb(parent: Command, verb: MakeVerb): void {
       ),
       '1h',
     )
-      .option('--all-hosts', 'every host there is')
-      .option('--in-flight <number>', 'most hosts at a time', parseCount, 1)
-      .addOption(timeOption('--settle <duration>', 'how long to wait after the command before looking', '5s'))
-      .option('--keep-going', 'go on with others when the command fails'),
+      .option('--all-hosts', 'select all hosts')
+      .option('--in-flight <number>', 'maximum number of hosts at a time', parseCount, 1)
+      .addOption(timeOption('--settle <duration>', 'delay between the command and the health check', '5s'))
+      .option('--keep-going', 'continue with the remaining hosts if the command fails'),
     'belay maintenance run --all-hosts --in-flight 1 -- ssh {host} sudo reboot',
   ).addHelpText(
     'after',
-    `
-Exit codes: 0 done on all; 1 it failed on some, which are named as those never begun are; 2 usage; 4 refused; 130 interrupted.`,
+    '\nExit codes: 0 succeeded on all hosts; 1 failed on some (failed and skipped hosts are listed); 2 usage error; 4 refused; 130 interrupted.',
   );
 }

@@ -22,46 +22,46 @@ export function operationVerbs(program: Command, verb: MakeVerb): void {
         timeoutMillis: o['timeout'] as number,
       }),
     )
-      .option('--no-wait', 'do not follow it')
-      .option('--plan', 'every step it would take; nothing is done')
-      .addOption(timeOption('--timeout <duration>', 'how long to follow it', FOLLOW_DEFAULT));
+      .option('--no-wait', 'do not wait for the operation to finish')
+      .option('--plan', 'show the steps without running them')
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
 
   memberVerbs(program, operation);
   authorityVerb(rotateVerbs(program, operation), verb);
   databaseVerbs(program, operation);
-  const balancer = program.command('balancer').description('the balancer of a sharded cluster');
-  operation(balancer, 'on <name>', 'let it move chunks', () => ({ type: 'StartBalancer' }));
-  operation(balancer, 'off <name>', 'stop it', () => ({ type: 'StopBalancer' }));
+  const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
+  operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
+  operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
   recordVerbs(program, verb);
 }
 
 /** What is done to some of the members. */
 function memberVerbs(program: Command, operation: MakeOperation): void {
   examples(
-    operation(program, 'restart <name>', 'restart members one after the other, the primary last', (o) => ({
+    operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
       type: 'Restart',
       members: list(o, 'member'),
-    })).option('--member <name>', 'only this one; may be given several times', collect, []),
+    })).option('--member <name>', 'limit the operation to this name (repeatable)', collect, []),
     'belay restart orders',
     'belay restart orders --member orders-1 --no-wait',
     'belay restart orders --plan',
   );
   examples(
-    operation(program, 'replace <name> <member>', 'a new member instead of this one', (_, [member = '']) => ({
+    operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
       type: 'Replace',
       member,
     })),
     'belay replace orders orders-2',
   );
   examples(
-    operation(program, 'move <name> <member>', 'a member to another host', (o, [member = '']) => ({
+    operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
       type: 'Move',
       member,
       avoidHosts: list(o, 'avoid'),
       ...given('host', text(o, 'to')),
     }))
-      .option('--to <host>', 'to this host; else the platform chooses')
-      .option('--avoid <host>', 'not to this host; may be given several times', collect, []),
+      .option('--to <host>', 'target host (default: chosen automatically)')
+      .option('--avoid <host>', 'host to exclude (repeatable)', collect, []),
     'belay move orders orders-2 --to db4',
     'belay move orders orders-2 --avoid db3',
   );
@@ -72,14 +72,14 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
   operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     type: 'RaiseFCV',
     ...given('version', text(o, 'to')),
-  })).option('--to <version>', 'X.Y; else that of the running binaries');
+  })).option('--to <version>', 'target version as X.Y (default: the running release series)');
   examples(
-    operation(program, 'force-reconfig <name>', 'go on without a majority that is lost for good', (o) => ({
+    operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
       type: 'ForceReconfig',
       acknowledge: acknowledged(o),
     })).option(
-      '--acknowledge <what>',
-      'LoseUnreplicatedWrites: what only the lost members hold is lost; never while they may still run',
+      '--acknowledge <risk>',
+      'must be LoseUnreplicatedWrites: writes that reached only the lost members are discarded. Never use while those members may still be running',
     ),
     'belay force-reconfig orders --acknowledge LoseUnreplicatedWrites',
   );
@@ -87,7 +87,7 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
     operation(
       program,
       'override-windows <name>',
-      'let changes go on outside the maintenance windows for a while',
+      'temporarily allow changes outside maintenance windows',
       (o) => ({
         type: 'OverrideWindows',
         ...given('reason', overrideReason(o)),
@@ -95,9 +95,9 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
         ...given('duration', text(o, 'for')),
       }),
     )
-      .option('--reason <why>', 'why they may not wait; it is kept with who asked')
-      .option('--for <duration>', 'how long (default: 2h)')
-      .option('--end', 'let them wait for the windows again'),
+      .option('--reason <text>', 'reason for the override, recorded with the requester')
+      .option('--for <duration>', 'duration of the override (default: 2h)')
+      .option('--end', 'end the current override'),
     'belay override-windows orders --reason "CVE-2026-1234" --for 4h',
     'belay override-windows orders --end',
   );
@@ -109,9 +109,9 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
 function overrideReason(options: Options): string | undefined {
   const reason = text(options, 'reason');
   if (reason !== undefined || flag(options, 'end')) return reason;
-  throw new BelayError('Usage', 'override-windows needs a reason', {
+  throw new BelayError('Usage', 'override-windows requires a reason', {
     retry: 'never',
-    fix: 'say why changes may not wait: --reason WHY; or --end, to let them wait again',
+    fix: 'pass --reason with an explanation, or --end to end the current override',
   });
 }
 
@@ -119,9 +119,9 @@ function overrideReason(options: Options): string | undefined {
 function acknowledged(options: Options): string {
   const what = text(options, 'acknowledge');
   if (what !== undefined) return what;
-  throw new BelayError('Usage', 'force-reconfig loses writes that only the lost members hold', {
+  throw new BelayError('Usage', 'force-reconfig discards writes that reached only the lost members', {
     retry: 'never',
-    fix: 'if they are gone for good and can never run again: --acknowledge LoseUnreplicatedWrites',
+    fix: 'if those members are permanently lost and can never start again, pass --acknowledge LoseUnreplicatedWrites',
   });
 }
 
@@ -133,17 +133,17 @@ type MakeOperation = (
 ) => Command;
 
 function rotateVerbs(program: Command, operation: MakeOperation): Command {
-  const rotate = program.command('rotate').description('new passwords or certificates');
+  const rotate = program.command('rotate').description('rotate passwords or certificates');
   examples(
-    operation(rotate, 'users <name>', 'new passwords of the system users, one after the other', (o) => ({
+    operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
       type: 'RotateUsers',
       users: list(o, 'user'),
-    })).option('--user <name>', 'only this one; may be given several times', collect, []),
+    })).option('--user <name>', 'limit the operation to this name (repeatable)', collect, []),
     'belay rotate users orders',
     'belay rotate users orders --user clusterMonitor',
   );
   examples(
-    operation(rotate, 'tls <name>', 'new certificates, one member after the other', () => ({
+    operation(rotate, 'tls <name>', 'rotate member certificates, one member at a time', () => ({
       type: 'RotateTLS',
     })),
     'belay rotate tls orders',
@@ -156,7 +156,7 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
     verb(
       rotate,
       'ca [name]',
-      'replace the CA of a database or of the control plane',
+      'rotate the CA of a database or of the control plane',
       async (c, o, [database]) =>
         (await import('./commands/authority.ts')).rotateCa(c, {
           database,
@@ -165,9 +165,9 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
           timeoutMillis: o['timeout'] as number,
         }),
     )
-      .option('--clients-updated', 'clients have the bundle with both: let the new one issue')
+      .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
       .option('--no-wait', 'do not wait for members and agents')
-      .addOption(timeOption('--timeout <duration>', 'how long to wait', FOLLOW_DEFAULT)),
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT)),
     'belay rotate ca orders',
     'belay rotate ca orders --clients-updated',
     'belay rotate ca',
@@ -176,14 +176,14 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
 
 function recordVerbs(program: Command, verb: MakeVerb): void {
   examples(
-    verb(program, 'operations [name]', 'operations asked for, the newest last', async (c, o, [name]) =>
+    verb(program, 'operations [name]', 'list operations, oldest first', async (c, o, [name]) =>
       (await import('./commands/operations.ts')).operations(c, name, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
       }),
     )
-      .option('-w, --watch', 'go on and print changes as they come')
-      .option('-A, --all-namespaces', 'operations of all namespaces'),
+      .option('-w, --watch', 'watch for changes')
+      .option('-A, --all-namespaces', 'list operations in all namespaces'),
     'belay operations orders',
     'belay describe operation orders-restart-x7k2',
     'belay wait operation orders-restart-x7k2',
@@ -191,13 +191,13 @@ function recordVerbs(program: Command, verb: MakeVerb): void {
   verb(
     program,
     'cancel <operation>',
-    'stop an operation where it can be left safely',
+    'cancel an operation at the next safe point',
     async (c, o, [name = '']) =>
       (await import('./commands/operations.ts')).cancel(c, name, {
         wait: o['wait'] !== false,
         timeoutMillis: o['timeout'] as number,
       }),
   )
-    .option('--no-wait', 'do not wait until it has stopped')
-    .addOption(timeOption('--timeout <duration>', 'how long to wait', FOLLOW_DEFAULT));
+    .option('--no-wait', 'do not wait for the operation to stop')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
 }

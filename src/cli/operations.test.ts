@@ -37,7 +37,7 @@ test('A13.1 restart prints its operation, follows it member by member, and ends 
     code: 0,
     out: `operations/${name} Succeeded: 1 member was restarted\n`,
   });
-  expect(err).toContain(`operations/${name} asked for\n`);
+  expect(err).toContain(`operations/${name} requested\n`);
   expect(err).toContain('  orders-2   ✔ done\n');
   const listed = await cli.belay(['operations', 'orders']);
   expect(listed.out.split('\n')[0]).toMatch(
@@ -49,12 +49,12 @@ test('A13.1 restart prints its operation, follows it member by member, and ends 
   const described = await cli.belay(['describe', 'operation', name]);
   expect(described.out).toContain('State        Succeeded, 100 %: 1 member was restarted\n');
   expect(described.out).toContain('Completed    orders-2\n');
-  expect(described.out).toContain('Asked by     the admin\n');
+  expect(described.out).toContain('Requester    the admin\n');
   const { out: events } = await cli.belay(['events', 'mongodb', 'orders']);
   const told = events.split('\n').flatMap((line) => /Operation\w+ .*/.exec(line)?.[0] ?? []);
   expect(told.map((line) => line.replace(/ +mongodb\/orders +/, ' '))).toEqual([
-    `OperationStarted Restart ${name} (asked for by the admin) begins`,
-    `OperationSucceeded Restart ${name} (asked for by the admin): 1 member was restarted`,
+    `OperationStarted Restart ${name} (requested by the admin) started`,
+    `OperationSucceeded Restart ${name} (requested by the admin): 1 member was restarted`,
   ]);
   // How it ended is said once.
   expect(err).toContain('  state      Succeeded  100 %\n');
@@ -81,8 +81,8 @@ test('A13.1 --no-wait says how to watch and to stop; cancel stops it; wait tells
   const name = named(asked.out);
   expect(asked).toEqual({
     code: 0,
-    out: `operations/${name} asked for\n`,
-    err: `watch it: belay wait operation ${name}   stop it: belay cancel ${name}\n`,
+    out: `operations/${name} requested\n`,
+    err: `wait: belay wait operation ${name}   cancel: belay cancel ${name}\n`,
   });
   await cli.api.clock.advance(SECOND);
   expect((await cli.belay(['describe', `operation/${name}`])).out).toContain(
@@ -133,8 +133,8 @@ test('A13.1 Ctrl-C leaves an operation running and says how to watch and how to 
   });
   const name = named(err);
   expect(code).toBe(130);
-  expect(err).toContain(`operations/${name} goes on without this command\n`);
-  expect(err).toContain(`  stop it    belay cancel ${name}\n`);
+  expect(err).toContain(`operations/${name} continues in the background\n`);
+  expect(err).toContain(`  cancel   belay cancel ${name}\n`);
   const { body } = await cli.api.call('GET', `/api/v1/namespaces/default/operations/${name}`);
   expect(body.status).toMatchObject({ state: 'Waiting', cancelRequested: false });
 });
@@ -142,7 +142,7 @@ test('A13.1 Ctrl-C leaves an operation running and says how to watch and how to 
 test('operations that are refused exit 4 with the reason, and every verb asks for what its name says', async () => {
   const refused = await cli.belay(['restart', 'orders', '--member', 'orders-9']);
   expect(refused).toMatchObject({ code: 4, out: '' });
-  expect(refused.err).toContain('there is no member orders-9');
+  expect(refused.err).toContain('member orders-9 does not exist');
   expect(await cli.belay(['cancel', 'nobody'])).toMatchObject({ code: 1, out: '' });
   expect((await cli.belay(['restart'])).code).toBe(2);
   expect((await cli.belay(['rotate', 'keys', 'orders'])).code).toBe(2);

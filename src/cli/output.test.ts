@@ -39,7 +39,7 @@ test('a plan keeps what others gave on its lines', () => {
     waits: [{ on: 'orders-1', detail: EVIL }],
   };
   const lines = planText(answer as unknown as PlanAnswer).split('\n');
-  expect(lines.at(-1)).toBe(`waits    orders-1: ${inLine(EVIL)}`);
+  expect(lines.at(-1)).toBe(`waiting  orders-1: ${inLine(EVIL)}`);
 });
 
 test('C6.1 a task with control characters in its reason, from wherever it came, breaks no row and forges no line', async () => {

@@ -59,7 +59,7 @@ export function findToken(
   } catch (cause) {
     throw new BelayError('TokenUnreadable', `${profile.tokenFile} cannot be read`, {
       retry: 'never',
-      fix: 'ask who started the control plane for a token, and give it with BELAY_TOKEN',
+      fix: "get a token from the control plane's administrator and set BELAY_TOKEN",
       cause,
     });
   }

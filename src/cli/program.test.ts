@@ -71,10 +71,10 @@ test.each([
   [['get', 'mongodb', '-o', 'xml'], 'Allowed choices are table, wide, json, yaml, name'],
   [['get', 'mongdb'], 'did you mean mongodb?'],
   [['get', 'mongodb/a/b'], 'KIND/NAME'],
-  [['get', 'mongodb/a', 'hosts/b'], 'all of one kind'],
-  [['get', 'mongodb', '--server', 'ftp://x'], 'is not the address of a control plane'],
-  [['wait', 'mongodb', 'x'], 'what should be waited for?'],
-  [['wait', 'mongodb', 'x', '--for', 'Ready', '--timeout', 'soon'], 'Write a duration'],
+  [['get', 'mongodb/a', 'hosts/b'], 'all of the same kind'],
+  [['get', 'mongodb', '--server', 'ftp://x'], 'is not a valid control plane URL'],
+  [['wait', 'mongodb', 'x'], '--for is required'],
+  [['wait', 'mongodb', 'x', '--for', 'Ready', '--timeout', 'soon'], 'Expected a duration'],
   [['explain', 'mongodb.spec.member'], 'did you mean members?'],
   [['completion', 'tcsh'], 'shells: bash, zsh, fish'],
   [['apply', '-f', '/nonexistent.yaml'], 'does not exist'],
@@ -166,14 +166,14 @@ test('a control plane that is not there: exit 1, what was tried and how to start
   const { code, err } = await belay(['get', 'mongodb'], NOWHERE);
   expect(code).toBe(1);
   expect(err).toMatch(
-    /^error ServerUnreachable: no answer from http:\/\/127\.0\.0\.1:1: .*\nfix: start it with: belay up/,
+    /^error ServerUnreachable: no response from http:\/\/127\.0\.0\.1:1: .*\nfix: start the control plane with belay up/,
   );
   expect((await belay(['get', 'mongodb', '-w'], NOWHERE)).code).toBe(1);
   const version = await belay(['version'], NOWHERE);
   expect(version).toMatchObject({
     code: 0,
     out: expect.stringMatching(/^belay \d/),
-    err: expect.stringContaining('no answer from'),
+    err: expect.stringContaining('no response from'),
   });
   expect(JSON.parse((await belay(['version', '-o', 'json'], NOWHERE)).out)).toMatchObject({ server: null });
   const doctor = await belay(['doctor', '-o', 'json'], { env: { ...NOWHERE.env, PATH: '' } });

@@ -19,7 +19,7 @@ import {
 } from './verbKit.ts';
 
 const fileOption = (): Option =>
-  new Option('-f, --filename <file>', 'file, folder or - for standard input; may be given several times')
+  new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
     .argParser(collect)
     .default([], 'none');
 
@@ -29,13 +29,13 @@ const COMMON = 'Common options:';
 function withGlobals(command: Command): Command {
   return command
     .optionsGroup(COMMON)
-    .option('-n, --namespace <name>', 'namespace (BELAY_NAMESPACE; else default)')
-    .addOption(new Option('-o, --output <format>', 'how to print').choices([...OUTPUTS]))
-    .option('--server <url>', 'control plane (BELAY_SERVER; else the one belay up started)')
-    .option('--token <token>', 'API token (better: BELAY_TOKEN, which no process list shows)')
-    .option('--ca-file <file>', 'certificate authority of a control plane with TLS (BELAY_CA_FILE)')
-    .option('--no-color', 'no colours (NO_COLOR)')
-    .option('-q, --quiet', 'no progress and no remarks')
+    .option('-n, --namespace <name>', 'namespace (default: BELAY_NAMESPACE, or "default")')
+    .addOption(new Option('-o, --output <format>', 'output format').choices([...OUTPUTS]))
+    .option('--server <url>', 'control plane URL (default: BELAY_SERVER, or the one started by belay up)')
+    .option('--token <token>', 'API token (prefer BELAY_TOKEN: flags are visible in the process list)')
+    .option('--ca-file <file>', 'CA certificate to verify the control plane (default: BELAY_CA_FILE)')
+    .option('--no-color', 'disable coloured output (or set NO_COLOR)')
+    .option('-q, --quiet', 'suppress progress and warnings')
     .optionsGroup('Options:');
 }
 
@@ -51,7 +51,7 @@ function optionsOf(command: Command): Options {
 export function buildProgram(version: string, io: Io = realIo()): Command {
   const program = new Command('belay');
   withGlobals(program)
-    .description('Declares MongoDB databases and keeps them as declared.')
+    .description('Deploy and manage MongoDB databases from declarative YAML.')
     .version(version, '-V, --version')
     .showSuggestionAfterError(true)
     .showHelpAfterError(`(${TOP_HINT})`)
@@ -59,7 +59,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
     .configureOutput({ writeOut: io.out, writeErr: io.err })
     .configureHelp({ helpWidth: 100, ...HELP })
     .addHelpCommand(
-      new Command('help').argument('[verb]').description('help about a verb').helpGroup('Look:'),
+      new Command('help').argument('[command]').description('show help for a command').helpGroup('Inspect:'),
     )
     .addHelpText('after', FOOTER)
     .exitOverride();
@@ -76,17 +76,17 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
     });
     return command;
   };
-  program.commandsGroup('Look:');
+  program.commandsGroup('Inspect:');
   lookVerbs(program, verb);
   program.commandsGroup('Change:');
   changeVerbs(program, verb);
   program.commandsGroup('Operate:');
   operationVerbs(program, verb);
-  program.commandsGroup('Maintain:');
+  program.commandsGroup('Maintenance:');
   maintenanceVerbs(program, verb);
-  program.commandsGroup('Let in:');
+  program.commandsGroup('Access control:');
   accessVerbs(program, verb, io);
-  program.commandsGroup('Without a control plane:');
+  program.commandsGroup('Local commands:');
   localVerbs(program, verb, io);
   program.commandsGroup('Run:');
   processVerbs(program, io);
@@ -97,13 +97,15 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
 /** Whoever mistypes below a verb is told where its verbs are listed, and where a verb's options. */
 function pointToGroup(group: Command): void {
   const above = `belay ${group.name()}`;
-  group.showHelpAfterError(`(${group.commands.length > 0 ? `${above} --help lists the verbs` : TOP_HINT})`);
+  group.showHelpAfterError(
+    `(${group.commands.length > 0 ? `${above} --help lists the commands` : TOP_HINT})`,
+  );
   for (const below of group.commands)
     below.showHelpAfterError(
-      `(${above} ${below.name()} --help tells its options, ${above} --help lists the verbs)`,
+      `(${above} ${below.name()} --help lists its options, ${above} --help lists the commands)`,
     );
 }
-const TOP_HINT = 'belay --help lists the verbs';
+const TOP_HINT = 'belay --help lists the commands';
 
 /** Verbs whose answer has no name to print. */
 const NAMELESS: ReadonlySet<string> = new Set(['version', 'doctor', 'connect', 'host token', 'token create']);
@@ -113,9 +115,9 @@ function refuseNameless(command: Command): void {
   const above = command.parent?.parent === null ? '' : `${command.parent?.name()} `;
   const verb = `${above}${command.name()}`;
   if (!NAMELESS.has(verb)) return;
-  throw new BelayError('Usage', `belay ${verb} has no names to print`, {
+  throw new BelayError('Usage', `belay ${verb} does not support -o name`, {
     retry: 'never',
-    fix: 'use -o json or yaml, or leave -o out',
+    fix: 'use -o json or -o yaml, or omit -o',
   });
 }
 
@@ -139,22 +141,22 @@ const HELP: Partial<Help> = {
 };
 
 const FOOTER = `
-All verbs take -n NAMESPACE, -o table|wide|json|yaml|name, --server URL, --token TOKEN, --ca-file FILE,
---no-color and -q, before or behind the verb. Begin with: belay demo   or   belay up`;
+All commands accept -n NAMESPACE, -o table|wide|json|yaml|name, --server URL, --token TOKEN, --ca-file FILE,
+--no-color and -q, before or after the command. To get started: belay demo   or   belay up`;
 
 // ── look ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function lookVerbs(program: Command, verb: MakeVerb): void {
   examples(
-    verb(program, 'get <kind> [names...]', 'list objects or get some of them', async (c, o, words) =>
+    verb(program, 'get <kind> [names...]', 'list objects, or get them by name', async (c, o, words) =>
       (await import('./commands/get.ts')).get(c, words, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
         selector: text(o, 'selector'),
       }),
     )
-      .option('-w, --watch', 'go on and print changes as they come')
-      .option('-A, --all-namespaces', 'objects of all namespaces')
+      .option('-w, --watch', 'watch for changes')
+      .option('-A, --all-namespaces', 'list objects in all namespaces')
       .option('-l, --selector <labels>', 'label selector: a=b,c!=d,e in (x,y)'),
     'belay get mongodb -o wide',
     'belay get mongodb orders -w',
@@ -164,28 +166,28 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
   verb(
     program,
     'describe <kind> [name]',
-    'everything about one object, and what you can do',
+    'show the details of an object and suggested next steps',
     async (c, _, words) => (await import('./commands/describe.ts')).describe(c, words),
   );
-  verb(program, 'events [kind] [name]', 'what happened, the newest last', async (c, o, words) =>
+  verb(program, 'events [kind] [name]', 'list events, oldest first', async (c, o, words) =>
     (await import('./commands/events.ts')).events(c, words, {
       limit: o['limit'] as number,
       watch: flag(o, 'watch'),
       allNamespaces: flag(o, 'allNamespaces'),
     }),
   )
-    .option('--limit <number>', 'most events to print', parseCount, 100)
-    .option('-w, --watch', 'go on as they come')
-    .option('-A, --all-namespaces', 'events of all namespaces');
+    .option('--limit <number>', 'maximum number of events', parseCount, 100)
+    .option('-w, --watch', 'watch for new events')
+    .option('-A, --all-namespaces', 'list events in all namespaces');
   examples(
-    verb(program, 'wait <kind> [names...]', 'wait until something holds', async (c, o, words) =>
+    verb(program, 'wait <kind> [names...]', 'wait for a condition, phase or deletion', async (c, o, words) =>
       (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
     )
       .option(
         '--for <condition>',
-        'Ready, condition=NAME[=False], phase=NAME or delete; an operation: its state (default: Succeeded)',
+        'Ready, condition=NAME[=False], phase=NAME or delete; for an operation, a state (default: Succeeded)',
       )
-      .addOption(timeOption('--timeout <duration>', 'how long', '2m')),
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '2m')),
     'belay wait mongodb orders --for Ready --timeout 5m',
     'belay wait mongodb orders --for delete',
     'belay wait operation orders-restart-x7k2 --timeout 10m',
@@ -194,7 +196,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     verb(
       program,
       'connect <name> [shellArguments...]',
-      'connection string of a database, or start mongosh',
+      'open mongosh, or print the connection string',
       async (c, o, [name = '', ...shellArguments]) =>
         (await import('./commands/connect.ts')).connect(c, name, {
           shellArguments,
@@ -203,46 +205,43 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
         }),
     )
       .option('--print', 'print the connection string only')
-      .option('--user <name>', 'MongoDBUser, or a system user; its password is part of what is printed'),
+      .option('--user <name>', 'MongoDBUser or system user; the connection string includes its password'),
     'belay connect orders --user orders-app',
     'belay connect orders --user orders-app --print',
     "belay connect orders --user orders-app -- --eval 'db.hello().primary'",
   );
-  verb(program, 'doctor', 'look for what could be wrong', async (c, o) =>
+  verb(program, 'doctor', 'check the installation for problems', async (c, o) =>
     (await import('./commands/doctor.ts')).doctor(c, { binDir: text(o, 'binDir') }),
-  ).option('--bin-dir <dir>', 'where MongoDB executables are');
+  ).option('--bin-dir <dir>', 'directory of MongoDB binaries');
 }
 
 // ── change ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function changeVerbs(program: Command, verb: MakeVerb): void {
   examples(
-    verb(program, 'apply', 'create or change what documents ask for', async (c, o) => {
+    verb(program, 'apply', 'create or update objects from files', async (c, o) => {
       const { apply, WAIT_DEFAULT } = await import('./commands/apply.ts');
       const timeout = o['timeout'] as number | undefined;
       const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
       await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), waitMillis });
     })
       .addOption(fileOption())
-      .option('--dry-run', 'check on the server, change nothing')
-      .option(
-        '--wait',
-        'follow databases and users until they are Ready, maintenance tasks until they are granted',
-      )
-      .option('--timeout <duration>', 'how long --wait waits for each (default: 5m)', parseTimeout),
+      .option('--dry-run', 'validate on the server without saving')
+      .option('--wait', 'wait until databases and users are Ready and maintenance tasks are granted')
+      .option('--timeout <duration>', 'timeout for --wait, per object (default: 5m)', parseTimeout),
     'belay apply -f orders.yaml --wait',
     'belay apply -f clusters/ --dry-run',
   );
-  verb(program, 'plan', 'every step a document would take, before anything is touched', async (c, o) =>
+  verb(program, 'plan', 'preview the steps that apply would run', async (c, o) =>
     (await import('./commands/plan.ts')).plan(c, files(o)),
   )
     .addOption(fileOption())
-    .addHelpText('after', '\nExit codes: 0 nothing to do, 10 there are changes, 4 refused.');
+    .addHelpText('after', '\nExit codes: 0 no changes; 10 changes planned; 4 refused.');
   examples(
     verb(
       program,
       'delete [kind] [names...]',
-      'delete objects; a database with all its data',
+      "delete objects, including a database's data",
       async (c, o, words) =>
         (await import('./commands/delete.ts')).remove(c, words, {
           keepVolumes: flag(o, 'keepVolumes'),
@@ -253,10 +252,10 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
         }),
     )
       .addOption(fileOption())
-      .option('--keep-volumes', 'remove runtimes only; data and credentials stay')
-      .option('-y, --yes', 'do not ask')
-      .option('--no-wait', 'do not wait until it is gone')
-      .addOption(timeOption('--timeout <duration>', 'how long to wait', '5m')),
+      .option('--keep-volumes', 'remove the processes but keep data and credentials')
+      .option('-y, --yes', 'skip the confirmation prompt')
+      .option('--no-wait', 'do not wait for the deletion to finish')
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '5m')),
     'belay delete mongodb orders --keep-volumes',
     'belay delete -f orders.yaml --yes',
   );
@@ -266,11 +265,11 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
   const host = program.command('host').description('machines');
-  verb(host, 'token [name]', 'a one-time token for an agent to join with', async (c, o, [name]) =>
+  verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
     (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
-  ).addOption(timeOption('--ttl <duration>', 'how long it is good for', '1h'));
-  const token = program.command('token').description('API tokens');
-  verb(token, 'create <name>', 'a new API token', async (c, o, [name = '']) =>
+  ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
+  const token = program.command('token').description('manage API tokens');
+  verb(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
     (await import('./commands/tokens.ts')).createToken(
       c,
       name,
@@ -279,25 +278,25 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
     ),
   )
     .addOption(
-      new Option('--role <role>', 'what it may do')
+      new Option('--role <role>', 'role of the token')
         .choices(['admin', 'operator', 'viewer'])
         .default('viewer'),
     )
-    .option('--ttl <duration>', 'how long it is good for; without end when not given', parseTimeout);
-  verb(token, 'list', 'API tokens without their secrets', async (c) =>
+    .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout);
+  verb(token, 'list', 'list API tokens, without their values', async (c) =>
     (await import('./commands/tokens.ts')).listTokens(c),
   );
-  verb(token, 'revoke <id>', 'take an API token back', async (c, _, [id = '']) =>
+  verb(token, 'revoke <id>', 'revoke an API token', async (c, _, [id = '']) =>
     (await import('./commands/tokens.ts')).revokeToken(c, id),
   );
   stateCommands(program, io);
-  const key = program.command('key').description('the master key that secrets are sealed with');
+  const key = program.command('key').description('manage the master key that encrypts secrets');
   key
     .command('rotate')
-    .description('seal all secrets with a new master key (the control plane must be stopped)')
-    .requiredOption('--data <dir>', 'data folder of the control plane')
+    .description('re-encrypt all secrets with a new master key (the control plane must be stopped)')
+    .requiredOption('--data <dir>', 'data directory of the control plane')
     .addOption(storeOption())
-    .option('--master-key-file <file>', 'the key to replace; by default DATA/master.key')
+    .option('--master-key-file <file>', 'key file to replace (default: DATA/master.key)')
     .action(async (o: { data: string; store?: string; masterKeyFile?: string }) =>
       (await import('./commands/key.ts')).rotateKey(withStore(o, io), (line) => io.out(`${line}\n`)),
     );
@@ -307,25 +306,25 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
 
 function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
   examples(
-    verb(program, 'explain [what]', 'what a kind or a field means', async (c, _, [what]) =>
+    verb(program, 'explain [field]', 'show the documentation of a kind or field', async (c, _, [what]) =>
       (await import('./commands/local.ts')).explainKind(c, what),
     ),
     'belay explain',
     'belay explain mongodb.spec.members',
   );
-  verb(program, 'catalog', 'builds of Percona Server for MongoDB on offer', async (c) =>
+  verb(program, 'catalog', 'list the preferred Percona Server for MongoDB builds', async (c) =>
     (await import('./commands/local.ts')).catalog(c),
   );
-  verb(program, 'convert', 'a document of mongodb.com/v1 in the words of belay.dev/v1', async (c, o) =>
+  verb(program, 'convert', 'convert mongodb.com/v1 resources to belay.dev/v1', async (c, o) =>
     (await import('./commands/local.ts')).convert(c, files(o)),
   ).addOption(fileOption());
-  verb(program, 'version', 'versions of this program and of the control plane', async (c) =>
+  verb(program, 'version', 'print the client and control plane versions', async (c) =>
     (await import('./commands/version.ts')).version(c),
   );
   examples(
     program
       .command('completion <shell>')
-      .description('completion script for bash, zsh or fish')
+      .description('print a completion script for bash, zsh or fish')
       .action(async (shell: string) => io.out((await import('./completion.ts')).completionScript(shell))),
     'bash: source <(belay completion bash)',
     'zsh:  source <(belay completion zsh)',
@@ -347,14 +346,17 @@ function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
 const storeOption = (): Option =>
   new Option(
     '--store <url>',
-    'sqlite:PATH or postgres://… (better: BELAY_STORE, which no process list shows); else SQLite in the data folder',
+    'sqlite:PATH or postgres://… (default: SQLite in the data directory); prefer BELAY_STORE: flags are visible in the process list',
   );
 
 const listen = (command: Command): Command =>
   command
-    .option('--listen <host:port>', 'where the API listens', '127.0.0.1:7717')
-    .option('--agent-listen <host:port>', 'where agents connect to (mutual TLS)', '127.0.0.1:7718')
-    .option('--maintenance-listen <host:port>', 'serve YDB’s maintenance service (gRPC, for ydbops) here')
+    .option('--listen <host:port>', 'listen address of the API', '127.0.0.1:7717')
+    .option('--agent-listen <host:port>', 'listen address for agents (mutual TLS)', '127.0.0.1:7718')
+    .option(
+      '--maintenance-listen <host:port>',
+      'listen address of the YDB-compatible gRPC maintenance API (for ydbops)',
+    )
     .option('--maintenance-compat', 'match YDB CMS behaviour on the gRPC endpoint')
     .option(
       '--maintenance-scope <scope...>',
@@ -365,7 +367,7 @@ const listen = (command: Command): Command =>
     .option('--maintenance-tenants', 'show managed databases to gRPC clients as tenants, not storage nodes')
     .option(
       '--maintenance-priority <number>',
-      'how urgent the control plane’s own work is beside maintenance tasks, from -100 (most urgent) to 100 (default: 100)',
+      "priority of the control plane's own lock requests, from -100 (highest) to 100 (default: 100)",
       parsePriority,
     )
     .addOption(storeOption());
@@ -390,9 +392,9 @@ function stateCommands(program: Command, io: Io): void {
     'backup',
     'copy the store to a new file, without the master key; the control plane can keep running',
   );
-  command('restore', 'fill an empty store from a backup and pause its databases').option(
+  command('restore', 'restore a backup into an empty store and pause its databases').option(
     '--master-key-file <file>',
-    'the master key of the backup; by default DATA/master.key',
+    'the master key of the backup (default: DATA/master.key)',
   );
 }
 
@@ -400,11 +402,11 @@ const installing = (command: Command): Command =>
   command
     .option(
       '--install-sources <list>',
-      'where to get missing MongoDB versions, in order, or none (else BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go)',
+      'ordered sources for missing MongoDB versions, or none (default: BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go)',
     )
     .option(
       '--install-mirror <url|dir>',
-      'release archives with a SHA256SUMS file (else BELAY_INSTALL_MIRROR)',
+      'location of release archives and their SHA256SUMS file (default: BELAY_INSTALL_MIRROR)',
     );
 
 function processVerbs(program: Command, io: Io): void {
@@ -413,47 +415,47 @@ function processVerbs(program: Command, io: Io): void {
     .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, or pbm')
     .option('--archive <file>', 'install from this release archive')
     .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
-  listen(installing(program.command('up')).description('control plane and a local agent in one go'))
-    .option('--data <dir>', 'where everything is kept (else ~/.local/share/belay)')
-    .option('--bin-dir <dir>', 'MongoDB executables: VERSION/bin/mongod, or mongod')
+  listen(installing(program.command('up')).description('run a control plane and an agent on this machine'))
+    .option('--data <dir>', 'data directory (default: ~/.local/share/belay)')
+    .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--simulate', 'run the simulator instead of MongoDB')
-    .option('--address <name>', 'name under which members on this machine are reached', 'localhost')
-    .option('--no-color', 'no colours')
+    .option('--address <name>', 'hostname that members on this machine advertise', 'localhost')
+    .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./up.ts')).up(withStore(o, io), io));
   installing(program.command('demo'))
-    .description('a control plane and a replica set in a scratch folder; removed on exit')
+    .description('run a temporary control plane and replica set')
     .option('-f, --filename <file>', 'document to apply')
-    .option('--once', 'show that it works, then stop everything')
+    .option('--once', 'exit after a test write and read')
     .option('--simulate', 'run the simulator instead of MongoDB')
-    .option('--no-color', 'no colours')
+    .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./demo.ts')).demo(o, io));
-  listen(program.command('server').description('the control plane on its own'))
-    .requiredOption('--data <dir>', 'where store, CA and master key are kept')
-    .option('--master-key-file <file>', 'master key; by default DATA/master.key, made at the first start')
-    .option('--tls', 'serve the API over TLS with a certificate of the installation’s CA')
+  listen(program.command('server').description('run the control plane'))
+    .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
+    .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
+    .option('--tls', 'serve the API over TLS with a certificate from the control-plane CA')
     .option(
       '--public-url <url...>',
-      'addresses agents reach this control plane at, if not the one it listens on',
+      'URLs that agents use to reach this control plane (default: the listen address)',
     )
     .action(async (o) => (await import('./processes.ts')).server(withStore(o, io)));
   installing(program.command('agent'))
-    .description('the agent on a host')
-    .requiredOption('--data <dir>', 'where members, volumes and the identity are kept')
-    .option('--server <url...>', 'agent addresses of the control planes, for the first start')
-    .option('--join-token <token>', 'one-time token of the first start (better: BELAY_JOIN_TOKEN)')
-    .option('--ca-fingerprint <sha256>', 'the control plane’s CA, as printed with the token')
-    .option('--name <name>', 'name of this host; by default its host name')
-    .option('--address <name>', 'name under which members here are reached; by default the host name')
-    .option('--bin-dir <dir>', 'MongoDB executables: VERSION/bin/mongod, or mongod')
-    .option('--label <key=value>', 'label of this host', collect, [])
+    .description('run the agent on a host')
+    .requiredOption('--data <dir>', "data directory for members, volumes and the agent's certificate")
+    .option('--server <url...>', 'agent endpoints of the control planes (required on first start)')
+    .option('--join-token <token>', 'single-use token for the first start (prefer BELAY_JOIN_TOKEN)')
+    .option('--ca-fingerprint <sha256>', 'fingerprint of the control-plane CA, printed with the join token')
+    .option('--name <name>', 'name of the Host object (default: the hostname)')
+    .option('--address <name>', 'hostname that members on this host advertise (default: the hostname)')
+    .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
+    .option('--label <key=value>', 'label to set on this host', collect, [])
     .action(async (o) => (await import('./processes.ts')).agent(o));
 }
 
 function files(options: Options): readonly string[] {
   const given = options['filename'] as readonly string[];
   if (given.length > 0) return given;
-  throw new BelayError('Usage', 'which document?', {
+  throw new BelayError('Usage', 'no file specified', {
     retry: 'never',
-    fix: 'name a file, a folder or - with -f',
+    fix: 'pass -f with a file, a directory, or - for standard input',
   });
 }

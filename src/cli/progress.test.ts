@@ -20,7 +20,7 @@ function screen(columns: number, rows = 24) {
 }
 
 const LONG =
-  '  now        orders-0 is the only member: working on it stops the database; set spec.maintenance.interruption: Allowed, or add members';
+  '  now        orders-0 is the only member, so restarting it causes downtime; set spec.maintenance.interruption: Allowed, or add members';
 
 test('a message that is longer than the terminal is wide is broken between words, and its end, which says what to do, is there', () => {
   const { drawn, paint } = screen(60);

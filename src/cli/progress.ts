@@ -52,7 +52,7 @@ function setLine(set: SetRow, name: string, width: number): string {
   const initiated =
     term !== '' || set.stage === 'users' || set.stage === 'ready' ? `✔ initiated${term}` : '· initiated';
   const users = set.stage === 'ready' ? '✔ users 5/5' : '· users';
-  const shard = set.role !== 'shard' ? '' : set.registered === true ? '  ✔ a shard' : '  · a shard';
+  const shard = set.role !== 'shard' ? '' : set.registered === true ? '  ✔ shard added' : '  · shard added';
   return `  ${name.padEnd(width)}   ${initiated}  ${users}${shard}`;
 }
 
@@ -62,7 +62,7 @@ function operationLines(object: ApiObject): readonly string[] {
   const { currentMember, progressPercent, attempts, nextTryAt, cancelRequested } = status;
   const width = Math.max(5, ...[...completedMembers, currentMember ?? ''].map((m) => m.length));
   const percent = progressPercent === undefined ? '' : `  ${Math.round(progressPercent)} %`;
-  const stopping = cancelRequested === true && state === 'Running' ? '  (is to be cancelled)' : '';
+  const stopping = cancelRequested === true && state === 'Running' ? '  (cancellation requested)' : '';
   const lines = completedMembers.map((m) => `  ${m.padEnd(width)}   ✔ done`);
   if (state === 'Running' && currentMember !== undefined)
     lines.push(`  ${currentMember.padEnd(width)}   · ${withoutName(message, currentMember)}`);
@@ -72,7 +72,7 @@ function operationLines(object: ApiObject): readonly string[] {
   lines.push(`  ${'state'.padEnd(width)}   ${state}${percent}${stopping}${text}`.trimEnd());
   if (nextTryAt !== undefined && state === 'Running')
     lines.push(
-      `  ${'again'.padEnd(width)}   at ${nextTryAt.slice(11, 19)} UTC, after ${attempts ?? 1} failed`,
+      `  ${'retry'.padEnd(width)}   at ${nextTryAt.slice(11, 19)} UTC (failed attempts: ${attempts ?? 1})`,
     );
   return lines;
 }
@@ -156,7 +156,7 @@ export async function follow(context: Context, options: FollowOptions): Promise<
         `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
         {
           retry: 'never',
-          fix: `see what there is: belay get ${kind.plural}`,
+          fix: `list them with: belay get ${kind.plural}`,
         },
       );
     }
@@ -178,14 +178,14 @@ function timedOut({ kind, name, goal, timeoutMillis }: FollowOptions, last: ApiO
   const { phase, message, now, state: stands } = last === null ? {} : statusOf(last);
   const state =
     last === null
-      ? 'nothing was seen of it'
-      : `${stands === undefined ? `phase ${phase ?? 'Pending'}` : stands}: ${inLine(message ?? now ?? 'no word yet')}`;
+      ? 'no status was received'
+      : `${stands === undefined ? `phase ${phase ?? 'Pending'}` : stands}: ${inLine(message ?? now ?? 'no status yet')}`;
   return new BelayError(
     'WaitTimedOut',
-    `${goal} was not reached within ${formatLimit(timeoutMillis)}; ${state}`,
+    `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
     {
       retry: 'later',
-      fix: `look closer: belay describe ${kind.plural} ${name}`,
+      fix: `for details, run: belay describe ${kind.plural} ${name}`,
     },
   );
 }

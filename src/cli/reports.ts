@@ -73,7 +73,7 @@ export function repeatedNames(documents: readonly SourceDocument[], namespace: s
     if (id !== undefined && first === undefined) seen.set(id, document);
     if (first === undefined) continue;
     const was = first.locate('metadata.name');
-    const message = `${id} is given twice (first in ${first.file}:${was.line}:${was.column})`;
+    const message = `${id} is defined twice (first in ${first.file}:${was.line}:${was.column})`;
     const problems = [{ path: 'metadata.name', message }];
     const error = { code: 'Invalid', message, fix: undefined, problems };
     reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
@@ -103,7 +103,7 @@ export function clashingNames(
       .filter(({ message }) => !known.some((problem) => problem.message === message));
     before.push(one);
     if (problems.length === 0) continue;
-    const error = { code: 'Invalid', message: 'its name is taken', fix: undefined, problems };
+    const error = { code: 'Invalid', message: 'the name is already in use', fix: undefined, problems };
     reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
   }
   return reports;

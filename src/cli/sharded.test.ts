@@ -70,7 +70,7 @@ test('A7.4 describe shows the sets of a sharded cluster, its routers and its bal
   expect(at).toContain('  events-cfg  config  primary events-cfg-0  3 of 3 voters, majority 2  FCV 8.0');
   expect(at).toContain('  events-s0  shard  registered  primary events-s0-0  2 of 3 voters, majority 2');
   expect(at).toContain('  events-s1  shard  not registered  no primary  0 of 3 voters, majority 2');
-  expect(at).toContain('Routers  1 of 2 reach the config servers');
+  expect(at).toContain('Routers  1 of 2 can reach the config servers');
   expect(at).toContain('Balancer  off');
 });
 
@@ -85,8 +85,8 @@ test('A7.4 S14 describe says that Belay holds the balancer off, and what it was 
     (await describeText('MongoDB', withStatus({ balancerBefore }), [], 0))
       .split('\n')
       .find((text) => text.startsWith('Balancer'));
-  expect(await line('on')).toMatch(/off: Belay holds it off while .*; it was on before and is again then$/);
-  expect(await line('off')).toMatch(/off: Belay holds it off while .*; it was off before and stays so$/);
+  expect(await line('on')).toMatch(/off: stopped by Belay during .*; it will be re-enabled afterwards$/);
+  expect(await line('off')).toMatch(/off: stopped by Belay during .*; it was already off and stays off$/);
   expect(await line()).toMatch(/^Balancer +off$/);
 });
 
@@ -121,8 +121,8 @@ test('A7.4 the wide list shows the shards, routers, balancer and sets of a shard
 test('A7.4 progress names each set of a sharded cluster and whether it is a shard yet', () => {
   const lines = progressLines(cluster).map((line) => line.trim().replace(/ {2,}/g, '  '));
   expect(lines).toContain('events-cfg  ✔ initiated (term 1)  ✔ users 5/5');
-  expect(lines).toContain('events-s0  ✔ initiated (term 2)  ✔ users 5/5  ✔ a shard');
-  expect(lines).toContain('events-s1  ✔ initiated  · users  · a shard');
+  expect(lines).toContain('events-s0  ✔ initiated (term 2)  ✔ users 5/5  ✔ shard added');
+  expect(lines).toContain('events-s1  ✔ initiated  · users  · shard added');
 });
 
 test('A7.4 a sharded cluster that nothing is known of yet has no members counted by the default of a replica set', () => {

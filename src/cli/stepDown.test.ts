@@ -28,21 +28,21 @@ test('C6.1 create, get and explain of a primary name --step-down, unless it was 
   const explained = await told('explain', '--host', host);
   expect(explained).toEqual([
     expect.stringMatching(
-      /^ +primary now: orders-0; writes wait for an election when that goes down; to have it hand over first, ask with --step-down$/,
+      /^ +current primary: orders-0; stopping it pauses writes until a new primary is elected; to step it down first, create the task with --step-down$/,
     ),
   ]);
   expect(await told('explain', '--node', 'orders-0')).toHaveLength(1);
   expect(await told('explain', '--node', 'orders-1')).toEqual([]);
   const made = await told('create', '--host', host, '--name', 'kernel');
   expect(made).toEqual([
-    expect.stringContaining('belay maintenance drop kernel, and ask again with --step-down'),
+    expect.stringContaining('run belay maintenance drop kernel and create the task again with --step-down'),
   ]);
   expect(await told('get', 'kernel')).toEqual(made);
   await cli.belay(['maintenance', 'drop', 'kernel']);
   await cli.api.clock.advance(6_000);
   const asked = await told('create', '--host', host, '--name', 'again', '--step-down');
   expect(asked).toEqual([
-    expect.stringContaining('orders-0 is primary of default/orders and hands over first'),
+    expect.stringContaining('orders-0 is primary of default/orders and must step down first'),
   ]);
 });
 

@@ -137,7 +137,7 @@ async function chooseBinaries(
   terminal: Terminal,
 ): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller'>> {
   if (options.simulate) {
-    terminal.err('MongoDB executables   the simulator, as asked (a stand-in, not MongoDB)');
+    terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
   }
   const binDir = options.binDir === undefined ? null : path.resolve(options.binDir);
@@ -151,7 +151,7 @@ async function chooseBinaries(
       `no mongod found in ${binDir ?? installer.directories[0]} or on PATH, and installation is turned off`,
       {
         retry: 'never',
-        fix: 'name a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
+        fix: 'specify a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
       },
     );
   const installed = mongod.length === 0 ? 'none yet' : `mongod ${mongod.join(', ')}`;
@@ -165,10 +165,14 @@ async function chooseBinaries(
 function refuseSimulatorData(dataDir: string): void {
   if (!existsSync(path.join(dataDir, 'simulator'))) return;
   if (globSync('agent/volumes/*/data/sim-data.*', { cwd: dataDir }).length === 0) return;
-  throw new BelayError('NoExecutables', `${dataDir} holds simulated databases, which MongoDB cannot open`, {
-    retry: 'never',
-    fix: 'keep using them with belay up --simulate, or choose another directory with --data',
-  });
+  throw new BelayError(
+    'NoExecutables',
+    `${dataDir} contains simulated databases, which MongoDB cannot open`,
+    {
+      retry: 'never',
+      fix: 'keep using them with belay up --simulate, or choose another directory with --data',
+    },
+  );
 }
 
 /** The verb. Runs until it is told to stop. */
@@ -209,10 +213,10 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
     'next            belay apply -f examples/replica-set.yaml   belay get mongodb   belay describe mongodb orders',
   );
   terminal.out(
-    'Ctrl-C stops the control plane and the agent; databases go on, and belay up takes them over again',
+    'Ctrl-C stops the control plane and the agent; databases keep running, and belay up resumes managing them',
   );
   await untilSignal().stopped;
-  terminal.err('stopping; databases go on');
+  terminal.err('stopping; databases keep running');
   await local.close();
 }
 

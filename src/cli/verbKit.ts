@@ -12,23 +12,23 @@ export type MakeVerb = (parent: Command, spec: string, description: string, acti
 /** `90`, `90s`, `2m`, `1h`, `500ms` as milliseconds. */
 export function parseTimeout(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text);
-  if (match === null) throw new InvalidArgumentError('Write a duration such as 90s, 2m or 1h.');
+  if (match === null) throw new InvalidArgumentError('Expected a duration such as 90s, 2m or 1h.');
   const unit = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }[match[2] ?? 's'] ?? 1000;
   const millis = Number(match[1]) * unit;
   // Timers of the platform take no more; nobody waits for longer.
-  if (millis > 2 ** 31 - 1) throw new InvalidArgumentError('At most 24 days.');
+  if (millis > 2 ** 31 - 1) throw new InvalidArgumentError('The maximum is 24 days.');
   return millis;
 }
 
 export function parseCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= 1000) return Number(text);
-  throw new InvalidArgumentError('Write a whole number from 1 to 1000.');
+  throw new InvalidArgumentError('Expected an integer from 1 to 1000.');
 }
 
 /** How urgent something is beside other maintenance. */
 export function parsePriority(value: string): number {
   if (/^-?\d{1,3}$/.test(value) && Math.abs(Number(value)) <= 100) return Number(value);
-  throw new InvalidArgumentError('Write a whole number from -100 (most urgent) to 100.');
+  throw new InvalidArgumentError('Expected an integer from -100 (highest priority) to 100.');
 }
 
 /** An option that takes a duration, with a default that help shows as people write it. */

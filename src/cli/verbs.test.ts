@@ -128,7 +128,9 @@ test('text that cannot be read says file, line and column, and nothing is applie
     out: '',
     err: 'error Usage: nowhere.yaml does not exist\nfix: pass -f a file, a directory, or - for standard input\n',
   });
-  expect((await cli.belay(['apply'])).err).toContain('name a file, a folder or - with -f');
+  expect((await cli.belay(['apply'])).err).toContain(
+    'pass -f with a file, a directory, or - for standard input',
+  );
 });
 
 test('one name given twice is refused with both places; in two namespaces it is two objects', async () => {
@@ -136,13 +138,13 @@ test('one name given twice is refused with both places; in two namespaces it is 
   const { code, err } = await cli.belay(['apply', '-f', file]);
   expect(code).toBe(4);
   expect(err).toContain(
-    `  13:9  metadata.name  MongoDB default/orders is given twice (first in ${file}:4:9)`,
+    `  13:9  metadata.name  MongoDB default/orders is defined twice (first in ${file}:4:9)`,
   );
   const other = `${ORDERS_YAML}---\n${ORDERS_YAML.replace('name: orders', 'name: orders\n  namespace: prod')}`;
   expect((await cli.belay(['apply', '-f', '-'], { stdin: other })).code).toBe(0);
   const unnamed = cli.file('a.yaml', 'kind: MongoDB\n');
   const second = cli.file('b.yaml', 'kind: MongoDB\n');
-  expect((await cli.belay(['apply', '-f', unnamed, '-f', second])).err).not.toContain('given twice');
+  expect((await cli.belay(['apply', '-f', unnamed, '-f', second])).err).not.toContain('defined twice');
 });
 
 test('warnings stand with their place; the public sample is taken', async () => {
@@ -170,7 +172,7 @@ test('plan prints every step and exits 10, 0 when there is nothing to do, 4 when
   const fresh = await cli.belay(['plan', '-f', file]);
   expect(fresh.code).toBe(10);
   expect(fresh.out).toMatch(/^MongoDB default\/orders {3}new\n\n 1 {2}ensureCredentials/);
-  expect(fresh.out).toMatch(/\n\d+ steps, nothing goes down\.\nHow long it takes is not known/);
+  expect(fresh.out).toMatch(/\n\d+ steps, nothing goes down\.\nNo time estimate/);
   expect(JSON.parse((await cli.belay(['plan', '-f', file, '-o', 'json'])).out)).toMatchObject({
     converges: true,
   });
@@ -239,9 +241,9 @@ test('a wait that runs out exits 3 and says what was waited for', async () => {
   ]);
   expect(code).toBe(3);
   expect(err).toMatch(
-    /^error WaitTimedOut: Ready of mongodb\/orders was not reached within 50 ms; phase \w+: no host has joined/,
+    /^error WaitTimedOut: timed out after 50 ms waiting for Ready on mongodb\/orders; phase \w+: no host has joined/,
   );
-  expect(err).toContain('fix: look closer: belay describe mongodb orders');
+  expect(err).toContain('fix: for details, run: belay describe mongodb orders');
 });
 
 test('waiting for what is not there fails at once; for its absence it is over at once', async () => {
@@ -361,7 +363,7 @@ test('A14.2 delete --keep-volumes suspends, says how to come back, and needs no 
   });
   expect((await cli.belay(['get', 'mongodb'])).out).toContain('Suspended');
   const described = await cli.belay(['describe', 'mongodb', 'orders']);
-  expect(described.out).toContain('bring it back:');
+  expect(described.out).toContain('resume:');
   expect((await cli.belay(['delete', 'host', 'db1', '--keep-volumes'])).code).toBe(1);
 });
 

@@ -63,7 +63,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>]>([
   asked = [];
   const env = { BELAY_SERVER: url, BELAY_TOKEN: 'blt_x', XDG_CONFIG_HOME: '/nonexistent' };
   const { code, out, err } = await belay([...line.split(' '), '--no-wait'], { env });
-  expect({ code, out }, err).toEqual({ code: 0, out: 'operations/orders-op-x7k2 asked for\n' });
+  expect({ code, out }, err).toEqual({ code: 0, out: 'operations/orders-op-x7k2 requested\n' });
   expect(asked).toEqual([
     {
       'POST /api/v1/namespaces/default/operations': { ...spec, mongodbResourceRef: { name: 'orders' } },
@@ -76,7 +76,7 @@ test('A13.1 QRM-03 force-reconfig without an acknowledgement says what is lost a
   const env = { BELAY_SERVER: url, BELAY_TOKEN: 'blt_x', XDG_CONFIG_HOME: '/nonexistent' };
   const { code, err } = await belay(['force-reconfig', 'orders'], { env });
   expect(code).toBe(2);
-  expect(err).toContain('loses writes that only the lost members hold');
+  expect(err).toContain('discards writes that reached only the lost members');
   expect(err).toContain('--acknowledge LoseUnreplicatedWrites');
   expect(asked).toEqual([]);
 });

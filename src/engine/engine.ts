@@ -115,7 +115,7 @@ export class Engine {
   }
 
   #gained(partitions: ReadonlySet<number>): void {
-    this.#options.log.info('leases gained', { partitions: partitions.size });
+    this.#options.log.info('leases acquired', { partitions: partitions.size });
     for (const kind of this.#reconcilers.keys()) {
       for (const object of this.informer.all(kind)) {
         if (partitions.has(this.leases.partitionOf(object.metadata.uid)))

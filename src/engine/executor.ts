@@ -235,7 +235,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const { isFinished } = this.#options.provider;
     if (isFinished === undefined) return;
     const finished = cache.open.removeFinished((step, id) => isFinished(step, id, cache.state));
-    cache.finished.push(...finished.map((id) => superseded(id, now, 'its end was observed')));
+    cache.finished.push(...finished.map((id) => superseded(id, now, 'completion was observed')));
   }
 
   /** The earliest wall-clock time to repeat a step. The delay itself is measured on the monotonic clock. */
@@ -328,7 +328,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
         detail: step,
         ...(heldBack > 0 ? { heldBack } : {}),
       }));
-    const replaced = cache.open.replacedBy(items).map((id) => superseded(id, now, 'planned anew'));
+    const replaced = cache.open.replacedBy(items).map((id) => superseded(id, now, 'replanned'));
     await this.#writer.commit(run, state, { intents, outcomes: replaced }, report);
     cache.heldSince = null;
     for (const item of items) cache.open.opened(item);
@@ -367,7 +367,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       this.#gatekeeper.checkLocks(item.step, fresh, subject, grants);
     if (refused === null) return null;
     count(metrics.refusals, refused.reason);
-    log.info('guard refused a step', { cluster: run.uid, step: item.id, ...refused });
+    log.info('step precondition failed', { cluster: run.uid, step: item.id, ...refused });
     run.cache.state = provider.cancel(run.cache.state, item.step, item.id);
     run.cache.open.closed(item);
     const why = `${refused.reason}: ${refused.detail}`;
@@ -428,7 +428,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const { outcome } = effect;
     const fields = { cluster: run.uid, step: item.id, outcome: outcome.kind, millis };
     if (outcome.kind === 'done') log.info('step done', fields);
-    else log.warn('step not done', { ...fields, message: outcome.message });
+    else log.warn('step did not complete', { ...fields, message: outcome.message });
     return effect;
   }
 

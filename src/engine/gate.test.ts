@@ -61,7 +61,9 @@ test('C3.2 S2 S13 a second member waits at the gate with the words of the mainte
   const both = await acquireLocks(gate, [step('orders-0'), step('orders-1')], asks, 5_000, 1_000);
   expect(both.steps).toEqual([step('orders-0')]);
   expect(both.waits).toMatchObject([{ on: 'MaintenanceGrant' }]);
-  expect(both.waits[0]?.detail).toMatch(/^orders-1: restart with configuration 2 waits: .*orders-0/);
+  expect(both.waits[0]?.detail).toMatch(
+    /^orders-1: restart with configuration 2 is waiting for a lock: .*orders-0/,
+  );
 });
 
 test('C1.2 the wait ends when the lock does, as far as that is known, and else after the usual time', async () => {

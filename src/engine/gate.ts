@@ -94,5 +94,5 @@ const waitFor = (
 ): AnyPlan<AnyStep>['waits'][number] => ({
   on: WAIT_FOR_GRANT,
   until: refused.retryAt > now ? refused.retryAt : now + retryAfter,
-  detail: `${request.node.slice(request.node.indexOf('/') + 1)}: ${request.why} waits: ${refused.refusal.message}`,
+  detail: `${request.node.slice(request.node.indexOf('/') + 1)}: ${request.why} is waiting for a lock: ${refused.refusal.message}`,
 });

@@ -101,7 +101,7 @@ export class OpenIntents<Step extends AnyStep> {
   /** Outcomes for intents still open at convergence. */
   supersedeAll(at: Millis): readonly JournalOutcome[] {
     return [...this.#open.values()].map((open) =>
-      superseded(open.id, at, 'the goal was observed without it'),
+      superseded(open.id, at, 'the desired state was reached without this step'),
     );
   }
 

@@ -96,7 +96,7 @@ export class LeaseKeeper {
       if (!this.#closed) this.#take(leases, sentAt + LEASE_TTL - LEASE_MARGIN);
     } catch (failure) {
       const error = asBelayError(failure);
-      log.warn('leases could not be renewed', { code: error.code, error: error.message });
+      log.warn('failed to renew leases', { code: error.code, error: error.message });
       this.#expire();
     }
     if (this.#closed) return;

@@ -67,7 +67,7 @@ test('S10 S16 a step planned anew with another content is another effort, and th
   answers = true;
   await steady.advance(10 * SECOND);
   expect(await journal()).toEqual([
-    ['make', 'superseded', 'planned anew'],
+    ['make', 'superseded', 'replanned'],
     ['make', 'done'],
     ['open', 'done'],
   ]);
@@ -88,7 +88,7 @@ test('A2.7 S16 a step that the record shows to be over is closed, though its ans
   );
   // Not at convergence only: work goes on for as long as the box does not open.
   await steady.advance(2 * SECOND);
-  expect((await journal())[0]).toEqual(['make', 'superseded', 'its end was observed']);
+  expect((await journal())[0]).toEqual(['make', 'superseded', 'completion was observed']);
   opens = true;
   await engine.close();
 });

@@ -111,8 +111,8 @@ export type VersionResolution =
 /** Accepts a supported series and any of its Percona or Community patch releases. A deprecated series gets a warning. */
 export function resolveVersion(text: string): VersionResolution {
   const series = seriesOf(text);
-  if (series === undefined) return refused('is not a version');
-  if (PREVIEW_SERIES.includes(series)) return refused(`${text} is a technical preview and not offered`);
+  if (series === undefined) return refused('is not a valid version');
+  if (PREVIEW_SERIES.includes(series)) return refused(`${text} is a technical preview and is not supported`);
   const pin = newestOfSeries(series);
   if (pin === undefined) return refused(`series ${series} is not supported`);
   if (text !== series && distributionOf(text) === undefined)

@@ -38,7 +38,7 @@ test('an unchanged object has no problem', () => {
 
 test('B1.2 A6.5 the type cannot be changed', () => {
   expect(changes(object(), sharded())[0]).toMatch(
-    /^spec.type: cannot be changed once created \(it is ReplicaSet\); create a new database and copy the data with mongodump/,
+    /^spec.type: cannot be changed once created \(currently ReplicaSet\); create a new database and copy the data with mongodump/,
   );
 });
 
@@ -81,7 +81,7 @@ test('A6.5 A6.7 a shard of which nothing was made can be taken back; one that wa
       'spec.shardCount: cannot shrink from 3 to 2: removing shards is not supported',
     );
   expect(changes(three, sharded({ shardCount: 1 }), status(planned, member(2, unplaced)))[0]).toMatch(
-    /cannot shrink from 3 to 1: .*; 2 of them are made already/,
+    /cannot shrink from 3 to 1: .*; the minimum is 2/,
   );
 });
 
@@ -110,10 +110,10 @@ test('A6.6 a wish that no volume has grown for can be taken back; below what is 
   expect(back('10Gi', there(ten, ten, ten))).toEqual([]);
   expect(back('20Gi', there(ten, ten, ten))).toEqual([]);
   expect(back('9Gi', there(ten, ten, ten))[0]).toBe(
-    'spec.storage.size: cannot shrink from the 10Gi that the volume of orders-0 has to 9Gi: volumes only grow',
+    'spec.storage.size: cannot shrink from 10Gi (the current volume size of orders-0) to 9Gi: volumes can only be expanded',
   );
   expect(back('10Gi', there(ten, { volumeBytes: 20 * 1024 ** 3 }))[0]).toMatch(
-    /from the 20Gi that the volume of orders-1 has/,
+    /from 20Gi \(the current volume size of orders-1\)/,
   );
   // One that leaves takes its volume along; one that was never placed has none.
   expect(back('10Gi', there(ten, { volumeBytes: 20 * 1024 ** 3, stage: 'removing' }))).toEqual([]);
@@ -192,7 +192,7 @@ test('UPG-01 A8.4 A8.5 the FCV of a document is for a new cluster: later it neit
     {
       path: 'spec.featureCompatibilityVersion',
       message:
-        'is what a new cluster begins with and changes nothing now: belay raise-fcv orders raises what is in force, nothing lowers it',
+        'applies only at cluster creation; use belay raise-fcv orders to raise the current value, which cannot be lowered',
     },
   ];
   const next = '8.0.32-14';
@@ -212,7 +212,7 @@ test('UPG-01 A8.4 A8.5 the FCV of a document is for a new cluster: later it neit
 test('TLS is not turned off together with a change of members', () => {
   const off = { security: { tls: { mode: 'disabled' } } };
   expect(changes(object(), object({ ...off, members: 5 }))[0]).toMatch(
-    /^spec.security.tls.mode: cannot be turned off/,
+    /^spec.security.tls.mode: cannot be disabled/,
   );
   expect(changes(object(), object(off))).toEqual([]);
 });

@@ -54,7 +54,7 @@ test('explain answers short names and paths, and suggests', () => {
   expect(text('mongodb', 'spec.type')).toContain('Accepted: ReplicaSet, Standalone, ShardedCluster');
   expect(text('mdb', 'spec.memberConfig[0].votes')).toContain('spec.memberConfig.0.votes');
   expect(text('mdb', 'spec.memers')).toBe('MongoDB.spec has no field memers, did you mean members?');
-  expect(text('mongdb')).toBe('mongdb is not a kind, did you mean mongodb?');
+  expect(text('mongdb')).toBe('unknown kind mongdb, did you mean mongodb?');
   expect(text('mdb', 'spec.version')).toContain('default "8.0"');
 });
 
@@ -70,7 +70,7 @@ test('kinds are found by kind, plural, singular and short name, and no name mean
 test('JSON Schema and OpenAPI come from the same schemas', () => {
   const schema = JSON.stringify(jsonSchema('mongodb'));
   expect(schema).toContain('"memberConfig"');
-  expect(schema).toContain('Preference for becoming primary');
+  expect(schema).toContain('Election priority');
   expect(schema).not.toContain('9007199254740991');
   const names = Object.keys(openApiComponents().schemas);
   for (const { kind } of KINDS) expect(names).toEqual(expect.arrayContaining([kind, `${kind}List`]));

@@ -50,8 +50,8 @@ function unknownKind(name: string): string {
   const near = nearest(name, names);
   const kinds = KINDS.map((info) => info.kind).join(', ');
   return near === undefined
-    ? `${name} is not a kind; there are ${kinds}`
-    : `${name} is not a kind, did you mean ${near}?`;
+    ? `unknown kind ${name}; accepted: ${kinds}`
+    : `unknown kind ${name}, did you mean ${near}?`;
 }
 
 function unknownField(
@@ -66,7 +66,7 @@ function unknownField(
   const near = nearest(name, known);
   if (near !== undefined) return `${above} has no field ${name}, did you mean ${near}?`;
   if (known.length === 0) return `${above} has no fields`;
-  return `${above} has no field ${name}; it has ${known.join(', ')}`;
+  return `${above} has no field ${name}; available fields: ${known.join(', ')}`;
 }
 
 /** Fields below a shape; of a list: those of its items. */

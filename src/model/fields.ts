@@ -58,9 +58,7 @@ export const cronText = (): z.ZodString => checkedText('0 2 * * 6', parsed(parse
 /** A time zone of the IANA database. */
 export const timeZoneText = (): z.ZodString =>
   checkedText('Europe/Prague', (text) =>
-    isTimeZone(text)
-      ? undefined
-      : 'must be a time zone of the IANA database such as "Europe/Prague" or "UTC"',
+    isTimeZone(text) ? undefined : 'must be an IANA time zone such as "Europe/Prague" or "UTC"',
   );
 
 /** An address range. */
@@ -68,7 +66,7 @@ export const cidrText = (): z.ZodString =>
   checkedText('10.0.0.0/8', (text) =>
     isCidr(text)
       ? undefined
-      : 'must be an address range such as "10.0.0.0/8", "203.0.113.7/32" or "2001:db8::/32"',
+      : 'must be a CIDR range such as "10.0.0.0/8", "203.0.113.7/32" or "2001:db8::/32"',
   );
 
 /** A DNS label (RFC 1123). */
@@ -87,10 +85,10 @@ function nameProblem(text: string): string | undefined {
   const longest = text.split('.').reduce((most, label) => Math.max(most, label.length), 0);
   const isOfItsCharacters = /^[-a-z0-9.]+$/.test(text);
   if (isOfItsCharacters && longest > MAX_LABEL_LENGTH)
-    return `has ${longest} characters without a dot, at most ${MAX_LABEL_LENGTH} are accepted`;
+    return `has a label of ${longest} characters; the maximum between dots is ${MAX_LABEL_LENGTH}`;
   if (isOfItsCharacters && text.length > MAX_NAME_LENGTH)
-    return `has ${text.length} characters, at most ${MAX_NAME_LENGTH} are accepted`;
-  return `must be a DNS name: lower-case letters, digits, dashes and dots, starting and ending with a letter or digit, also at dots; at most ${MAX_NAME_LENGTH} characters, ${MAX_LABEL_LENGTH} between dots`;
+    return `has ${text.length} characters; the maximum is ${MAX_NAME_LENGTH}`;
+  return `must be a DNS name of at most ${MAX_NAME_LENGTH} characters: dot-separated labels of at most ${MAX_LABEL_LENGTH} lower-case letters, digits or dashes, each starting and ending with a letter or digit`;
 }
 
 /** A moment in RFC 3339 form, `2026-11-29T10:00:00Z`. Ranges of the parts are checked, the calendar is not. */
@@ -100,7 +98,7 @@ export const timestampText = (): z.ZodString =>
       text,
     )
       ? undefined
-      : 'must be a moment in the form "2026-11-29T10:00:00Z"',
+      : 'must be a timestamp such as "2026-11-29T10:00:00Z"',
   );
 
 /** A whole number within bounds; the message names them, or what else `error` says of the allowed ones. */
@@ -130,12 +128,14 @@ export const lineText = (): z.ZodString =>
 export const objectReference = (what: string) =>
   z.strictObject({
     name: nameText('orders').describe(`Name of the ${what}.`),
-    namespace: labelText('default').optional().describe('Its namespace; by default that of this object.'),
+    namespace: labelText('default')
+      .optional()
+      .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
   });
 
 /** Reference to one value of a secret. The value itself never stands in a document (S8). */
 export const secretKeyReference = (defaultKey: string) =>
   z.strictObject({
     name: nameText('orders-password').describe('Name of the secret.'),
-    key: someText().default(defaultKey).describe('Entry of the secret that holds the value.'),
+    key: someText().default(defaultKey).describe('Key in the secret that contains the value.'),
   });

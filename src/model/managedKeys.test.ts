@@ -51,7 +51,7 @@ test.each(FORMS)('A9.5 CFG-03 %s is refused in dotted, nested and mixed form and
   ]) {
     const [problem] = managedKeyProblems(config);
     expect(problem?.key.toLowerCase(), JSON.stringify(config)).toBe(key.toLowerCase());
-    expect(problem?.message).toMatch(/^is owned by Belay; /);
+    expect(problem?.message).toMatch(/^is managed by Belay; /);
     const found = validate(set(config)).problems;
     expect(found.map(({ path }) => path.toLowerCase())).toEqual([
       `spec.additionalmongodconfig.${key.toLowerCase()}`,
@@ -130,7 +130,7 @@ test('CFG-02 one setting in two spellings is refused, since one of them would be
   expect(validate(set(twice)).problems).toEqual([
     {
       path: 'spec.additionalMongodConfig.net.maxIncomingConnections',
-      message: 'is given more than once, dotted and nested, and only one would count; keep one of them',
+      message: 'is set more than once, in dotted and nested form; keep one of them',
     },
   ]);
 });

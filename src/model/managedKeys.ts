@@ -40,8 +40,8 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('net.tls.CRLFile', 'remove it: revocation lists are not supported'),
   rule('net.tls.certificateSelector', TLS_FILES),
   rule('net.tls.clusterCertificateSelector', TLS_FILES),
-  rule('net.tls.allowInvalidCertificates', 'members always check each other'),
-  rule('net.tls.allowInvalidHostnames', 'members always check each other'),
+  rule('net.tls.allowInvalidCertificates', "members always verify each other's certificates"),
+  rule('net.tls.allowInvalidHostnames', "members always verify each other's certificates"),
   rule(
     'net.tls.allowConnectionsWithoutCertificates',
     'remove it: this version cannot require client certificates',
@@ -52,31 +52,31 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('net.bindIp', BIND),
   rule('net.bindIpAll', BIND),
   rule('net.ipv6', 'remove it: members listen on IPv4 only'),
-  rule('net.unixDomainSocket', 'the agent needs its own socket folder'),
-  rule('storage.dbPath', 'the data folder belongs to the member, its size is spec.storage.size'),
-  rule('storage.engine', 'the engine is always wiredTiger'),
-  rule('storage.inMemory', 'the engine is always wiredTiger'),
-  rule('replication.replSetName', 'the set is named after the object'),
-  rule('replication.replSet', 'the set is named after the object'),
-  rule('replication.enableMajorityReadConcern', 'it is always on'),
-  rule('security.keyFile', 'the key of the cluster is made and kept by the control plane'),
+  rule('net.unixDomainSocket', 'the agent sets the socket directory'),
+  rule('storage.dbPath', 'the agent sets the data directory; set its size with spec.storage.size'),
+  rule('storage.engine', 'the storage engine is always wiredTiger'),
+  rule('storage.inMemory', 'the storage engine is always wiredTiger'),
+  rule('replication.replSetName', 'the replica set name is derived from metadata.name'),
+  rule('replication.replSet', 'the replica set name is derived from metadata.name'),
+  rule('replication.enableMajorityReadConcern', 'it is always enabled'),
+  rule('security.keyFile', 'the control plane generates and stores the keyfile'),
   rule('security.clusterAuthMode', AUTH),
   rule('security.authorization', AUTH),
   rule('security.transitionToAuth', AUTH),
   rule('security.enableLocalhostAuthBypass', AUTH),
   rule('setParameter.enableLocalhostAuthBypass', AUTH),
   rule('setParameter.authenticationMechanisms', 'set spec.security.authentication.modes'),
-  rule('setParameter.enableTestCommands', 'it would open the server to everybody'),
+  rule('setParameter.enableTestCommands', 'it would allow unauthenticated access'),
   rule('setParameter.tlsMode', TLS_MODE),
   rule('setParameter.sslMode', TLS_MODE),
   rule('setParameter.clusterAuthMode', AUTH),
   rule('sharding.clusterRole', 'remove it: Belay sets it for the members of a ShardedCluster'),
   rule('sharding.configDB', 'remove it: Belay sets it for the members of a ShardedCluster'),
-  rule('systemLog.destination', 'the agent reads the log at its own place'),
-  rule('systemLog.path', 'the agent reads the log at its own place'),
-  rule('systemLog.logAppend', 'the agent reads the log at its own place'),
+  rule('systemLog.destination', 'the agent sets the log destination'),
+  rule('systemLog.path', 'the agent sets the log destination'),
+  rule('systemLog.logAppend', 'the agent sets the log destination'),
   rule('systemLog.logRotate', 'the agent rotates logs'),
-  rule('systemLog.syslogFacility', 'the agent reads the log at its own place'),
+  rule('systemLog.syslogFacility', 'the agent sets the log destination'),
   rule('processManagement', 'the agent supervises the process'),
   rule('config', 'the agent writes the configuration file'),
 ];
@@ -97,7 +97,7 @@ export function managedKeyProblems(config: unknown): readonly ManagedKeyProblem[
   for (const [key, value] of flattenConfig(config)) {
     const owned = managedKey(key);
     if (owned !== undefined) {
-      problems.push({ key, message: `is owned by Belay; ${owned.instead}` });
+      problems.push({ key, message: `is managed by Belay; ${owned.instead}` });
     } else if (value !== null && !isMap(value) && isSection(key)) {
       problems.push({ key, message: 'is a section of the configuration and must be a map' });
     }
@@ -106,7 +106,7 @@ export function managedKeyProblems(config: unknown): readonly ManagedKeyProblem[
 }
 
 /** Where a setting that is given twice hides: YAML refuses the same key twice, but not another spelling of it. */
-const TWICE = 'is given more than once, dotted and nested, and only one would count; keep one of them';
+const TWICE = 'is set more than once, in dotted and nested form; keep one of them';
 
 /**
  * Keys that do not say which setting they mean: with nothing between two dots, or one setting in two spellings, of which
@@ -119,7 +119,7 @@ export function unclearKeyProblems(config: unknown): readonly ManagedKeyProblem[
     .filter(({ parts }) => parts.includes(''))
     .map(({ key }) => ({
       key,
-      message: 'names no setting: something is missing before, between or after its dots',
+      message: 'is not a valid option name: it has an empty segment',
     }));
   const given = leaves.filter(({ value }) => !isEmptyMap(value));
   const ids = given.map(({ parts }) => idOf(parts));
@@ -132,7 +132,7 @@ export function unclearKeyProblems(config: unknown): readonly ManagedKeyProblem[
     ...twice.map(({ key }) => ({ key, message: TWICE })),
     ...below.map(({ key }) => ({
       key,
-      message: 'lies below a setting that has a value of its own; keep one of them',
+      message: 'is nested under an option that already has a value; keep one of them',
     })),
   ];
 }

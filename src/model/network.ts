@@ -62,7 +62,7 @@ export const isLoopback = (host: string): boolean => LOOPBACK.has(host.toLowerCa
 export function advertisedHostProblem(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
   if (isIpLiteral(host)) {
-    return 'is an IP address; members are advertised by name, since an address can change: give a DNS name';
+    return 'is an IP address; use a DNS name, because members advertise it and IP addresses can change';
   }
   if (!isDnsName(host.toLowerCase())) {
     return 'must be a DNS name of letters, digits, dashes and dots, such as "db1.example.com"';

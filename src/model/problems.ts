@@ -48,7 +48,7 @@ function unknownField(path: readonly PropertyKey[], key: string, names: FieldNam
   const special = names.explain?.(path, key);
   if (special !== undefined) return special;
   if (SECRET_LIKE.test(key)) {
-    return 'unknown field; secrets never stand in documents: keep it in a secret and refer to that by name';
+    return 'unknown field; store credentials in a Secret and reference it by name';
   }
   const known = names.namesAt(path);
   const near = nearest(key, known);
@@ -71,7 +71,9 @@ function sentence(issue: Issue, value: unknown): string {
       return valueSentence(issue.values.map(String), value);
     case 'invalid_union': {
       const options = (issue as { options?: readonly unknown[] }).options;
-      return options === undefined ? 'has no accepted form' : valueSentence(options.map(String), value);
+      return options === undefined
+        ? 'does not match any accepted format'
+        : valueSentence(options.map(String), value);
     }
     case 'too_small':
       return ownMessage(issue) ?? `must be at least ${issue.minimum}`;
@@ -112,7 +114,7 @@ export function describe(value: unknown): string {
   if (value === null) return 'empty';
   if (Array.isArray(value)) return 'a list';
   if (isMap(value)) return 'a map';
-  if (typeof value === 'string') return value === '' ? 'empty text' : 'text';
+  if (typeof value === 'string') return value === '' ? 'an empty string' : 'text';
   return typeof value === 'boolean' ? 'true or false' : `a ${typeof value}`;
 }
 

@@ -16,7 +16,7 @@ const BYTE_UNITS: Readonly<Record<string, number>> = {
 };
 
 const BYTES_HELP = 'a size such as "10Gi", "512Mi" or "16G"';
-const CPU_HELP = 'processors such as "2", "0.5" or "500m"';
+const CPU_HELP = 'a CPU quantity such as "2", "0.5" or "500m"';
 const DURATION_HELP = 'a duration such as "30s", "15m", "2h", "1h30m" or "7d"';
 
 /** Reads a size in Kubernetes' notation (`10Gi`, `16G`, `512Mi`). The error says what is accepted. */
@@ -24,8 +24,8 @@ export function parseBytes(text: string): Result<Bytes, string> {
   const match = /^(\d+(?:\.\d+)?)(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$/.exec(text.trim());
   if (match === null) return err(`must be ${BYTES_HELP}`);
   const bytes = Number(match[1]) * (BYTE_UNITS[match[2] ?? ''] ?? 1);
-  if (!Number.isSafeInteger(Math.round(bytes))) return err(`is too large, it must be ${BYTES_HELP}`);
-  if (bytes < 1) return err(`must be more than zero: ${BYTES_HELP}`);
+  if (!Number.isSafeInteger(Math.round(bytes))) return err(`is too large; expected ${BYTES_HELP}`);
+  if (bytes < 1) return err(`must be greater than zero: ${BYTES_HELP}`);
   return ok(Math.round(bytes));
 }
 
@@ -34,7 +34,7 @@ export function parseCpuMillis(text: string): Result<number, string> {
   const match = /^(\d+(?:\.\d+)?)(m)?$/.exec(text.trim());
   if (match === null) return err(`must be ${CPU_HELP}`);
   const millis = Number(match[1]) * (match[2] === 'm' ? 1 : 1000);
-  if (millis < 1) return err(`must be more than zero: ${CPU_HELP}`);
+  if (millis < 1) return err(`must be greater than zero: ${CPU_HELP}`);
   return ok(Math.round(millis));
 }
 
@@ -48,6 +48,6 @@ export function parseDuration(text: string): Result<Millis, string> {
   for (const part of trimmed.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
     total += Number(part[1]) * (DURATION_UNITS[part[2] ?? ''] ?? 0);
   }
-  if (!Number.isSafeInteger(Math.round(total))) return err(`is too long, it must be ${DURATION_HELP}`);
+  if (!Number.isSafeInteger(Math.round(total))) return err(`is too long; expected ${DURATION_HELP}`);
   return ok(Math.round(total));
 }

@@ -8,7 +8,7 @@ import { type FieldShape, shapeOf } from './shapes.ts';
 /** The reference of the language as Markdown: all kinds with their fields, the catalog, and the keys Belay owns. */
 export function referenceMarkdown(): string {
   const parts = [
-    '# Reference of resources',
+    '# Resource reference',
     `Generated from the schemas; do not edit. All kinds have \`apiVersion: ${API_VERSION}\`.`,
     kindTable(),
     ...KINDS.map(kindSection),
@@ -23,7 +23,7 @@ function kindTable(): string {
     const names = [info.plural, ...info.shortNames].map((name) => `\`${name}\``).join(', ');
     return `| [${info.kind}](#${info.kind.toLowerCase()}) | ${names} | ${info.readOnly ? 'server' : 'you'} | ${info.description} |`;
   });
-  return ['| kind | names | written by | what it is |', '|---|---|---|---|', ...rows].join('\n');
+  return ['| kind | names | written by | description |', '|---|---|---|---|', ...rows].join('\n');
 }
 
 function kindSection(info: KindInfo): string {
@@ -75,8 +75,8 @@ function catalogSection(): string {
 function managedKeySection(): string {
   const rows = MANAGED_KEYS.map(({ prefix, instead }) => `| \`${prefix}\` | ${instead} |`);
   return [
-    '## Keys of the mongod configuration that Belay owns',
-    'Refused in every additionalMongodConfig, in dotted and nested form and in any case, with everything below them.',
+    '## mongod options that Belay manages',
+    'These options and their sub-options are rejected in every additionalMongodConfig, whether dotted or nested and regardless of case.',
     ['| key | instead |', '|---|---|', ...rows].join('\n'),
   ].join('\n\n');
 }

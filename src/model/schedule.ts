@@ -53,7 +53,7 @@ export function parseCron(text: string): Result<CronSchedule, string> {
   for (const [index, field] of FIELDS.entries()) {
     const values = parseField(parts[index] ?? '', field);
     if (values === undefined) {
-      return err(`has a bad ${field.name} "${parts[index]}", it must be within ${field.from} to ${field.to}`);
+      return err(`has an invalid ${field.name} "${parts[index]}"; the range is ${field.from} to ${field.to}`);
     }
     sets.push(values);
   }

@@ -60,7 +60,7 @@ function bare(schema: JsonSchema): JsonSchema {
 function listSchema(kind: string): JsonSchema {
   return {
     type: 'object',
-    description: `Several ${kind} objects.`,
+    description: `A list of ${kind} objects.`,
     required: ['apiVersion', 'kind', 'metadata', 'items'],
     properties: {
       apiVersion: { type: 'string' },
@@ -68,8 +68,8 @@ function listSchema(kind: string): JsonSchema {
       metadata: {
         type: 'object',
         properties: {
-          resourceVersion: { type: 'string', description: 'Watch from here to miss nothing.' },
-          continue: { type: 'string', description: 'Ask for the next page with it; absent on the last.' },
+          resourceVersion: { type: 'string', description: 'Resource version from which to start a watch.' },
+          continue: { type: 'string', description: 'Token for the next page. Absent on the last page.' },
         },
       },
       items: { type: 'array', items: { $ref: `#/components/schemas/${kind}` } },
@@ -85,12 +85,12 @@ const PROBLEM: JsonSchema = {
     type: { type: 'string' },
     title: { type: 'string' },
     status: { type: 'integer' },
-    code: { type: 'string', description: 'Stable name of the error.' },
-    detail: { type: 'string', description: 'What happened, in one sentence.' },
-    fix: { type: 'string', description: 'What can be done about it.' },
+    code: { type: 'string', description: 'Machine-readable error code.' },
+    detail: { type: 'string', description: 'Human-readable description of the error.' },
+    fix: { type: 'string', description: 'Suggested fix.' },
     errors: {
       type: 'array',
-      description: 'Every problem of the document.',
+      description: 'Validation errors in the document.',
       items: {
         type: 'object',
         required: ['path', 'message'],

@@ -158,7 +158,7 @@ const NOT_FOR_MEMBERS = 'cannot be used by a replica set member; remove it';
 export const UNUSABLE_OPTIONS: ReadonlyMap<string, string> = new Map([
   ['replication.serverless', NOT_FOR_MEMBERS],
   ['storage.queryableBackupMode', NOT_FOR_MEMBERS],
-  ['security.authenticationMechanisms', 'is owned by Belay; set spec.security.authentication.modes'],
+  ['security.authenticationMechanisms', 'is managed by Belay; set spec.security.authentication.modes'],
   ['setParameter.featureCompatibilityVersion', 'cannot be set at startup; remove it and use belay raise-fcv'],
   [
     'setParameter.wiredTigerEngineRuntimeConfig',

@@ -57,24 +57,24 @@ test('C6.3 B1.4 broken references of a topology are refused, all of them at once
     systemTabletNodes: [3, 7, 3],
   };
   expect(problems(topology(spec))).toEqual([
-    'spec.nodes[0].disks[1].id: disk 1 is given twice, first at spec.nodes[0].disks[0].id',
-    'spec.nodes[0].disks[2].path: disk /dev/a of host y1 is given twice, first at spec.nodes[0].disks[0].path',
-    'spec.nodes[1].id: node 1 is given twice, first at spec.nodes[0].id',
-    'spec.storageGroups[0].vdisks[0].node: there is no node 12',
+    'spec.nodes[0].disks[1].id: disk 1 is listed twice, first at spec.nodes[0].disks[0].id',
+    'spec.nodes[0].disks[2].path: disk /dev/a of host y1 is listed twice, first at spec.nodes[0].disks[0].path',
+    'spec.nodes[1].id: node 1 is listed twice, first at spec.nodes[0].id',
+    'spec.storageGroups[0].vdisks[0].node: node 12 does not exist',
     'spec.storageGroups[0].vdisks[1].disk: node 1 has no disk 9',
-    'spec.storageGroups[0].vdisks[3]: disk 1 of node 3 is given twice, first at spec.storageGroups[0].vdisks[2]',
-    'spec.storageGroups[0].vdisks: has 4 virtual disks, a group of block-4-2 has 8: name those that are missing, or correct the erasure',
-    'spec.storageGroups[1].id: storage group 1 is given twice, first at spec.storageGroups[0].id',
-    'spec.storageGroups[1].vdisks: has 0 virtual disks, a group of none has 1: name those that are missing, or correct the erasure',
-    'spec.stateStorage.rings[0]: its nodes are of several piles: (none), b',
-    'spec.stateStorage.rings[1][0]: there is no node 2',
-    'spec.stateStorage.rings[2][0]: node 1 is given twice, first at spec.stateStorage.rings[0][0]',
-    'spec.stateStorage.rings[3]: must name at least one node',
+    'spec.storageGroups[0].vdisks[3]: disk 1 of node 3 is listed twice, first at spec.storageGroups[0].vdisks[2]',
+    'spec.storageGroups[0].vdisks: has 4 virtual disks, but a block-4-2 group has 8; add the missing disks, or correct the erasure scheme',
+    'spec.storageGroups[1].id: storage group 1 is listed twice, first at spec.storageGroups[0].id',
+    'spec.storageGroups[1].vdisks: has 0 virtual disks, but a none group has 1; add the missing disks, or correct the erasure scheme',
+    'spec.stateStorage.rings[0]: has nodes from more than one pile: (none), b',
+    'spec.stateStorage.rings[1][0]: node 2 does not exist',
+    'spec.stateStorage.rings[2][0]: node 1 is listed twice, first at spec.stateStorage.rings[0][0]',
+    'spec.stateStorage.rings[3]: must contain at least one node',
     'spec.stateStorage.nToSelect: must be at most the number of rings, 4',
-    'spec.stateStorage.disabledRings[0]: there is no ring 4; they are numbered from 0',
-    'spec.stateStorage.disabledRings[2]: ring 0 is given twice, first at spec.stateStorage.disabledRings[1]',
-    'spec.systemTabletNodes[1]: there is no node 7',
-    'spec.systemTabletNodes[2]: node 3 is given twice, first at spec.systemTabletNodes[0]',
+    'spec.stateStorage.disabledRings[0]: ring 4 does not exist; rings are numbered from 0',
+    'spec.stateStorage.disabledRings[2]: ring 0 is listed twice, first at spec.stateStorage.disabledRings[1]',
+    'spec.systemTabletNodes[1]: node 7 does not exist',
+    'spec.systemTabletNodes[2]: node 3 is listed twice, first at spec.systemTabletNodes[0]',
   ]);
 });
 
@@ -103,7 +103,7 @@ test('C2.1 C6.3 a group with fewer virtual disks than its erasure takes is refus
     expect(validate(grouped(erasure, size, DCS)).warnings).toEqual([]);
     const had = `${size - 1} virtual disk${size === 2 ? '' : 's'}`;
     expect(problems(grouped(erasure, size - 1, DCS))).toEqual([
-      `spec.storageGroups[0].vdisks: has ${had}, a group of ${erasure} has ${size}: name those that are missing, or correct the erasure`,
+      `spec.storageGroups[0].vdisks: has ${had}, but a ${erasure} group has ${size}; add the missing disks, or correct the erasure scheme`,
     ]);
     const more = validate(grouped(erasure, size + 1, DCS));
     expect([more.problems, more.warnings]).toEqual([
@@ -111,7 +111,7 @@ test('C2.1 C6.3 a group with fewer virtual disks than its erasure takes is refus
       [
         {
           path: 'spec.storageGroups[0].vdisks',
-          message: `has ${size + 1} virtual disks, a group of ${erasure} usually has ${size}: look whether all of them belong to it`,
+          message: `has ${size + 1} virtual disks, but a ${erasure} group usually has ${size}; check that all of them belong to this group`,
         },
       ],
     ]);
@@ -120,7 +120,7 @@ test('C2.1 C6.3 a group with fewer virtual disks than its erasure takes is refus
 
 test('C2.2 C6.3 mirror-3-dc is taken only with three realms of three: otherwise a data centre could not be told', () => {
   const tail =
-    'a group of mirror-3-dc has 3 in each of 3 realms: give each virtual disk the realm of its data centre';
+    "but a mirror-3-dc group has 3 in each of 3 realms; set each virtual disk's realm to its data centre";
   expect(problems(grouped('mirror-3-dc', 9))).toEqual([
     `spec.storageGroups[0].vdisks: has 9 in realm 0, ${tail}`,
   ]);
@@ -135,7 +135,9 @@ test('UPG-02 C6.3 a topology that was accepted with a broken reference can still
   const broken = topology({ systemTabletNodes: [99] });
   const { problems: found, warnings } = validate(broken, { current: broken as never });
   expect(found).toEqual([]);
-  expect(warnings[0]?.message).toContain('there is no node 99 (kept, as it was accepted before)');
+  expect(warnings[0]?.message).toContain(
+    'node 99 does not exist (allowed because the stored object already has this value)',
+  );
 });
 
 test('C6.3 unfinished topologies get the problems of their form and no crash', () => {

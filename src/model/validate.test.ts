@@ -138,9 +138,9 @@ test('a status in a document is not taken over', () => {
 test.each([
   [8, 'must be a quoted string such as "8.0"'],
   [8.0, 'must be a quoted string such as "8.0"'],
-  ['', 'is not a version'],
-  ['8', 'is not a version'],
-  ['8.3.1-1', '8.3.1-1 is a technical preview and not offered'],
+  ['', 'is not a valid version'],
+  ['8', 'is not a valid version'],
+  ['8.3.1-1', '8.3.1-1 is a technical preview and is not supported'],
   ['5.0.1-1', 'series 5.0 is not supported'],
 ])('VAL-07 A1.3 version %j is refused with the list of supported ones', (version, start) => {
   const message = messageAt(set({ version }), 'spec.version');
@@ -164,10 +164,7 @@ test.each([
   ['7', /must be a quoted string such as "7\.0"/],
   ['7.0.1', /must be a quoted string such as "7\.0"/],
   ['', /must be a quoted string such as "7\.0"/],
-  [
-    '9.9',
-    /9\.9 does not fit version 8\.0, with which a new cluster begins; accepted: 8\.0, AlwaysMatchVersion/,
-  ],
+  ['9.9', /9\.9 does not match version 8\.0 of the new cluster; accepted: 8\.0, AlwaysMatchVersion/],
   ['7.0', /accepted: 8\.0, AlwaysMatchVersion/],
 ])('VAL-07 UPG-01 feature compatibility version %j is refused', (featureCompatibilityVersion, wanted) => {
   expect(messageAt(set({ featureCompatibilityVersion }), 'spec.featureCompatibilityVersion')).toMatch(wanted);
@@ -179,7 +176,7 @@ test.each(['8.0', 'AlwaysMatchVersion'])('UPG-01 FCV %s fits 8.0', (featureCompa
 
 test.each([2, 4, 6, 8, 9])('VAL-02 A6.1 %i voting members are refused and never rewritten', (members) => {
   expect(messageAt(set({ members }), 'spec.members')).toBe(
-    `${members} is not allowed: a replica set has 1, 3, 5 or 7 voting members; more members can be had without a vote, with votes: 0 in spec.memberConfig`,
+    `${members} is not allowed: a replica set must have 1, 3, 5 or 7 voting members; add non-voting members with votes: 0 in spec.memberConfig`,
   );
 });
 
@@ -191,7 +188,7 @@ test('A6.1 members without a vote do not count', () => {
   expect(problems(set({ members: 4, memberConfig: [{}, {}, {}, { votes: 0 }] }))).toEqual([]);
   const message = messageAt(set({ members: 3, memberConfig: [{ votes: 0 }] }), 'spec.members');
   expect(message).toBe(
-    '3 members with 2 votes are not allowed: a replica set has 1, 3, 5 or 7 voting members',
+    '3 members with 2 votes are not allowed: a replica set must have 1, 3, 5 or 7 voting members',
   );
   expect(problems(set({ members: 51 }))).toEqual(['spec.members: must be a whole number from 1 to 50']);
 });
@@ -210,7 +207,7 @@ test('CFG-01 zero and absent differ: a given 0 stays 0, an absent priority follo
 
 test('at least one member must be able to become primary', () => {
   const memberConfig = [{ priority: 0 }, { priority: 0 }, { hidden: true }];
-  expect(messageAt(set({ memberConfig }), 'spec.memberConfig')).toMatch(/no member could become primary/);
+  expect(messageAt(set({ memberConfig }), 'spec.memberConfig')).toMatch(/no member is electable/);
 });
 
 test('VAL-01 lists of any length against any number of members: accepted or a clean problem', () => {
@@ -298,9 +295,9 @@ test('VAL-12 the longest derived name decides how long a name may be; it starts 
       length <= 40,
     );
   }
-  expect(messageAt(set({}, 'a'.repeat(55)), 'metadata.name')).toMatch(/has 55 characters, at most 47/);
+  expect(messageAt(set({}, 'a'.repeat(55)), 'metadata.name')).toMatch(/has 55 characters; the maximum is 47/);
   expect(messageAt(set({}, 'a'.repeat(70)), 'metadata.name')).toMatch(
-    /^has 70 characters without a dot, at most 63 are accepted \| has 70 characters, at most 47 are accepted, since /,
+    /^has a label of 70 characters; the maximum between dots is 63 \| has 70 characters; the maximum is 47, because /,
   );
   expect(messageAt(set({}, '9lives'), 'metadata.name')).toMatch(/start with a letter/);
   for (const name of ['Orders', 'or_ders', 'or.ders', 'orders-', '-orders', 'or ders']) {
@@ -311,21 +308,21 @@ test('VAL-12 the longest derived name decides how long a name may be; it starts 
 test('VAL-12 a name that is too long is told which of its limits that is', () => {
   const told = (name: string) => messageAt({ ...user(), metadata: { name } }, 'metadata.name');
   expect(told('a'.repeat(63))).toBe('');
-  expect(told(`a.${'b'.repeat(70)}`)).toBe('has 70 characters without a dot, at most 63 are accepted');
-  expect(told(`${'a.'.repeat(130)}a`)).toBe('has 261 characters, at most 253 are accepted');
+  expect(told(`a.${'b'.repeat(70)}`)).toBe('has a label of 70 characters; the maximum between dots is 63');
+  expect(told(`${'a.'.repeat(130)}a`)).toBe('has 261 characters; the maximum is 253');
   for (const name of ['App', 'a_b', 'a..b', 'a-.b', '', 'A'.repeat(300)])
-    expect(told(name), name).toMatch(/^must be a DNS name: .* at most 253 characters, 63 between dots$/);
+    expect(told(name), name).toMatch(/^must be a DNS name of at most 253 characters: .* at most 63 /);
 });
 
 test('B1.2 arbiters are refused with the reason', () => {
   expect(messageAt(set({ arbiters: 1 }), 'spec.arbiters')).toMatch(
-    /^arbiters are not supported: they hold no data/,
+    /^arbiters are not supported, because they store no data/,
   );
 });
 
 test('a field of another type is named as such', () => {
   expect(problems(set({ type: 'Standalone' }))).toEqual([
-    'spec.members: belongs to type ReplicaSet, not to Standalone',
+    'spec.members: applies only to type ReplicaSet, not to Standalone',
   ]);
 });
 
@@ -335,7 +332,9 @@ test('a wrong type does not hide the other mistakes', () => {
     'spec.type: must be one of Standalone, ReplicaSet, ShardedCluster; did you mean ReplicaSet?',
   );
   expect(found).toContainEqual(
-    expect.stringMatching(/^spec.members: 4 is not allowed: a replica set has 1, 3, 5 or 7 voting members/),
+    expect.stringMatching(
+      /^spec.members: 4 is not allowed: a replica set must have 1, 3, 5 or 7 voting members/,
+    ),
   );
   expect(found).toContain('spec.memers: unknown field, did you mean spec.members?');
 });
@@ -348,12 +347,12 @@ test('CFG-02 X509 without TLS is refused, not ignored', () => {
 });
 
 test('A10.1 exposure requires address ranges and warns about everybody', () => {
-  expect(messageAt(set({ exposure: {} }), 'spec.exposure.cidrs')).toMatch(/at least one address range/);
+  expect(messageAt(set({ exposure: {} }), 'spec.exposure.cidrs')).toMatch(/at least one CIDR range/);
   expect(problems(set({ exposure: { enabled: false } }))).toEqual([]);
   const open = validate(set({ exposure: { cidrs: ['0.0.0.0/0'] } }));
   expect(open.problems).toEqual([]);
   expect(open.warnings).toEqual([
-    { path: 'spec.exposure.cidrs[0]', message: '0.0.0.0/0 lets everybody connect' },
+    { path: 'spec.exposure.cidrs[0]', message: '0.0.0.0/0 allows connections from any address' },
   ]);
 });
 
@@ -365,7 +364,7 @@ test('C7.1 windows are weekly or cron', () => {
   expect(problems(set({ maintenance: { windows } }))).toEqual([]);
   const both = { ...windows[0], cron: '0 2 * * 6' };
   expect(problems(set({ maintenance: { windows: [both] } }))).toEqual([
-    'spec.maintenance.windows[0]: takes either days and start, or cron',
+    'spec.maintenance.windows[0]: must have either days and start, or cron, but not both',
   ]);
 });
 
@@ -373,7 +372,7 @@ test('C7.1 L3 a window that never comes is refused: what waits for it would wait
   const opens = (cron: string) => problems(set({ maintenance: { windows: [{ cron, duration: '2h' }] } }));
   for (const cron of ['0 3 30 2 *', '0 3 31 4,6 *', '0 3 30-31 feb *'])
     expect(opens(cron)).toEqual([
-      'spec.maintenance.windows[0].cron: never comes: no month it names has such a day',
+      'spec.maintenance.windows[0].cron: never matches: that day does not exist in the specified months',
     ]);
   for (const cron of ['0 3 29 2 *', '0 3 30 2 Mon', '0 3 31 * *', '0 3 31 4,5 *'])
     expect(opens(cron)).toEqual([]);
@@ -405,7 +404,7 @@ test('A6.1 a wrong number of members of shards or config servers is said once, w
 test('CFG-03 a router is refused what only processes with data know, however it is written', () => {
   const routers = (additionalMongodConfig: Spec): string[] =>
     problems(shards({ mongos: { additionalMongodConfig } }));
-  const message = 'is no setting of a router, which keeps no data; set it for spec.shard or spec.configSrv';
+  const message = 'does not apply to mongos, which stores no data; set it in spec.shard or spec.configSrv';
   for (const config of [
     { storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } } },
     { 'storage.wiredTiger.engineConfig.cacheSizeGB': 1 },
@@ -439,7 +438,9 @@ test('USR-06 user names may be any text, and system users are refused', () => {
   for (const username of ['svc.app@example', 'Ünïcode', 'with space', 'CN=client,O=x']) {
     expect(problems(user({ username }))).toEqual([]);
   }
-  expect(messageAt(user({ username: 'clusterAdmin' }), 'spec.username')).toMatch(/kept by Belay itself/);
+  expect(messageAt(user({ username: 'clusterAdmin' }), 'spec.username')).toMatch(
+    /reserved for a Belay system user/,
+  );
   expect(problems(user({ username: 'clusterAdmin', db: 'shop' }))).toEqual([]);
   expect(problems(user({ db: '$external', passwordSecretKeyRef: { name: 'a' } }))).toHaveLength(1);
 });
@@ -447,7 +448,7 @@ test('USR-06 user names may be any text, and system users are refused', () => {
 test('S8 a password in a document is refused and never repeated', () => {
   const found = validate(user({ password: 'canary-0815' }));
   expect(found.problems).toHaveLength(1);
-  expect(found.problems[0]?.message).toMatch(/secrets never stand in documents/);
+  expect(found.problems[0]?.message).toMatch(/store credentials in a Secret/);
   expect(JSON.stringify(found)).not.toContain('canary-0815');
 });
 
@@ -468,7 +469,7 @@ test('VAL-05 a host is advertised by name; loopback is for a single machine', ()
 test('kinds and versions: unknown ones with a suggestion, read-only ones refused', () => {
   expect(problems({ ...set(), kind: 'MongoDb' })).toEqual(['kind: is not known, did you mean MongoDB?']);
   expect(problems({ ...set(), apiVersion: undefined })).toEqual(['apiVersion: is required: belay.dev/v1']);
-  expect(problems({ ...set(), kind: 'Event' })[0]).toBe('kind: Event is written by the server only');
+  expect(problems({ ...set(), kind: 'Event' })[0]).toBe('kind: Event is read-only');
   expect(problems(7)).toEqual([': must be a map with apiVersion, kind, metadata and spec, not a number']);
   expect(problems([])).toHaveLength(1);
 });
@@ -478,7 +479,7 @@ test('names given twice in one input are problems of the second', () => {
   expect(results.map(({ problems: found }) => found.map(({ message }) => message))).toEqual([
     [],
     [],
-    ['MongoDB default/orders is already given by document 1'],
+    ['MongoDB default/orders is already defined in document 1'],
     [],
   ]);
   expect(results[2]?.object).toBeUndefined();
@@ -498,7 +499,7 @@ test('UPG-02 rules that a stored object already breaks become warnings, until th
   const old = { ...stored, spec: { ...stored.spec, version: '5.0.4-1' } };
   const same = validate(set({ version: '5.0.4-1', paused: true }), { current: old });
   expect(same.problems).toEqual([]);
-  expect(same.warnings[0]?.message).toMatch(/not supported.*kept, as it was accepted before/);
+  expect(same.warnings[0]?.message).toMatch(/not supported.*the stored object already has this value/);
   expect(validate(set({ version: '4.4.5-1' }), { current: old }).problems).toHaveLength(1);
 });
 
@@ -525,7 +526,7 @@ test('C1.1 an action of a maintenance task names exactly one component', () => {
   expect(problems(task({ host: 'db6', node: 'orders-1' }))).toHaveLength(1);
   expect(problems(task({}))).toHaveLength(1);
   expect(problems(task({ host: 'db6' }, 'drain'))).toEqual([
-    'spec.groups[0].actions[0].scope: drain takes a node only',
+    'spec.groups[0].actions[0].scope: drain applies only to a node',
   ]);
 });
 

@@ -96,8 +96,8 @@ function checkOwn(document: Loose, options: ValidateOptions): Validation {
     return failed(problems);
   }
   if (info.readOnly && options.readOnlyKinds !== true) {
-    const instead = info.kind === 'Operation' ? '; ask for one by its verb, such as belay restart' : '';
-    problems.push({ path: 'kind', message: `${info.kind} is written by the server only${instead}` });
+    const instead = info.kind === 'Operation' ? '; create one with a command such as belay restart' : '';
+    problems.push({ path: 'kind', message: `${info.kind} is read-only${instead}` });
   }
   // The kind is known, so its fields can be checked although the version is wrong: all problems at once.
   const result = checkKind({ ...document, apiVersion: API_VERSION }, info, options);
@@ -187,7 +187,10 @@ function ratchet(found: Findings, info: KindInfo, current: CurrentObject | undef
     before.some(({ path, message }) => path === problem.path && message === problem.message);
   const kept = found.problems
     .filter(isOld)
-    .map(({ path, message }) => ({ path, message: `${message} (kept, as it was accepted before)` }));
+    .map(({ path, message }) => ({
+      path,
+      message: `${message} (allowed because the stored object already has this value)`,
+    }));
   return {
     problems: found.problems.filter((problem) => !isOld(problem)),
     warnings: [...found.warnings, ...kept],
@@ -228,7 +231,7 @@ export function validateAll(documents: readonly unknown[]): readonly Validation[
     const earlier = id === undefined ? undefined : first.get(id);
     if (id !== undefined && earlier === undefined) first.set(id, index);
     if (earlier === undefined) return result;
-    const message = `${id} is already given by document ${earlier + 1}`;
+    const message = `${id} is already defined in document ${earlier + 1}`;
     const problems = [...result.problems, { path: 'metadata.name', message }];
     return { problems, warnings: result.warnings, report: result.report };
   });

@@ -95,7 +95,7 @@ test('names that are no host names, and texts that are no certificates, are refu
   }
   expect(() => inspectCertificate('nothing')).toThrow(BelayError);
   expect(() => inspectCertificate('-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----')).toThrow(
-    /cannot be read/,
+    /cannot be parsed/,
   );
   expect(() => splitCombined(ca.caPem)).toThrow(/one private key/);
 });

@@ -227,10 +227,14 @@ async function publicKeyOf(csrPem: string): Promise<Key> {
   } catch {
     // said below
   }
-  throw new BelayError('InvalidRequest', 'this is not a certificate request that is signed by its own key', {
-    retry: 'never',
-    fix: 'Send a PKCS#10 request as PEM text.',
-  });
+  throw new BelayError(
+    'InvalidRequest',
+    'the certificate signing request is malformed or has an invalid signature',
+    {
+      retry: 'never',
+      fix: 'Send a PKCS#10 request as PEM text.',
+    },
+  );
 }
 
 async function makeCa(organization: string, commonName: string, now: Millis): Promise<string> {
@@ -284,7 +288,7 @@ async function readCa(
 }
 
 const damaged = (name: string): BelayError =>
-  new BelayError('CertificateAuthorityDamaged', `the sealed secret ${name} is not a key and a certificate`, {
+  new BelayError('CertificateAuthorityDamaged', `secret ${name} does not contain a key and a certificate`, {
     retry: 'never',
     fix: 'Restore the store from a backup.',
   });
@@ -361,12 +365,12 @@ function alternativeName(name: string): { type: 'dns' | 'ip'; value: string } {
   }
   throw new BelayError('InvalidCertificateName', `'${name}' is neither a DNS name nor an IP address`, {
     retry: 'never',
-    fix: 'Use the name or address that clients connect to, without port.',
+    fix: 'Use the name or address that clients connect to, without a port.',
   });
 }
 
 const caEnds = (ca: x509.X509Certificate): BelayError =>
-  new BelayError('CertificateAuthorityExpires', `the CA ends on ${ca.notAfter.toISOString()}`, {
+  new BelayError('CertificateAuthorityExpires', `the CA expires on ${ca.notAfter.toISOString()}`, {
     retry: 'never',
     fix: 'Rotate the CA; certificates cannot outlive it.',
   });
@@ -403,7 +407,7 @@ export function splitCombined(pem: string): { readonly keyPem: string; readonly 
   const keyPem = blocks.find((block) => block.includes('PRIVATE KEY-----'));
   const certificates = blocks.filter((block) => block.startsWith('-----BEGIN CERTIFICATE-----'));
   if (keyPem === undefined || certificates.length === 0)
-    throw invalid('it needs one private key and one certificate');
+    throw invalid('expected one private key and one certificate');
   return { keyPem: `${keyPem}\n`, certificatePem: `${certificates.join('\n')}\n` };
 }
 
@@ -443,7 +447,7 @@ export function inspectCertificate(pem: string): CertificateFacts {
 
 function certificateBlock(pem: string): string {
   const [block] = pem.match(CERTIFICATES) ?? [];
-  if (block === undefined) throw invalid('there is no certificate in it');
+  if (block === undefined) throw invalid('no certificate found');
   return block;
 }
 
@@ -453,12 +457,12 @@ function parse(block: string): X509Certificate {
   try {
     return new X509Certificate(block);
   } catch {
-    throw invalid('it cannot be read');
+    throw invalid('it cannot be parsed');
   }
 }
 
 const invalid = (why: string): BelayError =>
-  new BelayError('InvalidCertificate', `this is not a usable certificate: ${why}`, {
+  new BelayError('InvalidCertificate', `invalid certificate: ${why}`, {
     retry: 'never',
-    fix: 'Give PEM text as openssl writes it.',
+    fix: 'Provide the certificate in PEM format.',
   });

@@ -42,14 +42,14 @@ export async function syncFolder(folder: string): Promise<void> {
 function translate(failure: unknown, path: string): BelayError {
   const code = (failure as { code?: unknown }).code;
   if (code === 'ENOSPC' || code === 'EDQUOT') {
-    return new BelayError('DiskFull', `no space left for ${path}; what was there before is untouched`, {
+    return new BelayError('DiskFull', `no space left for ${path}; the existing file is unchanged`, {
       fix: 'Free space on that disk.',
       cause: failure,
     });
   }
   const message = failure instanceof Error ? failure.message : String(failure);
   return new BelayError('FileNotWritable', `${path} cannot be written: ${message}`, {
-    fix: 'Check the path and that this user may write there.',
+    fix: 'Check the path and its write permissions.',
     cause: failure,
   });
 }

@@ -43,15 +43,15 @@ export async function loadMasterKey(sources: MasterKeySources): Promise<MasterKe
 
 /** Reads a key file. `MasterKeyMissing`, `MasterKeyUnsafe`, `MasterKeyInvalid` (never). */
 export async function readKeyFile(file: string): Promise<MasterKey> {
-  if (!existsSync(file)) throw missing(`there is no file ${file}`);
+  if (!existsSync(file)) throw missing(`${file} does not exist`);
   const mode = statSync(file).mode & 0o777;
   if ((mode & 0o077) !== 0) {
     throw new BelayError(
       'MasterKeyUnsafe',
-      `${file} has mode ${mode.toString(8)}: others can read the master key`,
+      `${file} has mode ${mode.toString(8)}: other users can read the master key`,
       {
         retry: 'never',
-        fix: `Run: chmod 600 ${file} (and rotate the key when others may have read it)`,
+        fix: `Run: chmod 600 ${file} (and rotate the key if other users may have read it)`,
       },
     );
   }
@@ -79,6 +79,7 @@ const missing = (why: string): BelayError =>
     retry: 'never',
     // Another key would open nothing, so making one is the way out for an empty store only.
     fix:
-      'A store that was used needs the very key it was sealed with: put it back, or copy it from the other control plane, with mode 600; ' +
-      `${MASTER_KEY_VARIABLE} and LoadCredential=${CREDENTIAL_NAME} do as well. Only a new store takes a new key: openssl rand -hex 32`,
+      'An existing store requires the key it was encrypted with. Restore the key file or copy it from ' +
+      `another control plane (mode 600), or provide it through ${MASTER_KEY_VARIABLE} or ` +
+      `LoadCredential=${CREDENTIAL_NAME}. For a new store only, generate a key: openssl rand -hex 32`,
   });

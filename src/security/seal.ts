@@ -34,7 +34,7 @@ export function parseMasterKey(text: string): MasterKey {
   if (/^[0-9a-f]{64}$/i.test(trimmed)) return masterKeyFrom(Buffer.from(trimmed, 'hex'));
   if (/^[A-Za-z0-9+/_-]{43}=?$/.test(trimmed)) return masterKeyFrom(Buffer.from(trimmed, 'base64'));
   // The text itself stays out of the message: it may be a key with a typing error (S8).
-  throw invalidKey(`${trimmed.length} characters that are neither 64 hex digits nor 44 base64 characters`);
+  throw invalidKey(`expected 64 hex digits or 44 base64 characters, found ${trimmed.length} characters`);
 }
 
 /** A new random key as text for a file. */
@@ -44,7 +44,7 @@ export const generateMasterKeyText = (): Secret<string> =>
 const invalidKey = (why: string): BelayError =>
   new BelayError('MasterKeyInvalid', `the master key cannot be used: ${why}`, {
     retry: 'never',
-    fix: 'Give 32 random bytes as hex or base64, for example from: openssl rand -hex 32',
+    fix: 'Provide 32 random bytes as hex or base64, for example from: openssl rand -hex 32',
   });
 
 /** Names a key without giving it away; stored in every row's header, so a row tells which key opens it. */
@@ -82,19 +82,19 @@ export function unseal(key: MasterKey, name: string, sealed: Uint8Array): Secret
 }
 
 const broken = (name: string): BelayError =>
-  new BelayError('SealBroken', `the sealed value ${name} is damaged or belongs to another name`, {
+  new BelayError('SealBroken', `encrypted secret ${name} is corrupt or was stored under another name`, {
     retry: 'never',
-    fix: 'Restore the store from a backup; somebody or something changed this row outside of belay.',
+    fix: 'Restore the store from a backup; this row was modified outside Belay.',
   });
 
 /** The key at hand is not the one the store was sealed with. Nothing was written. */
 export const wrongKey = (wanted: string, given: string): BelayError =>
   new BelayError(
     'MasterKeyWrong',
-    `the store is sealed with master key ${wanted}, the key given is ${given}`,
+    `the store is encrypted with master key ${wanted}, but key ${given} was provided`,
     {
       retry: 'never',
-      fix: 'Give the master key this store was made with (file, BELAY_MASTER_KEY or systemd credential); without it its secrets cannot be read.',
+      fix: "Provide the store's master key (file, BELAY_MASTER_KEY or systemd credential); its secrets cannot be decrypted without it.",
     },
   );
 

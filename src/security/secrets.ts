@@ -50,7 +50,7 @@ async function keyFits(store: SealedRows, key: MasterKey): Promise<boolean> {
   const row = await store.getSealed(CHECK_NAME);
   if (row === null) return false;
   const value = unseal(key, CHECK_NAME, row.sealed).reveal();
-  if (value !== CHECK_VALUE) throw wrongKey('of another kind', keyId(key));
+  if (value !== CHECK_VALUE) throw wrongKey('of an unknown format', keyId(key));
   return true;
 }
 
@@ -103,10 +103,10 @@ class SealedSecrets implements Secrets {
     if (CHECK_NAME.startsWith(prefix)) {
       throw new BelayError(
         'PrefixTooShort',
-        `deleting all secrets below '${prefix}' would take the installation's key check`,
+        `deleting all secrets under '${prefix}' would also delete the master key verification record`,
         {
           retry: 'never',
-          fix: 'Name the secrets to delete more exactly, for example clusters/<uid>/.',
+          fix: 'Use a more specific prefix, for example clusters/<uid>/.',
         },
       );
     }
@@ -152,7 +152,7 @@ function reseal(row: SealedRow, oldKey: MasterKey, newKey: MasterKey): SealedRow
 }
 
 const tooBusy = (cause: unknown): BelayError =>
-  new BelayError('Conflict', 'secrets changed all the time while the master key was being rotated', {
+  new BelayError('Conflict', 'secrets kept changing during the master key rotation', {
     retry: 'later',
     fix: 'Stop the control planes, or rotate at a quieter time. Nothing was changed.',
     cause,

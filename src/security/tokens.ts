@@ -98,7 +98,7 @@ async function join(
   if (row.role !== '*' && row.role !== host) {
     throw new BelayError('TokenForOtherHost', `this join token is for host ${row.role}, not for ${host}`, {
       retry: 'never',
-      fix: `Make one for this host: belay host token ${host}`,
+      fix: `Create a token for this host: belay host token ${host}`,
     });
   }
   if (!(await store.useToken(row.id, clock.now()))) throw used();
@@ -125,25 +125,21 @@ const isExpired = (row: TokenRow, clock: Clock): boolean =>
   row.expiresAt !== null && row.expiresAt <= clock.now();
 
 const MAKE_NEW: Readonly<Record<TokenRow['kind'], string>> = {
-  api: 'Make a new one on the control plane: belay token create',
-  join: 'Make a new one on the control plane: belay host token',
+  api: 'Create a new token on the control plane: belay token create',
+  join: 'Create a new token on the control plane: belay host token',
 };
 
 const unknown = (kind: TokenRow['kind']): BelayError =>
-  new BelayError(
-    'TokenUnknown',
-    'this token is not known here (mistyped, revoked, or from another installation)',
-    {
-      retry: 'never',
-      fix: MAKE_NEW[kind],
-    },
-  );
+  new BelayError('TokenUnknown', 'unknown token (mistyped, revoked, or from another installation)', {
+    retry: 'never',
+    fix: MAKE_NEW[kind],
+  });
 
 const expired = (kind: TokenRow['kind']): BelayError =>
   new BelayError('TokenExpired', 'this token has expired', { retry: 'never', fix: MAKE_NEW[kind] });
 
 const used = (): BelayError =>
-  new BelayError('TokenUsed', 'this join token was used already; each lets one host join once', {
+  new BelayError('TokenUsed', 'this single-use join token has already been used', {
     retry: 'never',
     fix: MAKE_NEW.join,
   });

@@ -112,7 +112,7 @@ test('a store whose key file is missing gets no new key', async () => {
   rmSync(masterKeyFile(folder));
   await expect(start(folder)).rejects.toMatchObject({
     code: 'MasterKeyMissing',
-    fix: expect.stringContaining('the very key it was sealed with'),
+    fix: expect.stringContaining('the key it was encrypted with'),
   });
   expect(existsSync(masterKeyFile(folder))).toBe(false);
   const other = scratch();

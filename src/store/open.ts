@@ -28,13 +28,13 @@ export async function dialectOf(url: string, clock: Clock): Promise<Dialect> {
     case 'sqlite':
     case 'file': {
       const path = url.replace(/^(sqlite|file):(\/\/)?/, '');
-      if (path === '') throw invalidStoreUrl('there is no path in it');
+      if (path === '') throw invalidStoreUrl('the path is missing');
       return await (await import('./sqlite.ts')).openSqlite(path, { clock });
     }
     case 'postgres':
     case 'postgresql':
       return await (await import('./postgres.ts')).openPostgres(url, { clock });
     default:
-      throw invalidStoreUrl(`'${scheme}:' is not known`);
+      throw invalidStoreUrl(`unknown scheme '${scheme}:'`);
   }
 }

@@ -257,9 +257,9 @@ function translate(failure: unknown, where: string, committing: boolean): BelayE
   if (code === '53100') return storeFull(where, failure);
   if (code === '57014' || code === '55P03') return storeLocked(where, failure);
   if (REFUSED.test(code)) {
-    return new BelayError('StoreRefused', `${where} does not let us in: ${message}`, {
+    return new BelayError('StoreRefused', `${where} denied access: ${message}`, {
       retry: 'never',
-      fix: 'Check user, password, database and the rights on the schema in the URL of the store.',
+      fix: "Check the user, password and database in the store URL, and the user's privileges on the schema.",
       cause: failure,
     });
   }
@@ -267,7 +267,7 @@ function translate(failure: unknown, where: string, committing: boolean): BelayE
     return new BelayError('StoreUnavailable', `${where} cannot be reached: ${message}`, {
       // The commit was sent and its answer never came: it may stand.
       retry: committing ? 'unknown-outcome' : 'later',
-      fix: 'Check that the database runs and can be reached from here; belay goes on by itself once it can.',
+      fix: 'Check that PostgreSQL is running and reachable; Belay reconnects automatically.',
       cause: failure,
     });
   }

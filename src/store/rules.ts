@@ -126,9 +126,9 @@ export const FREE = '';
 
 /** Why a fence does not hold any more, or null when it does. */
 export function fenceBroken(row: Lease | undefined, epoch: number): string | null {
-  if (row === undefined) return 'there is no such lease';
+  if (row === undefined) return 'the lease does not exist';
   if (row.epoch !== epoch) return `epoch is ${row.epoch}`;
-  return row.holder === FREE ? 'it was given back' : null;
+  return row.holder === FREE ? 'it was released' : null;
 }
 
 /**

@@ -36,7 +36,7 @@ function parseRequirement(text: string, part: string): Requirement {
   if (set !== null) {
     const values = (set[3] as string).split(',').map((value) => value.trim());
     const wrong = values.find((value) => !WHOLE_VALUE.test(value));
-    if (wrong !== undefined) throw invalidSelector(text, `'${wrong}' is not a label value`);
+    if (wrong !== undefined) throw invalidSelector(text, `'${wrong}' is not a valid label value`);
     return { kind: set[2] === 'in' ? 'in' : 'notIn', label: set[1] as string, values };
   }
   const equality = EQUALITY.exec(part);
@@ -45,7 +45,7 @@ function parseRequirement(text: string, part: string): Requirement {
     return { kind, label: equality[1] as string, values: [equality[3] as string] };
   }
   const exists = EXISTS.exec(part);
-  if (exists === null) throw invalidSelector(text, `'${part}' is not understood`);
+  if (exists === null) throw invalidSelector(text, `cannot parse '${part}'`);
   return { kind: exists[1] === '!' ? 'absent' : 'exists', label: exists[2] as string };
 }
 

@@ -75,7 +75,7 @@ test('S6 INI-06 whoever has the member’s port instead is named and never taken
     expect(member.facts()?.process).toMatchObject({
       kind: 'exited',
       exitCode: 48,
-      message: expect.stringContaining(`port ${member.port} is taken by process ${stranger.pid} (`),
+      message: expect.stringContaining(`port ${member.port} is in use by process ${stranger.pid} (`),
     }),
   );
   expect(await member.run(systemUsers())).toMatchObject({ kind: 'refused', class: 'transient' });
@@ -84,7 +84,7 @@ test('S6 INI-06 whoever has the member’s port instead is named and never taken
     expect(member.facts()?.database).toMatchObject({ setName: 'orders', writablePrimary: true }),
   );
   stop();
-  expect(told.filter((facts) => /"setName":"foreign"|data folder/.test(facts))).toEqual([]);
+  expect(told.filter((facts) => /"setName":"foreign"|data directory/.test(facts))).toEqual([]);
   expect(member.facts()?.process).toMatchObject({ kind: 'running', pid: expect.any(Number) });
 });
 

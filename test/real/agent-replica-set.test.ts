@@ -299,15 +299,15 @@ test('S6 STO-02 a voter whose volume or data is taken away never comes back on a
   const { pid } = ran as { pid: number };
   renameSync(folder, away);
   process.kill(pid, 'SIGKILL');
-  await isRefused('is gone or has no readable owner');
+  await isRefused('is missing or has no readable owner');
   expect(existsSync(folder)).toBe(false);
   mkdirSync(folder);
-  await isRefused('is gone or has no readable owner');
+  await isRefused('is missing or has no readable owner');
   expect(readdirSync(folder)).toEqual([]);
   rmdirSync(folder);
   renameSync(join(away, 'data'), apart);
   renameSync(away, folder);
-  await isRefused('its folder is missing or empty');
+  await isRefused('is missing or empty');
   expect(existsSync(data)).toBe(false);
   // Either of the two that its marker notes of data is enough: an earlier agent, or a member no set knew yet, left one only.
   const marker = join(folder, 'owner.json');
@@ -341,7 +341,7 @@ test('S6 a volume whose owner marker names another cluster is not started, with 
     expect(victim.facts()?.process).toMatchObject({
       kind: 'exited',
       nextStartAt: null,
-      message: `the data folder belongs to ${victim.snapshot.member} of another cluster (uid-2)`,
+      message: `the data directory belongs to ${victim.snapshot.member} of another cluster (uid-2)`,
     }),
   );
   writeFileSync(marker, JSON.stringify(record));
@@ -365,7 +365,7 @@ test('INI-06 data of another set under our name is stopped, not served', async (
   await until(() =>
     expect(stray.facts()?.process).toMatchObject({
       kind: 'exited',
-      message: expect.stringMatching(/^the data folder belongs to another replica set/),
+      message: expect.stringMatching(/^the data directory belongs to another replica set/),
     }),
   );
 });

@@ -78,10 +78,14 @@ describe.each([
   });
 
   test.each<[Record<string, string | null>, number, RegExp]>([
-    [{ directoryperdb: null }, 100, /options were refused.*directoryPerDB/],
-    [{ storageEngine: 'nosuch' }, 100, /options were refused.*unknown storage engine/],
-    [{ wiredTigerEngineConfigString: 'nosuch=1' }, 14, /options were refused.*unknown configuration key/],
-    [{ wiredTigerEngineConfigString: 'cache_size=1' }, 14, /options were refused.*cache_size/],
+    [{ directoryperdb: null }, 100, /invalid configuration options.*directoryPerDB/],
+    [{ storageEngine: 'nosuch' }, 100, /invalid configuration options.*unknown storage engine/],
+    [
+      { wiredTigerEngineConfigString: 'nosuch=1' },
+      14,
+      /invalid configuration options.*unknown configuration key/,
+    ],
+    [{ wiredTigerEngineConfigString: 'cache_size=1' }, 14, /invalid configuration options.*cache_size/],
     [{ setParameter: 'nosuch=1' }, 1, /Unknown --setParameter/],
     [{ nosuch: null }, 2, /unrecognised option/],
   ])('%o rejects the configuration with exit code %i', async (options, code, message) => {

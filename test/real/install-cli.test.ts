@@ -65,7 +65,7 @@ test('demo --once ends on a blocked database with its reason', async () => {
     version: MONGODB_7,
     additionalMongodConfig: { setParameter: { noSuchParameter: 1 } },
   });
-  expect(output).toMatch(/nothing is left running.*one is blocked.*noSuchParameter/s);
+  expect(output).toMatch(/all processes stopped.*one is blocked.*noSuchParameter/s);
   expect(code).toBe(1);
 });
 
@@ -73,6 +73,6 @@ test('up does not start MongoDB on simulator data', async () => {
   folder.script('data/simulator/mongod', '');
   folder.script('data/agent/volumes/vol-1/data/sim-data.wal.000001', '');
   const { code, output } = await belay(['up', '--data', path.join(folder.path, 'data')]);
-  expect(output).toMatch(/holds simulated databases.*--simulate/s);
+  expect(output).toMatch(/contains simulated databases.*--simulate/s);
   expect(code).toBe(1);
 });

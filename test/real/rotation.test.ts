@@ -120,8 +120,7 @@ test('S12 TLS-02 the CAs of a database and of the control plane are replaced, an
   const both = await caOf(live);
   await connect({ ca: old });
   await online(async () => {
-    for (const out of await rotateBoth('--clients-updated'))
-      expect(out).toContain('one certificate authority is trusted');
+    for (const out of await rotateBoth('--clients-updated')) expect(out).toContain('one CA is trusted');
   });
   expect(old + (await caOf(live))).toBe(both);
   await connect({});

@@ -41,7 +41,7 @@ async function afterFailure(
   } catch {
     // Not answering now; what happened will show later.
   }
-  if (code === 23) return refused(109, 'ConfigurationInProgress', 'another initiation is under way');
+  if (code === 23) return refused(109, 'ConfigurationInProgress', 'another replSetInitiate is in progress');
   return { kind: 'unknown', message: refusal(failure).message };
 }
 

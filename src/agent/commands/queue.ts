@@ -18,7 +18,10 @@ export class CommandQueue {
     const known = this.#outcomes.get(key);
     if (known) return known;
     if (this.#length >= MAX_QUEUED_COMMANDS)
-      throw new BelayError('TooManyRequests', `${MAX_QUEUED_COMMANDS} commands wait for this member`);
+      throw new BelayError(
+        'TooManyRequests',
+        `${MAX_QUEUED_COMMANDS} commands are already queued for this member`,
+      );
     this.#length++;
     const outcome = this.#last.then(execute).finally(() => this.#length--);
     this.#last = outcome.catch(() => {});

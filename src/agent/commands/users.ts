@@ -31,7 +31,7 @@ export async function createFirstUser(context: CommandContext, user: ManagedUser
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
   const login = loginOf(user);
-  if (!login) return refused(0, 'NoPassword', `${user.user} has no password to be made with`);
+  if (!login) return refused(0, 'NoPassword', `cannot create user ${user.user} without a password`);
   try {
     const made = await unless(
       [UNAUTHORIZED, USER_EXISTS],
@@ -51,7 +51,7 @@ export async function createFirstUser(context: CommandContext, user: ManagedUser
   return refused(
     AUTHENTICATION_FAILED,
     'AuthenticationFailed',
-    `users exist, but ${user.user} cannot log in`,
+    `users exist, but ${user.user} cannot authenticate`,
   );
 }
 

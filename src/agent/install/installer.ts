@@ -109,7 +109,7 @@ export class Installer {
     if (cached !== null) return cached;
     if (this.sources.length === 0)
       throw new BelayError('InstallFailed', 'installation is turned off', {
-        fix: 'name a source with --install-sources',
+        fix: 'specify a source with --install-sources',
       });
     const directory = this.directories.find(isWritable);
     if (directory === undefined)

@@ -88,9 +88,9 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
 async function refuseViewer({ client }: Context): Promise<void> {
   const { name, role } = await client.get<{ name: string; role: string }>('/api/v1/whoami');
   if (role !== 'viewer') return;
-  throw new BelayError('Forbidden', `token ${name} has role viewer, but operator is needed to apply`, {
+  throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
     retry: 'never',
-    fix: 'use a token with role operator, which an admin makes with: belay token create NAME --role operator; or only look what is wrong with it: --dry-run',
+    fix: 'ask an admin for an operator token (belay token create NAME --role operator), or only validate with --dry-run',
   });
 }
 
@@ -150,7 +150,7 @@ async function untilReady(
       await untilGranted(context, typeof spec['uid'] === 'string' ? spec['uid'] : name, timeoutMillis);
     }
     if (kind !== 'MongoDB' && kind !== 'MongoDBUser') continue;
-    const goal = `Ready of ${name}`;
+    const goal = `${name} to be Ready`;
     await follow(context, {
       kind: await kindOf(kind),
       namespace,

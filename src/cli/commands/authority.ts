@@ -42,8 +42,8 @@ const LOOK: Millis = SECOND;
 export async function rotateCa(context: Context, options: RotateCaOptions): Promise<void> {
   const begun = await context.client.request<Rotation>('GET', pathOf(context, options));
   if (options.clientsUpdated && begun.phase === 'stable') {
-    const fix = `begin with: belay rotate ca${targetOf(context, options)}`;
-    throw new BelayError('Refused', 'no new certificate authority was introduced', { retry: 'never', fix });
+    const fix = `start one with: belay rotate ca${targetOf(context, options)}`;
+    throw new BelayError('Refused', 'no CA rotation is in progress', { retry: 'never', fix });
   }
   if (begun.phase === 'stable') await step(context, options, 'introduce');
   const introduced = await until(context, options, (now) => now.phase !== 'introduced' || now.ready);
@@ -75,9 +75,9 @@ async function until(
     if (line !== said && !context.quiet) context.terminal.err(line);
     said = line;
     if (context.now() > end) {
-      throw new BelayError('WaitTimedOut', `the certificate authority is not replaced yet: ${line}`, {
+      throw new BelayError('WaitTimedOut', `the CA rotation has not finished: ${line}`, {
         retry: 'later',
-        fix: 'it goes on by itself; the same command waits for it again',
+        fix: 'the rotation continues in the background; run the same command to keep waiting',
       });
     }
     await pause(LOOK);
@@ -86,8 +86,8 @@ async function until(
 
 function progress({ phase, waitsFor, waiting }: Rotation): string {
   const more = waiting > waitsFor.length ? ` and ${waiting - waitsFor.length} more` : '';
-  const who = waiting === 0 ? 'every control plane to have read it' : `${waitsFor.join(', ')}${more}`;
-  return `${phase}: waits for ${who}`;
+  const who = waiting === 0 ? 'every control plane to load the change' : `${waitsFor.join(', ')}${more}`;
+  return `${phase}: waiting for ${who}`;
 }
 
 async function show(context: Context, options: RotateCaOptions, now: Rotation): Promise<void> {
@@ -107,7 +107,7 @@ async function show(context: Context, options: RotateCaOptions, now: Rotation): 
 function summary(now: Rotation, target: string): string {
   if (!now.ready || now.phase === 'switched') return progress(now);
   if (now.phase === 'stable')
-    return `one certificate authority is trusted, ${now.fingerprint}, until ${now.notAfter.slice(0, 10)}`;
+    return `one CA is trusted: ${now.fingerprint}, valid until ${now.notAfter.slice(0, 10)}`;
   const bundle =
     target === ''
       ? 'GET /api/v1/ca, or ca.pem in the data folder'

@@ -109,8 +109,8 @@ export function shellArguments(script: string, given: readonly string[]): readon
 
 const noShell = (name: string, cause: NodeJS.ErrnoException): BelayError =>
   cause.code === 'ENOENT'
-    ? new BelayError('NoShell', 'mongosh is not installed here', {
+    ? new BelayError('NoShell', 'mongosh is not installed', {
         retry: 'never',
-        fix: `install it, or print the string for another client: belay connect ${name} --print`,
+        fix: `install it, or print the connection string for another client: belay connect ${name} --print`,
       })
-    : new BelayError('NoShell', `mongosh cannot be started: ${cause.message}`, { retry: 'never', cause });
+    : new BelayError('NoShell', `cannot start mongosh: ${cause.message}`, { retry: 'never', cause });

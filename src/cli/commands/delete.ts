@@ -32,7 +32,7 @@ export async function remove(
   const targets =
     options.files.length > 0 ? await fromFiles(context, options.files) : await fromWords(context, words);
   if (options.files.length > 0 && words.length > 0)
-    throw new BelayError('Usage', 'give names or files, not both', { retry: 'never' });
+    throw new BelayError('Usage', 'specify names or files, not both', { retry: 'never' });
   // All of them must be there before the first one goes.
   for (const target of targets) await context.client.get(pathOf(target));
   const data = targets.filter(({ kind }) => kind.kind === 'MongoDB');
@@ -61,9 +61,9 @@ const pathOf = ({ kind, namespace, name }: Target): string =>
 async function fromWords(context: Context, words: readonly string[]): Promise<readonly Target[]> {
   const { kind, names } = await targetsOf(words);
   if (names.length === 0)
-    throw new BelayError('Usage', `which ${kind.plural}?`, {
+    throw new BelayError('Usage', `no ${kind.plural} specified`, {
       retry: 'never',
-      fix: `name at least one; see: belay get ${kind.plural}`,
+      fix: `specify at least one name; list them with: belay get ${kind.plural}`,
     });
   const namespace = placeOf(context, kind) ?? 'default';
   return names.map((name) => ({ kind, namespace, name }));
@@ -145,5 +145,5 @@ async function removed(
 function outcome(underWay: boolean, keep: boolean): string {
   if (underWay) return keep ? 'is being suspended' : 'is being deleted';
   if (!keep) return 'deleted';
-  return 'suspended: volumes, credentials and certificates are kept; apply the same file again to bring it back';
+  return 'suspended: volumes, credentials and certificates are kept; apply the same file again to resume';
 }

@@ -13,9 +13,9 @@ const EVENTS = '15';
 export async function describe(context: Context, words: readonly string[]): Promise<void> {
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Event')
-    throw new BelayError('Usage', 'an event is described by its object', {
+    throw new BelayError('Usage', 'events cannot be described', {
       retry: 'never',
-      fix: 'belay events, or belay describe KIND NAME',
+      fix: 'use belay events, or belay describe KIND NAME',
     });
   const path = objectPath(kind.plural, placeOf(context, kind), name);
   const object = await context.client.get<ApiObject>(path);
@@ -127,7 +127,7 @@ function runningLines({ operations = [] }: StatusRow): readonly string[] {
   return operations
     .filter(({ state }) => state === 'Running')
     .map(({ name, type, requestedBy }) => {
-      const who = requestedBy === undefined ? '' : `, asked for by ${requestedBy}`;
+      const who = requestedBy === undefined ? '' : `, requested by ${requestedBy}`;
       return pair('Operation', `${type} ${name}${who}`);
     });
 }
@@ -137,7 +137,7 @@ function overrideLines({ windowOverride }: StatusRow): readonly string[] {
   const { until, operation, reason, requestedBy } = windowOverride;
   const who = requestedBy === undefined ? operation : `${requestedBy}, ${operation}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  return [pair('Override', `changes do not wait for maintenance windows until ${until} (${who})${why}`)];
+  return [pair('Override', `maintenance windows are overridden until ${until} (${who})${why}`)];
 }
 
 function operationLines(object: ApiObject, status: StatusRow, now: number): readonly string[] {
@@ -149,16 +149,18 @@ function operationLines(object: ApiObject, status: StatusRow, now: number): read
     pair('State', `${state}${percent}${message ? `: ${message}` : ''}`),
     ...(currentMember === undefined ? [] : [pair('Current', currentMember)]),
     ...(completedMembers.length === 0 ? [] : [pair('Completed', completedMembers.join(', '))]),
-    ...(nextTryAt === undefined ? [] : [pair('Next try', `${nextTryAt}, after ${attempts ?? 1} failed`)]),
-    ...(cancelRequested === true ? [pair('Cancel', `asked for by ${canceller(object)}`)] : []),
-    ...(requestedBy === undefined ? [] : [pair('Asked by', requestedBy)]),
+    ...(nextTryAt === undefined
+      ? []
+      : [pair('Next retry', `${nextTryAt} (failed attempts: ${attempts ?? 1})`)]),
+    ...(cancelRequested === true ? [pair('Cancel', `requested by ${canceller(object)}`)] : []),
+    ...(requestedBy === undefined ? [] : [pair('Requester', requestedBy)]),
     ...(startedAt === undefined ? [] : [pair('Started', at(startedAt))]),
     ...(finishedAt === undefined ? [] : [pair('Finished', at(finishedAt))]),
   ];
 }
 
 const canceller = ({ metadata }: ApiObject): string =>
-  metadata.annotations?.['belay.dev/cancel-requested'] ?? 'deleting it';
+  metadata.annotations?.['belay.dev/cancel-requested'] ?? 'deletion of the operation';
 
 function tlsText(spec: Readonly<Record<string, unknown>>): string {
   const mode = (spec['security'] as { tls?: { mode?: string } } | undefined)?.tls?.mode;
@@ -201,16 +203,16 @@ function setLines(status: StatusRow): readonly string[] {
   return [
     'Sets',
     table(null, rows),
-    pair('Routers', `${well} of ${routers.length} reach the config servers`),
+    pair('Routers', `${well} of ${routers.length} can reach the config servers`),
     pair('Balancer', balancerText(status)),
   ];
 }
 
 /** Who holds it off, and what it will be again: off alone looks like a person's wish. */
-function balancerText({ balancer = 'not known', balancerBefore }: StatusRow): string {
+function balancerText({ balancer = 'unknown', balancerBefore }: StatusRow): string {
   if (balancer === 'on' || balancerBefore === undefined) return balancer;
-  const then = balancerBefore === 'on' ? 'was on before and is again then' : 'was off before and stays so';
-  return `${balancer}: Belay holds it off while members are worked on; it ${then}`;
+  const then = balancerBefore === 'on' ? 'will be re-enabled afterwards' : 'was already off and stays off';
+  return `${balancer}: stopped by Belay during a rolling change; it ${then}`;
 }
 
 function memberLines(status: StatusRow, now: number, held: ReadonlyMap<string, string>): readonly string[] {
@@ -276,7 +278,7 @@ function hostLines(kind: string, object: ApiObject): readonly string[] {
       '  Agent',
       `${s.connected ? 'connected' : 'not connected'}${s.agentVersion ? `, version ${s.agentVersion}` : ''}${s.lastSeen ? `, last seen ${s.lastSeen}` : ''}`,
     ),
-    pair('  System', `${s.os ?? '–'}, ${s.cpus ?? '–'} processors, memory ${size(s.memoryBytes)}`),
+    pair('  System', `${s.os ?? '–'}, ${s.cpus ?? '–'} CPUs, memory ${size(s.memoryBytes)}`),
     pair('  Disk', `${size(s.diskFreeBytes)} of ${size(s.diskTotalBytes)} free`),
     pair('  Binaries', executables.join('; ') || 'none'),
     pair('  Members', s.members?.join(', ') || 'none'),
@@ -297,20 +299,19 @@ function adviceLines(
   const blocked = status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True');
   if (blocked !== undefined) advice.push(`  ${inLine(blocked.message)}`);
   if (kind === 'Host' && !isHostHeld && (object.status as HostStatus | undefined)?.connected !== true)
-    advice.push(`  start its agent there, or let it join:   belay host token ${name}`);
+    advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
   if (kind === 'Operation' && status.finishedAt === undefined) {
-    advice.push(`  follow it:   belay wait operation ${name}`);
+    advice.push(`  wait:   belay wait operation ${name}`);
     if (status.cancellable !== false && status.cancelRequested !== true)
-      advice.push(`  stop it:   belay cancel ${name}`);
+      advice.push(`  cancel:   belay cancel ${name}`);
   }
   if (status.windowOverride !== undefined)
-    advice.push(`  let changes wait for the windows again:   belay override-windows ${name} --end`);
+    advice.push(`  end the maintenance window override:   belay override-windows ${name} --end`);
   if (kind === 'MongoDB' && status.phase === 'Ready') advice.push(`  connect:   belay connect ${name}`);
-  if (kind === 'MongoDB' && status.phase === 'Suspended')
-    advice.push(`  bring it back:   belay resume ${name}`);
+  if (kind === 'MongoDB' && status.phase === 'Suspended') advice.push(`  resume:   belay resume ${name}`);
   const again = `belay events ${kind.toLowerCase()} ${name}`;
-  if (events.length >= Number(EVENTS)) advice.push(`  more of the story:   ${again}`);
-  return advice.length === 0 ? [] : ['What you can do', ...advice];
+  if (events.length >= Number(EVENTS)) advice.push(`  all events:   ${again}`);
+  return advice.length === 0 ? [] : ['Next steps', ...advice];
 }
 
 /** About members that are not well, by host, and about sets that cannot do without them. */
@@ -325,33 +326,33 @@ function memberAdvice(
   const stuck = (status.replicaSets ?? []).filter(isStuck).map((set) => set.name);
   const deleting = object.metadata.deletionTimestamp !== undefined;
   for (const host of new Set(silent.map((m) => m.hostName))) {
-    advice.push(`  host ${host} does not answer: is it up, and its agent?   belay describe host ${host}`);
+    advice.push(`  host ${host} is unreachable; check the host and its agent:   belay describe host ${host}`);
     advice.push(`    on ${host}:   systemctl status belay-agent`);
-    advice.push(`    it is being repaired:   belay maintenance create --host ${host} --duration 2h`);
-    if (deleting) advice.push('    the deletion goes on when it is back');
+    advice.push(`    if the host is being repaired:   belay maintenance create --host ${host} --duration 2h`);
+    if (deleting) advice.push('    deletion continues when the host reconnects');
     // A new member gets its place by a vote: of a set without a majority none can be replaced.
     else
       for (const m of members.filter((m) => m.hostName === host && !stuck.includes(m.replicaSet ?? '')))
-        advice.push(`    it is gone for good:   belay replace ${object.metadata.name} ${m.name}`);
+        advice.push(`    if the host is permanently lost:   belay replace ${object.metadata.name} ${m.name}`);
   }
   const isSilent = (set: string): boolean => silent.some((m) => m.replicaSet === set);
   for (const set of deleting ? [] : stuck.filter(isSilent))
     advice.push(
-      `  ${set} has no majority that is known: bring its members back; without one nobody can be replaced`,
+      `  ${set} has no confirmed majority: recover its members first, because replacing a member requires a majority`,
     );
   for (const m of members.filter((m) => m.health === 'unhealthy' && !deleting))
     advice.push(
-      `  ${m.name} ${unwell(object.metadata.name, m)}${m.serviceId === undefined ? '' : `; its log: services/${m.serviceId}/mongod.log below the data folder of the agent on host ${m.hostName}`}`,
+      `  ${m.name} ${unwell(object.metadata.name, m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
     );
   return advice;
 }
 
 /** What its agent does about a member that is not well, or a person can. */
 function unwell(cluster: string, { name, state = 'DOWN' }: MemberRow): string {
-  if (state === 'DOWN') return 'is DOWN: the agent starts it again by itself';
+  if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';
   if (state === 'STOPPING') return 'is shutting down';
-  if (state !== 'STARTUP') return `runs as ${state} and is not well`;
-  return `runs and does not answer; if it stays so: belay replace ${cluster} ${name}`;
+  if (state !== 'STARTUP') return `is ${state} and unhealthy`;
+  return `is running but not responding; if this persists: belay replace ${cluster} ${name}`;
 }
 
 /** As far as is known it can elect nobody, and so change nothing about its members. */

@@ -43,7 +43,7 @@ function nodeVersion(): Finding {
   const message = `Node ${process.versions.node}`;
   return major >= 24
     ? { level: 'ok', about: 'node', message }
-    : { level: 'problem', about: 'node', message, fix: 'needs Node 24: npm ci brings it along' };
+    : { level: 'problem', about: 'node', message, fix: 'Node 24 is required; npm ci installs it' };
 }
 
 async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): Promise<Finding> {
@@ -55,7 +55,7 @@ async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): 
       level: 'warning',
       about,
       message: 'no mongod found',
-      fix: 'run belay install 8.0, name a directory with --bin-dir, or use the simulator: belay up --simulate',
+      fix: 'run belay install 8.0, specify a directory with --bin-dir, or use the simulator: belay up --simulate',
     };
   const message = `mongod ${mongod.join(', ')}`;
   const unknown = mongod.filter((v) => resolveVersion(v).kind === 'refused');
@@ -78,7 +78,7 @@ function shell(env: Readonly<Record<string, string | undefined>>): Finding {
     level: 'warning',
     about: 'mongosh',
     message: 'not on PATH',
-    fix: 'install it for belay connect; belay connect NAME --print works without',
+    fix: 'install mongosh to use belay connect; belay connect NAME --print does not need it',
   };
 }
 
@@ -88,7 +88,12 @@ function disk(): Finding {
   const message = `${formatBytes(free)} free in ${os.tmpdir()}`;
   return free > 2 * GIB
     ? { level: 'ok', about: 'disk', message }
-    : { level: 'warning', about: 'disk', message, fix: 'databases stop when their disk is full' };
+    : {
+        level: 'warning',
+        about: 'disk',
+        message,
+        fix: 'free disk space; mongod stops when its disk is full',
+      };
 }
 
 function homeWritable(): Finding {
@@ -100,7 +105,7 @@ function homeWritable(): Finding {
       level: 'warning',
       about: 'home',
       message: `${os.homedir()} is not writable`,
-      fix: 'give --data, and set XDG_CONFIG_HOME',
+      fix: 'pass --data and set XDG_CONFIG_HOME',
     };
   }
 }
@@ -117,7 +122,7 @@ async function awayHosts(context: Context, names: readonly string[]): Promise<re
       level: 'problem',
       about: 'agent',
       message: `host ${name} is not connected`,
-      fix: 'look there: systemctl status belay-agent',
+      fix: 'on that host, run: systemctl status belay-agent',
     };
   });
 }
@@ -132,15 +137,15 @@ async function server(context: Context): Promise<readonly Finding[]> {
       {
         level: 'ok',
         about: 'control plane',
-        message: `${context.client.url} answers, ${formatCount(hosts.items.length, 'host')}`,
+        message: `${context.client.url} is reachable, ${formatCount(hosts.items.length, 'host')}`,
       },
     ];
     if (hosts.items.length === 0)
       findings.push({
         level: 'warning',
         about: 'agent',
-        message: 'no host has joined, so nothing can be placed',
-        fix: 'let one join: belay host token NAME   or run this machine: belay up',
+        message: 'no host has joined, so no member can be scheduled',
+        fix: 'add a host with belay host token NAME, or use this machine with belay up',
       });
     const off = await switchedOff(context);
     if (off !== null)

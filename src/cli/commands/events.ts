@@ -78,6 +78,6 @@ async function pathOf(context: Context, words: readonly string[], options: Event
   if (words.length === 0) return objectPath('events', options.allNamespaces ? null : context.namespace);
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret' || kind.kind === 'Event')
-    throw new BelayError('Usage', `there are no events about ${kind.plural}`, { retry: 'never' });
+    throw new BelayError('Usage', `events are not recorded for ${kind.plural}`, { retry: 'never' });
   return `${objectPath(kind.plural, placeOf(context, kind), name)}/events`;
 }

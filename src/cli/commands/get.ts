@@ -26,9 +26,9 @@ export async function get(context: Context, words: readonly string[], options: G
   const several = first.toLowerCase() === 'all' ? ALL : first.split(',');
   if (several.length > 1) {
     if (names.length > 0 || options.watch || first.includes('/'))
-      throw new BelayError('Usage', 'several kinds can only be listed', {
+      throw new BelayError('Usage', 'multiple kinds can only be listed', {
         retry: 'never',
-        fix: 'name one kind',
+        fix: 'specify one kind',
       });
     const found: Found[] = [];
     for (const name of several) found.push(await listed(context, await kindOf(name), options));

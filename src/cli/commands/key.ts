@@ -14,7 +14,7 @@ export async function rotateKey(
     clock: systemClock,
   });
   out(
-    `sealed ${done.rows} secrets anew; the new key is in ${done.keyFile}, the old one in ${done.oldKeyFile}`,
+    `re-encrypted ${done.rows} secrets; the new key is in ${done.keyFile}, the old one in ${done.oldKeyFile}`,
   );
-  out('several control planes on one store: give all of them the new key before they are started again');
+  out('if several control planes share this store, copy the new key to all of them before starting them');
 }

@@ -40,7 +40,7 @@ export async function explainKind(context: Context, what: string | undefined): P
   if (found.kind === 'unknown') {
     throw new BelayError('Usage', found.message, {
       retry: 'never',
-      fix: 'start at the top: belay explain mongodb',
+      fix: 'list the top-level fields with: belay explain mongodb',
     });
   }
   if (context.output === 'name') {

@@ -47,9 +47,9 @@ export const taskPath = (name: string): string => `${TASKS}/${encodeURIComponent
 function bodyOf(context: Context, wanted: Wanted): object {
   const { hosts, nodes, topology, name, ...rest } = wanted;
   if (hosts.length + nodes.length === 0)
-    throw new BelayError('Usage', 'which hosts or nodes?', {
+    throw new BelayError('Usage', 'no hosts or nodes specified', {
       retry: 'never',
-      fix: 'name them with --host HOST or --node NAME; belay maintenance nodes lists what there is',
+      fix: 'pass --host HOST or --node NAME; list them with: belay maintenance nodes',
     });
   const keys = nodes.map((n) =>
     topology !== undefined || n.includes('/') ? n : `${context.namespace}/${n}`,
@@ -99,7 +99,7 @@ const OPTION_OF: readonly (readonly [RegExp, string])[] = [
 function once(context: Context, names: readonly string[]): readonly string[] {
   const twice = new Set(names.filter((name, i) => names.indexOf(name) !== i));
   for (const name of context.quiet ? [] : twice)
-    context.terminal.err(`${name} is named more than once and is taken once`);
+    context.terminal.err(`${name} is specified more than once; duplicates are ignored`);
   return [...new Set(names)];
 }
 
@@ -139,9 +139,9 @@ async function askAgain(context: Context, asked: TaskRow, waitMillis: number): P
 function refuseWaiting(task: TaskRow): void {
   const [first] = waiting(task);
   if (first === undefined) return;
-  throw new BelayError('WaitTimedOut', `task ${task.name} still waits: ${first.message}`, {
+  throw new BelayError('WaitTimedOut', `task ${task.name} is still pending: ${first.message}`, {
     retry: 'later',
-    fix: `ask again: belay maintenance refresh ${task.name}   or give it up: belay maintenance drop ${task.name}`,
+    fix: `retry: belay maintenance refresh ${task.name}   or delete the task: belay maintenance drop ${task.name}`,
   });
 }
 
@@ -157,7 +157,7 @@ function leave(context: Context, task: TaskRow): never {
   const waits = waiting(task).length;
   const held = task.groups.flat().length - waits;
   context.terminal.err(
-    `task ${task.name} stays: ${held} granted, ${waits} still wanted, which holds back less urgent work; give it up: belay maintenance drop ${task.name}`,
+    `task ${task.name} remains: ${held} granted, ${waits} pending, which blocks lower-priority tasks; to delete it: belay maintenance drop ${task.name}`,
   );
   throw new Exit(EXIT.interrupted);
 }
@@ -174,7 +174,7 @@ export async function explain(context: Context, wanted: Wanted): Promise<void> {
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText(task, format));
   else {
-    const otherwise = off === null ? [] : [`maintenance is ${off}; without that:`];
+    const otherwise = off === null ? [] : [`maintenance is ${off}; if it were on:`];
     context.terminal.out([...otherwise, ...actionLines(task, true, context.now())].map(inLine).join('\n'));
   }
   if (waiting(task).length > 0 || off !== null) throw new Exit(EXIT.refused);
@@ -199,8 +199,8 @@ export async function list(context: Context, owner: string | undefined, all: boo
   if (context.output === 'name') return tasks.forEach((t) => void context.terminal.out(t.name));
   await warnIfOff(context);
   if (items.length === 0) {
-    const of = owner === undefined ? '' : ` of ${owner}`;
-    return context.terminal.out(`There are no maintenance tasks${of}`);
+    const of = owner === undefined ? '' : ` owned by ${owner}`;
+    return context.terminal.out(`No maintenance tasks${of}`);
   }
   context.terminal.out(tasksTable(items));
   for (const t of tasks) if (t.stale) context.terminal.err(`warning: ${staleText(t)}`);
@@ -245,8 +245,8 @@ function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: Which): 
   const same = after.groups.flat().filter((a) => isMeant(a) && was.get(a.id) === a.deadline);
   return [...new Set(same.map((a) => a.deadline))].map((deadline) => {
     const names = aboutText(same.filter((a) => a.deadline === deadline).map(nameOf));
-    const until = deadline === null ? 'without end' : `until ${deadline}`;
-    return `nothing changed for ${names}: held ${until} already, which is longer (give back before: belay maintenance complete ${after.name})`;
+    const until = deadline === null ? 'indefinitely' : `until ${deadline}`;
+    return `${names} unchanged: already locked ${until}, which is longer (to release early: belay maintenance complete ${after.name})`;
   });
 }
 
@@ -262,14 +262,16 @@ export async function complete(context: Context, name: string, which: Which): Pr
   if (format !== null) return context.terminal.out(await asText(reply, format));
   for (const id of reply.completed) context.terminal.out(`completed ${id}`);
   if (reply.task === null) context.terminal.out(`task ${inLine(name)} is done`);
-  if (owner !== null) context.terminal.err(`task ${inLine(name)} is of ${owner}, who may still be at work`);
+  if (owner !== null)
+    context.terminal.err(`task ${inLine(name)} belongs to ${owner}, whose work may still be in progress`);
 }
 
 export async function drop(context: Context, name: string): Promise<void> {
   const owner = await otherOwner(context, name);
   await context.client.request('DELETE', taskPath(name));
   context.terminal.out(context.output === 'name' ? name : `task ${inLine(name)} dropped`);
-  if (owner !== null) context.terminal.err(`task ${inLine(name)} was of ${owner}, who may still be at work`);
+  if (owner !== null)
+    context.terminal.err(`task ${inLine(name)} belonged to ${owner}, whose work may still be in progress`);
 }
 
 /** Whose a task is, if not the caller's. */
@@ -303,9 +305,9 @@ async function nodesOf(context: Context, cluster: string | undefined): Promise<r
     const { items } = await context.client.get<{ items: readonly NodeRow[] }>(path, { cluster: name });
     if (items.length > 0 || cluster === undefined) return items;
   }
-  throw new BelayError('NotFound', `nothing is known of a topology or database ${cluster}`, {
+  throw new BelayError('NotFound', `topology or database ${cluster} not found`, {
     retry: 'never',
-    fix: 'see what there is: belay maintenance nodes',
+    fix: 'list them with: belay maintenance nodes',
   });
 }
 
@@ -324,13 +326,13 @@ async function warnIfOff(context: Context): Promise<void> {
 /** `switch`: whether anything new is granted; what is held stays held. */
 export async function switchGrants(context: Context, to: string): Promise<void> {
   if (to !== 'on' && to !== 'off')
-    throw new BelayError('Usage', `${to} is neither on nor off`, {
+    throw new BelayError('Usage', `invalid value ${to}: must be on or off`, {
       retry: 'never',
-      fix: 'write belay maintenance switch on   or   belay maintenance switch off',
+      fix: 'run belay maintenance switch on   or   belay maintenance switch off',
     });
   await context.client.request('PUT', '/api/v1/maintenance/switch', { body: { disabled: to === 'off' } });
   context.terminal.out(
-    to === 'on' ? 'hosts and nodes are granted again' : 'nothing new is granted; what is held stays held',
+    to === 'on' ? 'new locks can be granted again' : 'no new locks are granted; existing locks are kept',
   );
 }
 

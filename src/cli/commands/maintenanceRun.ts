@@ -47,7 +47,7 @@ export async function run(context: Context, asked: Wanted, options: RunOptions):
   }
   const { done, failed, total, left } = roll;
   // Named one and all: who goes on later asks for just these.
-  const rest = left.length === 0 ? '' : `; not begun: ${left.join(', ')}`;
+  const rest = left.length === 0 ? '' : `; not started: ${left.join(', ')}`;
   if (context.io.interrupted().aborted) {
     context.terminal.err(`interrupted: ${done} of ${total} done${rest}`);
     throw new Exit(EXIT.interrupted);
@@ -133,7 +133,7 @@ class Roll {
     }
     this.#show();
     if (this.#task === null && this.#left.size > 0)
-      this.#context.terminal.err(`task ${this.#name} is not there any more: nothing more is begun`);
+      this.#context.terminal.err(`task ${this.#name} no longer exists; no further commands will start`);
   }
 
   /** Everything that was granted and has not begun yet. */
@@ -190,15 +190,15 @@ class Roll {
     if (end !== 0) {
       const how = typeof end === 'number' ? `exit ${end}` : end;
       this.failed.push(`${name} (${how})`);
-      this.#context.terminal.err(`${name}: the command ended with ${end}`);
+      this.#context.terminal.err(`${name}: the command failed with ${end}`);
       return;
     }
-    job.doing = 'coming back';
+    job.doing = 'recovering';
     const down = await this.#cameBack(job, place);
     if (down.length > 0) {
-      this.failed.push(`${name} (not up again: ${down.join(', ')})`);
+      this.failed.push(`${name} (still down: ${down.join(', ')})`);
       this.#context.terminal.err(
-        `${name}: ${down.join(', ')} not up again ${formatLimit(job.duration)} after the command`,
+        `${name}: ${down.join(', ')} still down ${formatLimit(job.duration)} after the command`,
       );
       return;
     }
@@ -216,7 +216,7 @@ class Roll {
       const there = (await this.#nodes()).filter((n) => keys.has(n.key) && n.state !== 'Up');
       const down = there.map((n) => n.name);
       if (down.length === 0 || this.#context.now() >= until) return down;
-      job.doing = `waits for ${down.join(', ')}`;
+      job.doing = `waiting for ${down.join(', ')}`;
       await pause(this.#context, SECOND, this.#stop);
     }
   }
@@ -251,8 +251,8 @@ class Roll {
     const why = failure instanceof Error ? failure.message : String(failure);
     terminal.err(
       job.lost
-        ? `warning: ${job.name} is not locked any more, and its command still runs: others may take what is on it`
-        : `warning: the lock of ${job.name} could not be renewed (${why}); it ends at ${iso(job.until)}, and its command still runs`,
+        ? `warning: ${job.name} is no longer locked but its command is still running; other tasks can now lock its members`
+        : `warning: cannot renew the lock on ${job.name} (${why}); it expires at ${iso(job.until)} and the command is still running`,
     );
   }
 
@@ -280,7 +280,8 @@ class Roll {
   /** New grants are switched off: that is waited out. */
   #isDisabled(failure: unknown): boolean {
     if (!(failure instanceof BelayError) || failure.code !== 'MaintenanceDisabled') return false;
-    if (!this.#saidDisabled) this.#context.terminal.err(`${failure.message}; waits until they are on again`);
+    if (!this.#saidDisabled)
+      this.#context.terminal.err(`${failure.message}; waiting until maintenance is switched on`);
     this.#saidDisabled = true;
     return true;
   }
@@ -316,12 +317,12 @@ class Roll {
     if (this.#context.io.terminated?.()) {
       for (const job of this.#busy) job.command?.terminate();
       this.#context.terminal.err(
-        `nothing more is begun; the command on ${names.join(', ')} is asked to end, and what it works on stays locked until then`,
+        `no further commands will start; terminating the command on ${names.join(', ')} and keeping the lock until it exits`,
       );
       return;
     }
     this.#context.terminal.err(
-      `nothing more is begun; the command still runs on ${names.join(', ')}, which stays locked until it ends; Ctrl-C again gives up`,
+      `no further commands will start; ${names.join(', ')} stays locked until its command exits; press Ctrl-C again to stop waiting`,
     );
   }
 
@@ -348,10 +349,11 @@ class Roll {
 
   #giveUp(): void {
     for (const job of this.#jobs.values()) {
-      const why = job.command === null ? 'it was not given back yet' : 'its command may still run';
+      const why =
+        job.command === null ? 'its lock has not been released' : 'its command may still be running';
       job.command?.abandon();
       this.#context.terminal.err(
-        `${job.name} stays locked until ${iso(job.until)}: ${why}. When it is well: belay maintenance drop ${this.#name}`,
+        `${job.name} stays locked until ${iso(job.until)}: ${why}. Once it is healthy, run: belay maintenance drop ${this.#name}`,
       );
     }
   }

@@ -42,8 +42,8 @@ export async function ask(context: Context, name: string, wish: Wish, options: A
   }
   const asked = await context.client.request<ApiObject>('POST', path, { body });
   const what = `operations/${asked.metadata.name}`;
-  if (!options.wait) return show(context, asked, `${what} asked for`, hint(asked));
-  if (!context.quiet) context.terminal.err(`${what} asked for`);
+  if (!options.wait) return show(context, asked, `${what} requested`, hint(asked));
+  if (!context.quiet) context.terminal.err(`${what} requested`);
   const object = await followed(context, asked.metadata.name, options.timeoutMillis);
   await show(context, object, outcome(object), null);
   if (statusOf(object).state !== 'Succeeded') throw new Exit(EXIT.failed);
@@ -57,7 +57,7 @@ export function outcome(object: ApiObject): string {
 }
 
 const hint = ({ metadata }: ApiObject): string =>
-  `watch it: belay wait operation ${metadata.name}   stop it: belay cancel ${metadata.name}`;
+  `wait: belay wait operation ${metadata.name}   cancel: belay cancel ${metadata.name}`;
 
 /** Follows to the end. Ctrl-C and the end of patience leave it running and say so. */
 async function followed(
@@ -67,7 +67,7 @@ async function followed(
   reached: (object: ApiObject | null) => boolean = hasEnded,
 ): Promise<ApiObject> {
   const kind = await kindOf('operation');
-  const goal = `the end of operations/${name}`;
+  const goal = `operations/${name} to finish`;
   try {
     const end = await follow(context, {
       kind,
@@ -83,11 +83,11 @@ async function followed(
     const late = failure instanceof BelayError && failure.code === 'WaitTimedOut';
     if ((left || late) && !context.quiet)
       context.terminal.err(
-        `operations/${name} goes on without this command\n  watch it   belay wait operation ${name}\n  stop it    belay cancel ${name}`,
+        `operations/${name} continues in the background\n  wait     belay wait operation ${name}\n  cancel   belay cancel ${name}`,
       );
     throw failure;
   }
-  throw new BelayError('Deleted', `operations/${name} was deleted while waiting for its end`, {
+  throw new BelayError('Deleted', `operations/${name} was deleted before it finished`, {
     retry: 'never',
   });
 }
@@ -107,7 +107,7 @@ export async function waitForOperations(
   if (names.length === 0 || wanted === undefined)
     throw new BelayError(
       'Usage',
-      wanted === undefined ? `${goal} is no state of an operation` : 'which operation?',
+      wanted === undefined ? `${goal} is not an operation state` : 'no operation specified',
       {
         retry: 'never',
         fix: `states: ${OPERATION_STATES.join(', ')}; or --for delete`,
@@ -122,7 +122,7 @@ export async function waitForOperations(
       name,
       timeoutMillis: Math.max(1, until - context.now()),
       reached: (o) => hasEnded(o) || (o !== null && statusOf(o).state === wanted),
-      goal: `${wanted} of operations/${name}`,
+      goal: `operations/${name} to be ${wanted}`,
     });
     if (object === null) continue;
     await show(context, object, outcome(object), null);

@@ -52,13 +52,13 @@ export class Patience {
     if (this.#awaySince !== null) return;
     this.#awaySince = this.#context.now();
     this.#context.terminal.err(
-      `${failure.message}; it is asked again for ${formatDuration(AWAY_LIMIT)}, what is held stays held until its deadline`,
+      `${failure.message}; retrying for up to ${formatDuration(AWAY_LIMIT)}, locks are kept until they expire`,
     );
   }
 
   #answered(): void {
     if (this.#awaySince === null) return;
-    this.#context.terminal.err(`the control plane is back after ${formatDuration(this.#awayFor())}`);
+    this.#context.terminal.err(`reconnected to the control plane after ${formatDuration(this.#awayFor())}`);
     this.#awaySince = null;
   }
 }

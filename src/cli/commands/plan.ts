@@ -143,7 +143,7 @@ const TARGETS_WIDTH = 40;
 /** A plan as text. */
 export function planText(answer: PlanAnswer, quiet = false): string {
   const { from, to } = answer.generation;
-  if (answer.name === '') return 'nothing to do: this document has no meaning here';
+  if (answer.name === '') return 'nothing to do: Belay does not use this document';
   const generation = from === null ? 'new' : from === to ? `generation ${to}` : `generation ${from} → ${to}`;
   const lines = [answer.about ?? `${answer.kind} ${answer.namespace}/${answer.name}   ${generation}`];
   const widest = Math.max(0, ...answer.changes.map((c) => c.path.length));
@@ -168,11 +168,11 @@ function ending(answer: PlanAnswer): readonly string[] {
   for (const refusal of refusals)
     lines.push('', `refused  ${refusal.by}: ${refusal.detail}`, `         ${refusal.fix}`);
   if (steps.length === 0 && refusals.length === 0 && waits.length === 0)
-    return [changes.length === 0 ? 'nothing to do' : 'nothing to do but to remember the change'];
+    return [changes.length === 0 ? 'nothing to do' : 'only the stored spec changes'];
   if (steps.length > 0)
     lines.push('', `${formatCount(steps.length, 'step')}, ${effectOf(steps)}.`, ...durationLines(steps));
   if (waits.length > 0) lines.push('');
-  for (const { on, detail } of waits) lines.push(`waits    ${on}: ${detail}`);
+  for (const { on, detail } of waits) lines.push(`waiting  ${on}: ${detail}`);
   return lines;
 }
 
@@ -184,7 +184,7 @@ function votesText({ votes }: StepRow): readonly string[] {
   const { before, after } = votes;
   if (before.voters !== after.voters) return [];
   return [
-    `healthy voters ${before.healthyVoters} → ${after.healthyVoters} of ${after.voters}, needs ${after.needed}`,
+    `healthy voters ${before.healthyVoters} → ${after.healthyVoters} of ${after.voters}, majority ${after.needed}`,
   ];
 }
 
@@ -192,7 +192,7 @@ const expectedText = ({ expected }: StepRow): readonly string[] =>
   expected === undefined || expected === null
     ? []
     : [
-        `~${formatDuration(expected.millis)}${sizeText(expected)} (${formatCount(expected.of, 'earlier one')})`,
+        `~${formatDuration(expected.millis)}${sizeText(expected)} (${formatCount(expected.of, 'previous run')})`,
       ];
 
 /** A first copy is judged by its size. */
@@ -206,10 +206,10 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
   const unknown = [...new Set(judged.filter((s) => s.expected === null).map((s) => s.verb))];
   const known = judged.flatMap((s) => s.expected?.millis ?? []);
   const total = formatDuration(known.reduce((sum, millis) => sum + millis, 0));
-  if (known.length === 0) return ['How long it takes is not known: nothing like it was done here before.'];
+  if (known.length === 0) return ['No time estimate: these steps have not run on this database before.'];
   return unknown.length === 0
-    ? [`About ${total}, by earlier steps here.`]
-    : [`About ${total} by earlier steps here; of ${unknown.join(', ')} there is none to judge by.`];
+    ? [`Estimated time: ${total}, based on previous runs.`]
+    : [`Estimated time: ${total}, based on previous runs; no estimate for ${unknown.join(', ')}.`];
 }
 
 /** What somebody who uses the database would notice of all of it. */
@@ -221,7 +221,7 @@ function effectOf(steps: PlanAnswer['steps']): string {
     ...(down === 0 ? [] : [`members go down in ${down} of them`]),
     ...(restarts === 0 ? [] : [`${formatCount(restarts, 'restart')}, at most one member down at a time`]),
     ...(elections === 0 ? [] : [formatCount(elections, 'election')]),
-    ...(deletions === 0 ? [] : [`${formatCount(deletions, 'volume')} deleted for good`]),
+    ...(deletions === 0 ? [] : [`${formatCount(deletions, 'volume')} permanently deleted`]),
   ];
   return effects.length === 0 ? 'nothing goes down' : effects.join(', ');
 }

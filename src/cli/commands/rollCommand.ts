@@ -32,14 +32,14 @@ export function placeOf(
 /** `Usage` for a command that is empty, or that wants a node where hosts are taken. */
 export function checkCommand(command: readonly string[], takesHosts: boolean): void {
   if (command.length === 0)
-    throw new BelayError('Usage', 'run what?', {
+    throw new BelayError('Usage', 'no command specified', {
       retry: 'never',
-      fix: 'write the command behind --, with {host} in it: -- ssh {host} sudo reboot',
+      fix: 'put the command after --, using {host} as a placeholder: -- ssh {host} sudo reboot',
     });
   if (takesHosts && command.some((word) => word.includes('{node}')))
-    throw new BelayError('Usage', '{node} means nothing where whole hosts are taken', {
+    throw new BelayError('Usage', '{node} cannot be used when locking whole hosts', {
       retry: 'never',
-      fix: 'write {host}, or take members with --nodes instead of hosts',
+      fix: 'use {host}, or select members with --nodes',
     });
 }
 

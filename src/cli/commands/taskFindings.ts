@@ -19,35 +19,35 @@ export function taskFindings(tasks: readonly TaskRow[], now: Millis): readonly F
   const odd = tasks.flatMap((task) => oddity(task, now) ?? []);
   const holding = tasks.filter((task) => heldOf(task).length > 0);
   if (holding.length === 0) return odd;
-  const message = `held: ${holding.map(holdingText).join('; ')}`;
+  const message = `locked: ${holding.map(holdingText).join('; ')}`;
   return [{ level: 'ok', about, message }, ...odd];
 }
 
 /** Null: it is as it should be. */
 function oddity(task: TaskRow, now: Millis): Finding | null {
   const { name } = task;
-  const drop = `give it up: belay maintenance drop ${name}`;
+  const drop = `delete the task: belay maintenance drop ${name}`;
   if (task.stale) return { level: 'warning', about, message: staleText(task) };
   const overdue = overdueOf(task, now);
   if (overdue.length > 0) {
-    const message = `task ${name} of ${task.owner} holds ${aboutActions(overdue)} longer than it asked for, without a deadline`;
+    const message = `task ${name} (owner ${task.owner}) has locked ${aboutActions(overdue)} for longer than requested, and the lock does not expire`;
     return {
       level: 'warning',
       about,
       message,
-      fix: `when its work is done: belay maintenance complete ${name}`,
+      fix: `when the work is done: belay maintenance complete ${name}`,
     };
   }
   const [first] = waiting(task).filter((action) => action.message !== '');
   const age = ageOf(task, now);
   // One that holds something goes on with the rest by and by.
   if (first === undefined || age < LONG_WAIT || heldOf(task).length > 0) return null;
-  const message = `task ${name} of ${task.owner} was asked for ${formatDuration(age)} ago and waits for ${aboutActions(waiting(task))}: ${first.message}`;
+  const message = `task ${name} (owner ${task.owner}) was created ${formatDuration(age)} ago and is waiting for ${aboutActions(waiting(task))}: ${first.message}`;
   return {
     level: 'warning',
     about,
     message,
-    fix: `see what stands in the way: belay maintenance get ${name}; or ${drop}`,
+    fix: `see why it is pending: belay maintenance get ${name}; or ${drop}`,
   };
 }
 
@@ -58,7 +58,7 @@ function holdingText(task: TaskRow): string {
   const held = heldOf(task);
   const ends = held.flatMap(({ deadline }) => deadline ?? []).sort();
   const until = ends.length === held.length ? ` until ${ends.at(-1)}` : '';
-  return `${aboutActions(held)} by task ${task.name} of ${task.owner}${until}`;
+  return `${aboutActions(held)} by task ${task.name} (owner ${task.owner})${until}`;
 }
 
 /** What ends with a deadline is given back by itself; a drain or a cordon is not. */

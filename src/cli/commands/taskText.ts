@@ -133,7 +133,7 @@ export const detailsOf = ({
   `mode ${mode}`,
   `priority ${priority ?? 0}`,
   ...(maxInFlight > 0 ? [`at most ${maxInFlight} at a time`] : []),
-  ...(stepDown === true ? ['primaries hand over first'] : []),
+  ...(stepDown === true ? ['primaries step down first'] : []),
   ...(reason === '' ? [] : [`reason: ${reason}`]),
 ];
 
@@ -164,29 +164,27 @@ export function actionLines(task: TaskRow, dry: boolean, now: number): readonly 
 /** An election at a moment that is chosen is shorter than one after a loss. */
 function primaryLines(task: TaskRow, { primaries = [] }: ActionRow, dry: boolean): readonly string[] {
   if (primaries.length === 0 || task.stepDown === true) return [];
-  const how = dry ? 'ask' : `belay maintenance drop ${task.name}, and ask again`;
-  const who = `primary now: ${primaries.join(', ')}; writes wait for an election when that goes down`;
-  return [`${who}; to have it hand over first, ${how} with --step-down`];
+  const how = dry ? 'create the task' : `run belay maintenance drop ${task.name} and create the task again`;
+  const who = `current primary: ${primaries.join(', ')}; stopping it pauses writes until a new primary is elected`;
+  return [`${who}; to step it down first, ${how} with --step-down`];
 }
 
 function stateLines(task: TaskRow, a: ActionRow, dry: boolean, now: number): readonly string[] {
   if (a.state === 'pending')
-    return [a.message === '' ? 'waits for its turn' : `waits: ${a.message}`, whenText(task, a, now)];
+    return [a.message === '' ? 'queued' : `pending: ${a.message}`, whenText(task, a, now)];
   if (dry) return ['would be granted'];
   return [a.deadline === null ? 'granted' : `granted until ${a.deadline} as ${a.id}`];
 }
 
 function whenText(task: TaskRow, action: ActionRow, now: number): string {
-  if (action.reason === HANDS_OVER) return 'granted as soon as that is done';
+  if (action.reason === HANDS_OVER) return 'granted after the step-down';
   const at = action.retryAfter ?? task.retryAfter;
   const other =
-    task.mode !== 'force' && action.forceHelps ? ', or: --mode force (availability is not looked at)' : '';
+    task.mode !== 'force' && action.forceHelps ? ', or use --mode force (skips availability checks)' : '';
   if (at !== null && Date.parse(at) <= now)
-    return `ask again now: belay maintenance refresh ${task.name}${other}`;
-  if (at === null) return `ask again when that has changed${other}`;
-  return isKnown(task, action)
-    ? `ask again at ${at}${other}`
-    : `nobody knows when: look again at ${at}${other}`;
+    return `retry now: belay maintenance refresh ${task.name}${other}`;
+  if (at === null) return `retry when this is resolved${other}`;
+  return isKnown(task, action) ? `retry at ${at}${other}` : `no estimate; check again at ${at}${other}`;
 }
 
 /** Whether the time a task was told is that of something known, and not only when to look again. */
@@ -210,7 +208,7 @@ const LOOK_MOST = 10_000;
 
 /** That a task waits and is not asked for any more. */
 export const staleText = (task: TaskRow): string =>
-  `task ${task.name} waits and nobody has asked for it since ${task.lastRefreshTime}: it holds nobody back until somebody does (belay maintenance refresh ${task.name}), or give it up (belay maintenance drop ${task.name})`;
+  `task ${task.name} is stale (last refreshed ${task.lastRefreshTime}) and no longer blocks other tasks; run belay maintenance refresh ${task.name} or belay maintenance drop ${task.name}`;
 
 // ── many tasks ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -297,5 +295,5 @@ const holdersText = (holders: readonly HolderRow[]): string =>
 /** That nothing new is granted, since when and by whom. */
 export function offText({ since, by }: SwitchRow): string {
   const who = by ? ` by ${by}` : '';
-  return `switched off${who}${since ? ` since ${since}` : ''}: nothing new is granted, neither to people nor to our own restarts`;
+  return `switched off${who}${since ? ` since ${since}` : ''}: no new locks are granted, including for restarts by Belay`;
 }

@@ -23,7 +23,7 @@ export async function hostToken(
     return;
   }
   const name = host === undefined ? '' : ` --name ${host}`;
-  context.terminal.err(`good once, until ${invitation.expiresAt}; on the host run:`);
+  context.terminal.err(`single-use token, valid until ${invitation.expiresAt}; on the host, run:`);
   context.terminal.out(
     `BELAY_JOIN_TOKEN=${invitation.token} belay agent --data /var/lib/belay/agent --server ${invitation.urls.join(' ')} --ca-fingerprint ${invitation.caFingerprint}${name}`,
   );
@@ -52,7 +52,7 @@ export async function createToken(
     context.terminal.out(await asText(made, format));
     return;
   }
-  context.terminal.err(`token ${made.id} (${role}); it is not shown again`);
+  context.terminal.err(`token ${made.id} (${role}); save it now, it will not be shown again`);
   context.terminal.out(made.token);
 }
 

@@ -25,7 +25,7 @@ async function serverVersion({
     const document = await client.get<{ info: { version: string } }>('/openapi.json');
     return { version: document.info.version, why: '' };
   } catch (error) {
-    const why = error instanceof BelayError ? error.message : `no control plane answers at ${client.url}`;
+    const why = error instanceof BelayError ? error.message : `cannot reach a control plane at ${client.url}`;
     return { version: null, why };
   }
 }

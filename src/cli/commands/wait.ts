@@ -26,7 +26,10 @@ export async function waitFor(
   const reached = goalTest(goal);
   refuseUnknown(kind, goal);
   if (names.length === 0)
-    throw new BelayError('Usage', `which ${kind.plural}?`, { retry: 'never', fix: 'name at least one' });
+    throw new BelayError('Usage', `no ${kind.plural} specified`, {
+      retry: 'never',
+      fix: 'specify at least one name',
+    });
   const until = context.now() + timeoutMillis;
   for (const name of names) {
     const object = await follow(context, {
@@ -36,7 +39,7 @@ export async function waitFor(
       // One time limit for all of them, as kubectl has it.
       timeoutMillis: Math.max(1, until - context.now()),
       reached,
-      goal: `${goal} of ${kind.plural}/${name}`,
+      goal: `${goal} on ${kind.plural}/${name}`,
     });
     const format = structured(context);
     if (format !== null && object !== null) context.terminal.out(await asText(object, format));
@@ -49,9 +52,9 @@ export async function waitFor(
 }
 
 function missingGoal(plural: string): never {
-  throw new BelayError('Usage', 'what should be waited for?', {
+  throw new BelayError('Usage', '--for is required', {
     retry: 'never',
-    fix: `for example: belay wait ${plural} NAME --for Ready   (an operation is waited for without --for)`,
+    fix: `for example: belay wait ${plural} NAME --for Ready   (--for is optional only for operations)`,
   });
 }
 
@@ -67,9 +70,9 @@ function parseGoal(goal: string): Goal | null {
   if (/^deleted?$/i.test(goal)) return null;
   const [, form, name, value] = /^(?:(condition|phase)=)?([A-Za-z]+)(?:=([A-Za-z]+))?$/.exec(goal) ?? [];
   if (name !== undefined && (value === undefined || form !== 'phase')) return { form, name, value };
-  throw new BelayError('Usage', `${goal} is nothing that can be waited for`, {
+  throw new BelayError('Usage', `invalid value for --for: ${goal}`, {
     retry: 'never',
-    fix: 'write Ready, condition=NAME, condition=NAME=False, phase=NAME or delete',
+    fix: 'use Ready, condition=NAME, condition=NAME=False, phase=NAME or delete',
   });
 }
 

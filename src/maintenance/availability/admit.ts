@@ -116,7 +116,7 @@ function unknownMember(desk: Desk, ask: LockRequest): Refusal {
     duration: null,
   });
   if (target.kind === 'none') return target.refusal;
-  return refuse('DISALLOW_TEMP', 'Locked', `${ask.node} cannot be taken now`);
+  return refuse('DISALLOW_TEMP', 'Locked', `${ask.node} cannot be locked now`);
 }
 
 /** The work is done, or will not be done: lock and wish are gone. Nothing happens when there is none. */

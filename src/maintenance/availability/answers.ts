@@ -42,7 +42,7 @@ export interface Answer {
 export function priorityProblem(priority: number, enabled: boolean): string | null {
   if (!Number.isInteger(priority) || priority < PRIORITY_RANGE.least || priority > PRIORITY_RANGE.most)
     return `priority ${priority} is not a whole number from ${PRIORITY_RANGE.least} to ${PRIORITY_RANGE.most}`;
-  return priority !== 0 && !enabled ? 'priorities are switched off here: leave it out' : null;
+  return priority !== 0 && !enabled ? 'priorities are disabled; omit the priority' : null;
 }
 
 /** An owner's name as a part of identities, which people copy into command lines. */
@@ -59,7 +59,7 @@ export const disabledRefusal = (): Refusal =>
   refuse(
     'ERROR_TEMP',
     'Disabled',
-    'maintenance is switched off: nothing new is granted until it is switched on again',
+    'maintenance is switched off: no new locks are granted until it is switched on',
   );
 
 /** An answer that is only a refusal. */

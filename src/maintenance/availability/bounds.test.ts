@@ -47,7 +47,7 @@ test('C1.5 the longest identity, the longest description and the most actions ar
     'description is longer than 128 characters',
   ]);
   const many = Array.from({ length: MAX_ACTIONS + 1 }, () => [on(0)]);
-  expect(said(task(many))).toEqual(['BAD_REQUEST', `a task has at most ${MAX_ACTIONS} actions`]);
+  expect(said(task(many))).toEqual(['BAD_REQUEST', `a task can have at most ${MAX_ACTIONS} actions`]);
   expect(said(task([[on(0)], []]))).toEqual(['BAD_REQUEST', 'Empty actions']);
 });
 
@@ -129,7 +129,7 @@ test('C5.1 a host is emptied for one request at a time, of the disks of all its 
   expect(evictions.has('a')).toBe(false);
   expect(take('a', 'r-1')).toBe('VDisks eviction from host a, VDisks: 3');
   expect(take('a', 'r-1')).toBe('VDisks eviction from host a, VDisks: 3');
-  expect(take('a', 'r-2')).toBe('host a is being emptied for request r-1 already');
+  expect(take('a', 'r-2')).toBe('host a is already being evicted by request r-1');
   expect(take('b', 'r-2')).toBe('VDisks eviction from host b, VDisks: 1');
   expect(take('d', 'r-3')).toBeNull();
   expect(evictions.book()).toEqual([
@@ -155,7 +155,7 @@ test('C2.1 C1.2 replicas of several rings on one host are too many for good, but
     const reply = createTask(desk, host, 0);
     return reply.groups[0]?.[0]?.reason ?? reply.issues.join();
   };
-  expect(asked([])).toContain('2 state storage rings have replicas on one host, and strong allows 1');
+  expect(asked([])).toContain('2 state storage rings have replicas on one host, and strong mode allows 1');
   expect(asked([2])).toContain('2 state storage rings have replicas on one host');
   expect(asked([1])).not.toContain('have replicas on one host');
 });
@@ -183,7 +183,7 @@ test('C1.1 C5.5 where groups of several actions are switched off, tasks of one a
   };
   expect(said([[on(0)], [on(1)]], false)).toBe('SUCCESS');
   expect(said([[on(0), on(1)]], true)).toBe('SUCCESS');
-  expect(said([[on(0), on(1)]], false)).toBe('UNSUPPORTED: Composite action groups are switched off here');
+  expect(said([[on(0), on(1)]], false)).toBe('UNSUPPORTED: Composite action groups are disabled');
   expect(said([[on(0), on(1)], [on(0)]], true)).toMatch(/^UNSUPPORTED: A task is either a single composite/);
 });
 

@@ -162,7 +162,7 @@ export class Desk {
     this.expire(now);
     const entry = this.#register.get(id);
     if (entry === undefined)
-      return refused(refuse('WRONG_REQUEST', 'WrongRequest', `there is no request ${id}`), null);
+      return refused(refuse('WRONG_REQUEST', 'WrongRequest', `request ${id} does not exist`), null);
     const { pending, ...draft } = { ...entry, refreshedAt: now };
     if (this.#options.disabled) {
       if (options.dry !== true) this.stillWanted(id, now);
@@ -317,7 +317,10 @@ export class Desk {
     this.expire(now);
     const entry = this.#register.get(id);
     if (entry === undefined || entry.pending.length === 0)
-      return refused(refuse('WRONG_REQUEST', 'WrongRequest', `there is nothing to approve in ${id}`), null);
+      return refused(
+        refuse('WRONG_REQUEST', 'WrongRequest', `request ${id} has no actions to approve`),
+        null,
+      );
     for (const { action } of entry.pending) {
       const target = resolve(this.#fleet, action);
       if (target.kind === 'none') return refused(target.refusal, null);

@@ -137,7 +137,7 @@ export function statusDocument(entry: Entry, generation: number): Status {
   ];
   const waits = entry.pending.find((p) => p.refusal !== null)?.refusal?.message;
   const phase = entry.pending.length === 0 ? 'Ready' : entry.held.length === 0 ? 'Pending' : 'Reconciling';
-  const message = `${entry.held.length} granted, ${entry.pending.length} waiting${waits === undefined ? '' : `: ${waits}`}`;
+  const message = `${entry.held.length} granted, ${entry.pending.length} pending${waits === undefined ? '' : `: ${waits}`}`;
   return {
     observedGeneration: generation,
     phase,

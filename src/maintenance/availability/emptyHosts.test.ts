@@ -72,14 +72,16 @@ test('C1.3 C3.1 a lock on a host without members ends with its deadline, and a m
   const later = createTask(desk, task('e2', ['h2']), 5 * MINUTE + 1).groups.flat()[0];
   expect([later?.reason, later?.details]).toEqual([
     'HigherPriorityPending',
-    "Cannot lock host h2: node state: 'Locked': it is wanted by the more urgent task urgent (owner eve, priority -1)",
+    "Cannot lock host h2: node state: 'Locked': it is requested by higher-priority task urgent (owner eve, priority -1)",
   ]);
   expect(refreshTask(desk, 'urgent', 5 * MINUTE + 2).groups.flat()[0]?.status).toBe('PERFORMED');
 });
 
 test('C1.5 one group that names a host without members twice is refused', () => {
   const twice = taskOf('t', [[lock('h2'), lock('h2')]]);
-  expect(createTask(empty(), twice, 0).issues).toEqual(['host h2 is in this group twice: name it once']);
+  expect(createTask(empty(), twice, 0).issues).toEqual([
+    'host h2 is listed twice in this group; remove the duplicate',
+  ]);
 });
 
 test('S2 S13 members that come to a held host are held with it, and what leaves it leaves the lock behind', () => {

@@ -47,7 +47,7 @@ export class Evictions {
       return refuse(
         'WRONG_REQUEST',
         'WrongRequest',
-        `host ${host} is being emptied for request ${holder} already`,
+        `host ${host} is already being evicted by request ${holder}`,
       );
     if (!dry) this.#byHost.set(host, entry);
     const left = target.nodes.reduce((sum, n) => {

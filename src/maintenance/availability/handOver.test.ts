@@ -70,7 +70,7 @@ test('C6.1 C1.2 a primary hands over before its host is granted; without step-do
   const desk = deskOf(set('a', ['h0', 'h1', 'h2']));
   const reply = createTask(desk, task('t', ['h0']), 0);
   expect(told(reply)).toEqual(['PrimaryStepsDown']);
-  expect(reply.groups[0]?.[0]?.details).toBe('a-0 is primary of default/a and hands over first');
+  expect(reply.groups[0]?.[0]?.details).toBe('a-0 is primary of default/a and must step down first');
   expect(desk.handOvers()).toEqual([
     { node: 'default/a-0', task: 't', owner: 'eve', priority: 0, mode: 'strong' },
   ]);
@@ -120,7 +120,7 @@ test('C6.1 all primaries of a host hand over; what a paused set needs is said', 
   const desk = deskOf(set('a', ['h0', 'h1', 'h2']), set('b', ['h0', 'h3', 'h4'], { paused: true }));
   const [[action]] = createTask(desk, task('t', ['h0']), 0).groups as [[TaskReply['groups'][0][0]]];
   expect(action?.details).toBe(
-    'a-0 is primary of default/a and hands over first; b-0 is primary of default/b, which is paused: let it hand over (rs.stepDown()), or set spec.paused to false',
+    'a-0 is primary of default/a and must step down first; b-0 is primary of default/b, which is paused: run rs.stepDown(), or set spec.paused to false',
   );
   expect(desk.handOvers().map(({ node }) => node)).toEqual(['default/a-0', 'default/b-0']);
 });
@@ -132,7 +132,7 @@ test('C5.3 a member nobody reports may lead, unless another one is known to', ()
   desk.fleet.tell(n, { ...unknown, state: 'unknown' });
   const reply = createTask(desk, task('t', ['h0'], { mode: 'weak' }), 0);
   expect(reply.groups[0]?.[0]?.details).toBe(
-    'nobody reports a-0, which may be primary of default/a: it is waited until that is known, or go without step-down',
+    'the state of a-0 is unknown and it may be the primary of default/a; wait for its agent to report, or request the lock without step-down',
   );
   leads(desk, 'default/a-1', 'PRIMARY');
   expect(told(refreshTask(desk, 't', 1))).toEqual(['PERFORMED']);

@@ -214,7 +214,7 @@ export class Judge {
     if (isFinal(refusal.reason)) return verdict;
     // Alone it could be had, so it is the group that stands in its own way.
     if (this.#idealVerdict(request, [refused], now)?.granted.length === 0) return null;
-    const message = `${refusal.message}; ask for them one by one`;
+    const message = `${refusal.message}; request them separately`;
     const final = { ...refusal, code: 'DISALLOW', reason: 'TooManyTogether', message } as const;
     const pending = verdict.pending.map((p) => (p === refused ? { ...p, refusal: final } : p));
     return { ...verdict, code: final.code, pending, refusal: final };

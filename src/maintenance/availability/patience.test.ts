@@ -135,7 +135,7 @@ test('C1.6 a task that was forgotten still is after a restart, and documents of 
   const desk = waiting();
   desk.expire(40 * MINUTE);
   const entry = desk.task('t');
-  if (entry === undefined) throw new Error('there is no task');
+  if (entry === undefined) throw new Error('task does not exist');
   const spec = specDocument(task('t', ['h2']), undefined, 't');
   const status = statusDocument(entry, 1);
   expect(status).toMatchObject({ stale: true, askBy: '1970-01-01T00:35:05.000Z' });

@@ -21,13 +21,13 @@ export function resolve(fleet: Fleet, action: Action): Target {
     case 'node': {
       const n = fleet.node(scope.node);
       if (n === undefined)
-        return none(refuse('NO_SUCH_HOST', 'NoSuchNode', `there is no node ${scope.node}`));
+        return none(refuse('NO_SUCH_HOST', 'NoSuchNode', `node ${scope.node} does not exist`));
       return withService(fleet, [n], action, scope.node);
     }
     case 'host': {
       const nodes = fleet.host(scope.host);
       if (nodes === undefined)
-        return none(refuse('NO_SUCH_HOST', 'NoSuchHost', `there is no host ${scope.host}`));
+        return none(refuse('NO_SUCH_HOST', 'NoSuchHost', `host ${scope.host} does not exist`));
       // Whoever holds it holds the host itself: what is placed there later is locked with it (S2).
       if (nodes.length === 0 && action.service === undefined)
         return { kind: 'emptyHost', host: fleet.hostAt(scope.host) ?? -1 };
@@ -41,7 +41,7 @@ function withService(fleet: Fleet, nodes: readonly number[], action: Action, nam
   if (service === undefined) return { kind: 'nodes', nodes };
   const running = nodes.filter((n) => (fleet.nodes[n]?.kind === 'dynamic') === (service === 'dynnode'));
   if (running.length > 0) return { kind: 'nodes', nodes: running };
-  return none(refuse('NO_SUCH_SERVICE', 'NoSuchService', `${name} runs no service ${service}`));
+  return none(refuse('NO_SUCH_SERVICE', 'NoSuchService', `${name} does not run service ${service}`));
 }
 
 function resolveDisks(fleet: Fleet, refs: readonly DiskRef[]): Target {
@@ -70,7 +70,8 @@ function resolveDisks(fleet: Fleet, refs: readonly DiskRef[]): Target {
   return { kind: 'disks', disks, vdisks };
 }
 
-const noDisk = (what: string): Target => none(refuse('NO_SUCH_DEVICE', 'NoSuchDisk', `there is no ${what}`));
+const noDisk = (what: string): Target =>
+  none(refuse('NO_SUCH_DEVICE', 'NoSuchDisk', `${what} does not exist`));
 
 /** From its node: two topologies may have groups of one number. */
 function findVdisk(fleet: Fleet, group: number, node: string): number | undefined {

@@ -74,7 +74,7 @@ test('C1.2 C2.2 MNT-06 of three nodes with three disks of a group each, a refusa
     ask({ kind: 'disks', disks: [{ kind: 'id', node: '0', disk: 2 }] }, 'weak').refusal?.message,
   ];
   expect(refused).toMatch(
-    /out: disks 1, 2, 3 of node 0 \(locked by u-p-1 of task \S+ \(owner u\) until \S+Z\), disk 2 of node 2 \(its virtual disk is not Ok\)$/,
+    /unavailable: disks 1, 2, 3 of node 0 \(locked by u-p-1 of task \S+ \(owner u\) until \S+Z\), disk 2 of node 2 \(its virtual disk is not Ok\)$/,
   );
   expect(disk).toContain('Cannot lock node 0');
 });

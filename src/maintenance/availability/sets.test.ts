@@ -139,7 +139,7 @@ test('C2.5 MNT-23 a single member waits with a hint, unless the spec allows inte
   );
   expect([refusal?.reason, refusal?.message]).toEqual([
     'OnlyMember',
-    'a-0 is the only member of a with data: any work on it is an outage. Set spec.maintenance.interruption to Allowed, or use force',
+    'a-0 is the only data-bearing member of a, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode',
   ]);
   expect(asked(set('a', 'u', { interruption: true }), ['h0'])).toEqual(['granted']);
   expect(asked(set('a', 'u'), ['h0'], 'force')).toEqual(['granted']);
@@ -168,7 +168,7 @@ test('C2.5 config servers count for every shard behind them', () => {
     0,
   );
   expect(answer.refusal?.message).toBe(
-    'cfg would have 1 of 3 voters, its majority is 2, and every shard depends on it: s0, s1; out: cfg-2 (down) on h2',
+    'cfg would have 1 of 3 voting members available, but a majority is 2, and every shard depends on it: s0, s1; unavailable: cfg-2 (down) on h2',
   );
 });
 
@@ -233,7 +233,7 @@ test('C1.2 MNT-05 a refusal names lock, holder, task, deadline and the members i
   hosts('kernel', 'h0');
   const second = hosts('disk', 'h1');
   expect(second.refusal?.message).toBe(
-    'a would have 1 of 3 voters, its majority is 2; out: a-0 (locked by eve-p-1 of task kernel (owner eve) until 1970-01-01T00:10:00Z) on h0',
+    'a would have 1 of 3 voting members available, but a majority is 2; unavailable: a-0 (locked by eve-p-1 of task kernel (owner eve) until 1970-01-01T00:10:00Z) on h0',
   );
   expect([second.refusal?.by, second.retryAt]).toEqual([
     [{ kind: 'replicaSet', set: 'a', out: ['a-0'] }],
@@ -321,7 +321,7 @@ test('C1.2 a host that can never be granted in a mode is refused at once, and ho
     0,
   );
   expect(reply.pending.map((p) => p.refusal?.message)).toEqual([
-    'a-0, a-1 of a go down together: they are on one host, and weak does not allow so many; spread them, use another mode, or force (an outage)',
+    'a-0, a-1 of a would be unavailable at the same time because they are on one host, which weak mode does not allow; move them to separate hosts, use another mode, or use force mode (causes downtime)',
   ]);
   desk.complete('u-p-1');
   expect(admitMember(desk, member('a/0', 'a-0', 5), 0).kind).toBe('granted');
@@ -343,7 +343,7 @@ test('ROL-06 a member counts as out for some seconds after its work: what is kno
   completeActions(desk, ['eve-p-1'], 1_000);
   const soon = refreshTask(desk, 'roll', 2_000);
   expect(soon.groups[0]?.[0]?.details).toContain(
-    'a-0 (given back a moment ago by task roll (owner eve) and counts as out until 1970-01-01T00:00:06Z, when it is known how it came back)',
+    'a-0 (recently released by task roll (owner eve) and treated as unavailable until 1970-01-01T00:00:06Z while its health is rechecked)',
   );
   expect(soon.retryAfter).toBe(6_000);
   const itself = createTask(desk, { ...task, uid: 'again', groups: [[host('h0')]] }, 2_000).groups.flat()[0];

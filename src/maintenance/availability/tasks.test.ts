@@ -61,7 +61,7 @@ test('C1.5 duplicates, empty groups, bad priorities, unknown ids: a clear error 
     [{ priority: 101 }, 'priority 101 is not a whole number from -100 to 100'],
     [{ priority: 0.5 }, 'priority 0.5 is not a whole number from -100 to 100'],
     [{ mode: null }, 'Unknown availability mode'],
-    [{ groups: one(99) }, 'there is no node 99'],
+    [{ groups: one(99) }, 'node 99 does not exist'],
     [{ uid: 'x'.repeat(129) }, 'task_uid is longer than 128 characters'],
   ];
   for (const [change, message] of wrong) {
@@ -122,7 +122,7 @@ test('C5.5 api-110 an unknown host is refused at once; compat: it waits for ever
   const better = deskOf(ydb(8));
   expect(createTask(better, taskOf('t', groups), 0)).toMatchObject({
     status: 'BAD_REQUEST',
-    issues: ['there is no host nope'],
+    issues: ['host nope does not exist'],
   });
   expect([...better.entries()]).toEqual([]);
   const reply = createTask(deskOf(ydb(8), { compat: ORIGINAL }), taskOf('t', groups), 0, {
@@ -185,7 +185,7 @@ test('C1.2 MNT-08 MNT-16 a ring that settles says until when, and that is the ti
   const stateStorages = [{ nToSelect: 3, rings: [['0'], ['1'], ['2']], disabled: [] }];
   const reply = createTask(deskOf({ nodes, stateStorages }), taskOf('t', one(0)), MINUTE);
   expect(reply.groups.flat()[0]?.details).toMatch(
-    /Temporary \(for a 2 minutes\) locked rings: 1\..*ring 1 settles until 1970-01-01T00:02:00Z/,
+    /Temporary \(for a 2 minutes\) locked rings: 1\..*ring 1 restarted recently and counts as unavailable until 1970-01-01T00:02:00Z/,
   );
   expect(reply.retryAfter).toBe(2 * MINUTE);
 });
@@ -195,7 +195,7 @@ test('C1.2 a full group says which nodes are out, by whom and until when', () =>
   createTask(desk, taskOf('first', [[node(3, 30)]]), 0);
   const reply = createTask(desk, taskOf('second', one(0)), MINUTE);
   expect(reply.groups.flat()[0]?.details).toBe(
-    'too many unavailable vdisks: 2 of 8 in group 7 (block-4-2) would be out, strong allows 1; out: node 3 (locked by eve-p-1 of task first (owner eve) until 1970-01-01T00:30:00Z)',
+    'too many unavailable vdisks: 2 of 8 in group 7 (block-4-2) would be unavailable, strong allows 1; unavailable: node 3 (locked by eve-p-1 of task first (owner eve) until 1970-01-01T00:30:00Z)',
   );
   expect(reply.retryAfter).toBe(30 * MINUTE);
 });

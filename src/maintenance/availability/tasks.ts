@@ -143,10 +143,10 @@ export function createTask(desk: Desk, spec: TaskSpec, now: Millis, options: Tas
 function problemOf(desk: Desk, spec: TaskSpec, options: TaskOptions): readonly [TaskStatus, string] | null {
   if (spec.mode === null) return ['BAD_REQUEST', 'Unknown availability mode'];
   if (spec.mode === 'smart' && options.smart === false)
-    return ['BAD_REQUEST', 'Unknown availability mode: smart is switched off here'];
+    return ['BAD_REQUEST', 'Unknown availability mode: smart is disabled'];
   if (spec.owner === '') return ['BAD_REQUEST', 'Missing user in request'];
   if (spec.uid.startsWith(HOLD))
-    return ['BAD_REQUEST', `Names that begin with ${HOLD} are the control plane’s own: ${spec.uid}`];
+    return ['BAD_REQUEST', `Names that begin with ${HOLD} are reserved for the control plane: ${spec.uid}`];
   if (desk.task(spec.uid) !== undefined)
     return ['BAD_REQUEST', `Maintenance task already exists: ${spec.uid}`];
   if (spec.uid.length > MAX_UID_LENGTH)
@@ -166,10 +166,9 @@ function groupsProblem(spec: TaskSpec, options: TaskOptions): readonly [TaskStat
       'UNSUPPORTED',
       'A task is either a single composite action group or many groups with one action each',
     ];
-  if (many && options.composite === false)
-    return ['UNSUPPORTED', 'Composite action groups are switched off here'];
+  if (many && options.composite === false) return ['UNSUPPORTED', 'Composite action groups are disabled'];
   const count = groups.reduce((sum, group) => sum + group.length, 0);
-  return count > MAX_ACTIONS ? ['BAD_REQUEST', `a task has at most ${MAX_ACTIONS} actions`] : null;
+  return count > MAX_ACTIONS ? ['BAD_REQUEST', `a task can have at most ${MAX_ACTIONS} actions`] : null;
 }
 
 /** More than may be held at a time is never granted together. The original does not look at it for a group. */
@@ -180,7 +179,7 @@ function capProblem(
   if (compat.hopelessStaysPending) return null;
   const sizes = groups.map((group) => group.length);
   const problem = inFlightProblem(maxInFlight, sizes);
-  return problem === null ? null : ['BAD_REQUEST', `the most actions in flight ${problem}`];
+  return problem === null ? null : ['BAD_REQUEST', `the limit on actions in flight ${problem}`];
 }
 
 function actionsProblem(
@@ -193,7 +192,7 @@ function actionsProblem(
   for (const action of spec.groups.flat()) {
     const { scope, type } = action;
     if (type !== 'lock' && scope.kind !== 'node')
-      return ['BAD_REQUEST', `Unsupported scope: ${type} takes a node`];
+      return ['BAD_REQUEST', `Unsupported scope: ${type} applies only to a node`];
     if (scope.kind === 'host' && scope.host.length > MAX_HOST_LENGTH)
       return ['BAD_REQUEST', `host is longer than ${MAX_HOST_LENGTH} characters`];
     const duration = durationProblem(action, compat);
@@ -262,7 +261,7 @@ function waitsNow(
   const answer = desk.check(entry.id, now, { dry: true });
   if (answer.code === 'ERROR_TEMP') return { pending: pendingViews(entry), retryAfter: null };
   const refusals = new Map(answer.pending.map((p) => [`${p.at}`, p.refusal]));
-  const free = refuse('DISALLOW_TEMP', 'AskAgain', 'nothing stands in the way any more', [], now);
+  const free = refuse('DISALLOW_TEMP', 'AskAgain', 'no longer blocked', [], now);
   const pending = entry.pending.map((p) => ({ ...p, refusal: refusals.get(`${p.at}`) ?? null }));
   const told = pending.map((p) => (refusals.has(`${p.at}`) ? p : { ...p, refusal: free }));
   return {
@@ -291,7 +290,7 @@ export function dropTask(desk: Desk, uid: string, now: Millis, options: TaskOpti
     return failed(
       'UNAVAILABLE',
       uid,
-      'what was drained or cordoned cannot be taken back now: nobody answers who could do it',
+      'the drain or cordon cannot be reverted now: the service that performs it is unreachable',
     );
   desk.drop(entry.id, now);
   return { ...failed('SUCCESS', uid, ''), issues: [] };
@@ -466,9 +465,9 @@ function pendingViews({
   return pending.map((p) => {
     const view = pendingView(p);
     if (p.refusal !== null || silent) return view;
-    if (!partial) return { ...view, details: 'waits with its group: another action of it stands in the way' };
+    if (!partial) return { ...view, details: 'blocked by another action in the same group' };
     if (maxInFlight === 0) return view;
-    const details = `waits for its turn: the task holds at most ${maxInFlight} at a time`;
+    const details = `queued: the task's limit on concurrent locks is ${maxInFlight}`;
     return { ...view, reason: 'InFlightCap' as const, details };
   });
 }

@@ -60,7 +60,7 @@ function asked(
 test('C1.1 C1.2 a group that is too many members of one set is refused at once with the way out, however it is asked for', () => {
   expect(asked(set(3), ['h0', 'h1'])).toEqual([
     'BAD_REQUEST',
-    'a-0, a-1 of default/a go down together: they are asked for together, and strong does not allow so many; ask for them one by one, use another mode, or force (an outage)',
+    'a-0, a-1 of default/a would be unavailable at the same time because they are requested together, which strong mode does not allow; request them separately, use another mode, or use force mode (causes downtime)',
   ]);
   expect(asked(set(5), ['h0', 'h1'], 'weak')).toEqual(['SUCCESS']);
   expect(asked(set(5), ['h0', 'h1'], 'smart')).toContain('BAD_REQUEST');
@@ -70,14 +70,17 @@ test('C1.1 C1.2 a group that is too many members of one set is refused at once w
 test('C1.1 C1.2 the same for limits, rings, and one that is named twice', () => {
   expect(asked(limited(13), ['h0', 'h1'])).toEqual([
     'BAD_REQUEST',
-    '2 of 8 nodes of cluster c are asked for together, at most 1 may be unavailable; ask for them one by one, or force',
+    '2 of 8 nodes of cluster c are requested together, but at most 1 may be unavailable; request them separately, or use force mode',
   ]);
   expect(asked(limited(25), ['h0', 'h1'])).toEqual(['SUCCESS']);
   expect(asked(ringed(), ['h0', 'h1'])).toEqual([
     'BAD_REQUEST',
-    '2 state storage rings have replicas in this group, and strong allows 1; ask for them one by one, use another mode, or force (an outage)',
+    '2 state storage rings have replicas in this group, and strong mode allows 1; request them separately, use another mode, or use force mode (causes downtime)',
   ]);
-  expect(asked(set(3), ['h2', 'h2'])).toEqual(['BAD_REQUEST', 'a-2 is in this group twice: name it once']);
+  expect(asked(set(3), ['h2', 'h2'])).toEqual([
+    'BAD_REQUEST',
+    'a-2 is listed twice in this group; remove the duplicate',
+  ]);
 });
 
 test('C1.1 C3.1 a group that others stand in the way of waits, and what became impossible holds nobody back', () => {
@@ -104,7 +107,8 @@ test('C1.1 C3.1 a group that others stand in the way of waits, and what became i
 test('C1.1 C1.2 a group that can never be had is told so at once, also where something that passes is in its way', () => {
   const desk = new Desk(new Fleet(set(3)));
   createTask(desk, { ...together(['h2'], 'weak'), uid: 'other' }, 0);
-  const both = 'a-0, a-1 of default/a go down together: they are asked for together, and strong does not';
+  const both =
+    'a-0, a-1 of default/a would be unavailable at the same time because they are requested together, which strong mode does not';
   expect(createTask(desk, together(['h0', 'h1'], 'strong'), 0)).toMatchObject({
     status: 'BAD_REQUEST',
     issues: [expect.stringContaining(both)],
@@ -129,7 +133,7 @@ test('C1.1 C1.5 a group larger than what may be in flight is refused at once; th
   expect([asked(1).status, asked(1).issues]).toEqual([
     'BAD_REQUEST',
     [
-      'the most actions in flight is 1, and a group of 2 is granted whole or not at all: make it at least 2, leave it out, or ask for them one by one',
+      'the limit on actions in flight is 1, but a group of 2 actions must be granted together; set it to at least 2, omit it, or request the actions separately',
     ],
   ]);
   for (const reply of [asked(2), asked(0), asked(1, ORIGINAL)])

@@ -169,8 +169,7 @@ function stateOf(
     return ages.isOld(news.observedAt)
       ? old(`it was last reported ${news.state} at ${ages.text(news.observedAt)}`)
       : { state: news.state };
-  if (node.state !== undefined && ages.documentIsOld)
-    return old('health is pushed, and no push has told its state');
+  if (node.state !== undefined && ages.documentIsOld) return old('no health report has included its state');
   return { state: node.state ?? 'Unknown' };
 }
 

@@ -31,28 +31,27 @@ test('A7.4 C6.3 a topology nobody pushes health of is accepted, and its document
   expect(told(null, 3_600_000)).toEqual([
     'Ready',
     ACCEPTED,
-    'HealthReported False NeverPushed 00:00: no health was ever pushed; the states in the document count',
-    'Stale False UpToDate 00:00: nothing that was pushed is too old to be believed',
-    'Ready True AllUp 00:00: 2 nodes up, all disks well',
+    'HealthReported False NeverPushed 00:00: no health report received; using the states in spec',
+    'Stale False UpToDate 00:00: no health report has expired',
+    'Ready True AllUp 00:00: 2 nodes up, all disks healthy',
   ]);
 });
 
 test('A7.4 C5.3 pushed health is told of with its time, and from when on it is too old', () => {
   const one = { observedAt: iso(30_000), nodesSince: iso(10_000), nodes: [{ id: 1, state: 'Up' }] };
   const reported =
-    'HealthReported True Pushed 00:10: last pushed at 1970-01-01T00:00:30Z; the state of 1 of 2 nodes was told';
+    'HealthReported True Pushed 00:10: last health report at 1970-01-01T00:00:30Z; 1 of 2 nodes reported';
   expect(told(one, 60_000)).toEqual([
     'Ready',
     ACCEPTED,
     reported,
-    'Stale False UpToDate 00:30: nothing that was pushed is too old to be believed',
-    'Ready True AllUp 00:30: 2 nodes up, all disks well',
+    'Stale False UpToDate 00:30: no health report has expired',
+    'Ready True AllUp 00:30: 2 nodes up, all disks healthy',
   ]);
   // No push ever told of the second; then the first gets old too.
   const stale = (who: string): string =>
-    `Stale True HealthTooOld 01:10: ${who} not told of within 1m since 1970-01-01T00:01:10Z: counts as down until health is pushed again`;
-  const unready = (who: string): string =>
-    `Ready False NodesUnknown 01:10: not known, which counts as down: ${who}`;
+    `Stale True HealthTooOld 01:10: ${who}: no report within 1m; treated as down from 1970-01-01T00:01:10Z until the next health report`;
+  const unready = (who: string): string => `Ready False NodesUnknown 01:10: unknown, treated as down: ${who}`;
   const second = 'node 2 of y';
   expect(told(one, 70_000)).toEqual(['Degraded', ACCEPTED, reported, stale(second), unready(second)]);
   const both = 'node 1 of y, node 2 of y';
@@ -65,7 +64,7 @@ test('A7.4 C5.3 nodes that are all told of are not stale for how long that has b
   expect(told(fresh, 610_000)[0]).toBe('Ready');
   const disks = [{ node: 1, disk: 1, state: 'Normal', observedAt: iso(500_000) }];
   expect(told({ ...fresh, disks }, 610_000).at(-2)).toContain(
-    '1 disk not told of within 1m since 1970-01-01T00:09:20Z',
+    '1 disk: no report within 1m; treated as down from 1970-01-01T00:09:20Z',
   );
 });
 
@@ -89,7 +88,7 @@ test('A7.4 C6.4 a topology whose nodes or disks are not well is Degraded and not
     }),
   ).toEqual([
     'Degraded',
-    'Ready False NodesDown 10:00: down: node 2 of y; not known, which counts as down: node 1 of y',
+    'Ready False NodesDown 10:00: down: node 2 of y; unknown, treated as down: node 1 of y',
   ]);
   const written = {
     ...spec,
@@ -101,7 +100,7 @@ test('A7.4 C6.4 a topology whose nodes or disks are not well is Degraded and not
   );
   expect([phase, message, conditions.at(-1)?.reason]).toEqual([
     'Degraded',
-    'not well: 1 disk',
+    'unhealthy: 1 disk',
     'DisksFaulty',
   ]);
 });
@@ -114,7 +113,7 @@ test('A7.4 C6.3 a topology without nodes waits for them and is not Ready', () =>
   );
   expect([is.phase, is.message]).toEqual([
     'Pending',
-    'it has no nodes: nothing of it can be locked or protected until spec.nodes lists them',
+    'the topology has no nodes; list them in spec.nodes before requesting locks',
   ]);
   expect(is.conditions.at(-1)).toMatchObject({ type: 'Ready', status: 'False', reason: 'NoNodes' });
 });

@@ -48,7 +48,7 @@ function reported({ spec, status, createdAt }: Document): Draft {
   const type = 'HealthReported';
   const health = status?.health;
   if (health?.observedAt === undefined) {
-    const message = 'no health was ever pushed; the states in the document count';
+    const message = 'no health report received; using the states in spec';
     return { type, status: 'False', reason: 'NeverPushed', message, lastTransitionTime: createdAt };
   }
   const told = health.nodes.filter((n) => n.state !== undefined).length;
@@ -56,7 +56,7 @@ function reported({ spec, status, createdAt }: Document): Draft {
     type,
     status: 'True',
     reason: 'Pushed',
-    message: `last pushed at ${formatMoment(Date.parse(health.observedAt))}; the state of ${told} of ${formatCount(spec.nodes.length, 'node')} was told`,
+    message: `last health report at ${formatMoment(Date.parse(health.observedAt))}; ${told} of ${formatCount(spec.nodes.length, 'node')} reported`,
     lastTransitionTime: health.nodesSince ?? health.observedAt,
   };
 }
@@ -67,7 +67,7 @@ function staleness({ name, spec, status, createdAt }: Document, now: Millis): Dr
   const old = oldHealth(name, spec, status, now);
   if (old === null) {
     const lastTransitionTime = status?.health?.observedAt ?? createdAt;
-    const message = 'nothing that was pushed is too old to be believed';
+    const message = 'no health report has expired';
     return { type, status: 'False', reason: 'UpToDate', message, lastTransitionTime };
   }
   const disks = old.disks === 0 ? [] : [formatCount(old.disks, 'disk')];
@@ -76,7 +76,7 @@ function staleness({ name, spec, status, createdAt }: Document, now: Millis): Dr
     type,
     status: 'True',
     reason: 'HealthTooOld',
-    message: `${who} not told of within ${spec.healthMaxAge} since ${formatMoment(old.since)}: counts as down until health is pushed again`,
+    message: `${who}: no report within ${spec.healthMaxAge}; treated as down from ${formatMoment(old.since)} until the next health report`,
     lastTransitionTime: new Date(old.since).toISOString(),
   };
 }
@@ -95,20 +95,20 @@ function readiness({ name, spec, status, createdAt }: Document, now: Millis, sta
   ];
   const parts = [
     ['NodesDown', 'down', down],
-    ['NodesUnknown', 'not known, which counts as down', unknown],
-    ['DisksFaulty', 'not well', faulty],
+    ['NodesUnknown', 'unknown, treated as down', unknown],
+    ['DisksFaulty', 'unhealthy', faulty],
   ] as const;
   const wrong = parts.filter(([, , names]) => names.length > 0);
   const type = 'Ready';
   if (nodes.length === 0) {
-    const message = 'it has no nodes: nothing of it can be locked or protected until spec.nodes lists them';
+    const message = 'the topology has no nodes; list them in spec.nodes before requesting locks';
     return { type, status: 'False', reason: 'NoNodes', message, lastTransitionTime: createdAt };
   }
   const lastTransitionTime =
     stale.status === 'True' ? stale.lastTransitionTime : (status?.health?.observedAt ?? createdAt);
   const [first] = wrong;
   if (first === undefined) {
-    const message = `${formatCount(nodes.length, 'node')} up, all disks well`;
+    const message = `${formatCount(nodes.length, 'node')} up, all disks healthy`;
     return { type, status: 'True', reason: 'AllUp', message, lastTransitionTime };
   }
   const message = wrong.map(([, what, names]) => `${what}: ${namesText(names)}`).join('; ');

@@ -41,11 +41,11 @@ test('C1.2 S16 what is taken is told once, with who, in which mode and why; each
     ),
   ];
   expect(said(null, entry(all, { description: 'kernel' }))).toEqual([
-    'Normal MaintenanceGranted: eve took host h0, default/a-0, disk 7 of ydb/1, disk /dev/sda of h1, vdisk of ydb/2 in mode weak (kernel)',
+    'Normal MaintenanceGranted: eve acquired host h0, default/a-0, disk 7 of ydb/1, disk /dev/sda of h1, vdisk of ydb/2 in mode weak (kernel)',
   ]);
   expect(said(entry(all.slice(0, 2)), entry(all.slice(0, 2)))).toEqual([]);
   expect(said(entry([held('1', host('h0'))]), entry([held('1', host('h0')), held('4', host('h4'))]))).toEqual(
-    ['Normal MaintenanceGranted: eve took host h4 in mode weak'],
+    ['Normal MaintenanceGranted: eve acquired host h4 in mode weak'],
   );
   expect(said(null, null)).toEqual([]);
 });
@@ -54,7 +54,7 @@ test('C6.4 many things are a few names and a number', () => {
   const hosts = (count: number): readonly Permission[] =>
     Array.from({ length: count }, (_, i) => held(String(i), host(`h${i}`)));
   expect(said(null, entry(hosts(5)))[0]).toContain(
-    'took host h0, host h1, host h2, host h3, host h4 in mode',
+    'acquired host h0, host h1, host h2, host h3, host h4 in mode',
   );
   expect(said(null, entry(hosts(7)))[0]).toContain('host h4 and 2 more in mode');
 });
@@ -66,10 +66,10 @@ test('C1.3 what was given back and what ran out are told apart, in an event of i
   const stays = held('4', host('h3'));
   const before = entry([done, expired, endless, stays]);
   expect(said(before, entry([stays]))).toEqual([
-    'Normal MaintenanceCompleted: given back: host h0, host h2',
-    'Warning MaintenanceExpired: past their deadline and free again: host h1',
+    'Normal MaintenanceCompleted: released: host h0, host h2',
+    'Warning MaintenanceExpired: locks expired: host h1',
   ]);
-  expect(said(entry([done]), null)).toEqual(['Normal MaintenanceCompleted: given back: host h0']);
+  expect(said(entry([done]), null)).toEqual(['Normal MaintenanceCompleted: released: host h0']);
   expect(eventsOf(place, before, null, 100)[0]).toMatchObject({
     namespace: 'default',
     regarding: { kind: 'MaintenanceTask', name: 't', uid: 'uid-t' },
@@ -81,11 +81,11 @@ test('C6.4 S16 who gave back or dropped is told, and whose it was; what only wai
   const one = entry([held('1', host('h1'))]);
   const waits = entry([], { pending: [{ action: host('h2') }] as unknown as Entry['pending'] });
   expect(said(one, null, 100, 'jana')).toEqual([
-    'Normal MaintenanceCompleted: given back by jana: host h1 (owner eve)',
+    'Normal MaintenanceCompleted: released by jana: host h1 (owner eve)',
   ]);
-  expect(said(one, null, 100, 'eve')).toEqual(['Normal MaintenanceCompleted: given back by eve: host h1']);
+  expect(said(one, null, 100, 'eve')).toEqual(['Normal MaintenanceCompleted: released by eve: host h1']);
   expect(said(waits, null, 100, 'jana')).toEqual([
-    'Normal MaintenanceDropped: not waited for any more, dropped by jana: host h2 (owner eve)',
+    'Normal MaintenanceDropped: pending actions dropped by jana: host h2 (owner eve)',
   ]);
   const granted = entry([held('2', host('h2'))]);
   expect(said(waits, granted, 100, 'jana')).toHaveLength(1);

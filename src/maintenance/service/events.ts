@@ -35,7 +35,9 @@ export function switchEvent(off: boolean, by: string, at: Millis): NewEvent {
     regarding: { kind: TASK_KIND, name: 'switch', uid: 'maintenance-switch' },
     type: off ? 'Warning' : 'Normal',
     reason: off ? 'MaintenanceSwitchedOff' : 'MaintenanceSwitchedOn',
-    message: off ? `nothing new is granted: switched off${who}` : `granted again: switched on${who}`,
+    message: off
+      ? `maintenance switched off${who}: no new locks are granted`
+      : `maintenance switched on${who}`,
     at,
   };
 }
@@ -82,30 +84,30 @@ export function eventsOf(
           event(
             force ? 'Warning' : 'Normal',
             force ? 'MaintenanceForced' : 'MaintenanceGranted',
-            `${entry.owner} took ${listText(granted)} in mode ${entry.mode}${because}`,
+            `${entry.owner} acquired ${listText(granted)} in mode ${entry.mode}${because}`,
           ),
         ]),
     ...(done.length === 0
       ? []
-      : [event('Normal', 'MaintenanceCompleted', `given back${who}: ${listText(done)}${whose}`)]),
+      : [event('Normal', 'MaintenanceCompleted', `released${who}: ${listText(done)}${whose}`)]),
     ...(dropped.length === 0
       ? []
       : [
           event(
             'Normal',
             'MaintenanceDropped',
-            `not waited for any more, dropped${who}: ${listText(dropped)}${whose}`,
+            `pending actions dropped${who}: ${listText(dropped)}${whose}`,
           ),
         ]),
     ...(expired.length === 0
       ? []
-      : [event('Warning', 'MaintenanceExpired', `past their deadline and free again: ${listText(expired)}`)]),
+      : [event('Warning', 'MaintenanceExpired', `locks expired: ${listText(expired)}`)]),
     ...(forgotten
       ? [
           event(
             'Warning',
             'MaintenanceForgotten',
-            `nobody has asked again: what ${entry.owner} waits for holds nobody back until it is refreshed`,
+            `not refreshed in time: the pending actions of ${entry.owner} do not block other tasks until the next refresh`,
           ),
         ]
       : []),

@@ -63,7 +63,7 @@ export class TaskFeed {
         }
       } catch (failure) {
         if (signal.aborted) return;
-        log.warn('the feed of maintenance tasks broke', { failure: String(failure) });
+        log.warn('maintenance task watch failed', { failure: String(failure) });
         from = undefined;
         this.#listener.missed();
         await new Promise<void>((resolve) => {
@@ -90,7 +90,7 @@ export class TaskFeed {
     this.#listener
       .adopt(object)
       .catch((failure) =>
-        this.#options.log.warn('a task could not be decided on', { name, failure: String(failure) }),
+        this.#options.log.warn('failed to evaluate maintenance task', { name, failure: String(failure) }),
       )
       .finally(release);
   }

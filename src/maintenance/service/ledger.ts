@@ -203,7 +203,7 @@ export class Ledger {
 }
 
 /** Nothing is held or wanted any more: what is left of a task until its object is gone. */
-const ENDED = { phase: 'Ready', message: 'nothing is left to do', conditions: [], warnings: [], actions: [] };
+const ENDED = { phase: 'Ready', message: 'no actions remain', conditions: [], warnings: [], actions: [] };
 
 /** One that was refused for good stays, and says why. */
 const isEnded = ({ status }: StoredObject): boolean =>

@@ -71,7 +71,7 @@ test('C1.5 a task that is refused for good leaves nothing behind, and its identi
   const { another, store } = stage();
   const maintenance = await another();
   const bad = await maintenance.create(task('t', ['nowhere']), undefined);
-  expect([bad.status, bad.issues]).toEqual(['BAD_REQUEST', ['there is no host nowhere']]);
+  expect([bad.status, bad.issues]).toEqual(['BAD_REQUEST', ['host nowhere does not exist']]);
   expect((await store.list({ kind: 'MaintenanceTask' })).items).toEqual([]);
   expect((await maintenance.create(task('t', ['h0']), undefined)).status).toBe('SUCCESS');
 });
@@ -135,7 +135,7 @@ test('C1 a document that was applied is decided on; deleting it gives everything
   await clock.advance(1);
   expect((await store.get({ ...key, name: 'hopeless' }))?.status).toMatchObject({
     phase: 'Failed',
-    message: 'there is no host x',
+    message: 'host x does not exist',
   });
 });
 
@@ -193,7 +193,7 @@ test('MNT-01 S16 force is recorded with who and why', async () => {
   );
   const events = await store.events({ limit: 10 });
   expect(events.map((e) => [e.type, e.reason, e.message])).toEqual([
-    ['Warning', 'MaintenanceForced', 'eve took host h0, host h1 in mode force (fire in the rack)'],
+    ['Warning', 'MaintenanceForced', 'eve acquired host h0, host h1 in mode force (fire in the rack)'],
   ]);
 });
 
@@ -228,7 +228,9 @@ test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful
     ['a-0', 'Maintenance'],
     ['b-0', 'Up'],
   ]);
-  expect(h1?.warnings).toEqual(['c-0 and c-1 of default/c are on one host and go down together']);
+  expect(h1?.warnings).toEqual([
+    'c-0 and c-1 of default/c share a host and would be unavailable at the same time',
+  ]);
   const holder = { task: 't', owner: 'eve', until: 10 * MINUTE };
   expect(maintenance.holderOf('default/a-0')).toEqual(holder);
   expect(['h0', 'h1'].map((name) => maintenance.hostHolderOf(name))).toEqual([holder, null]);
@@ -236,7 +238,7 @@ test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful
   await clock.advance(25 * 60 * MINUTE);
   const [later] = await maintenance.hosts();
   expect(later?.warnings).toEqual([
-    'task u of bob waits and was last asked for 1 d ago: it holds nobody back until it is refreshed',
+    'task u (owner bob) is stale (last refreshed 1 d ago) and does not block other tasks until it is refreshed',
   ]);
   expect(later?.waiting).toMatchObject([{ task: 'u', stale: true }]);
 });
@@ -462,7 +464,7 @@ test('C1.5 S10 a document nobody has decided on is found by the identity it name
   expect((await store.get({ ...key, name: 'hopeless' }))?.status).toEqual({
     observedGeneration: 1,
     phase: 'Failed',
-    message: 'there is no host x',
+    message: 'host x does not exist',
     conditions: [],
     warnings: [],
     actions: [],

@@ -524,7 +524,7 @@ export class MaintenanceService {
     });
     looked.catch((failure) => {
       this.#looking = false;
-      this.#options.log.warn('a hand-over could not be followed up', { failure: String(failure) });
+      this.#options.log.warn('failed to refresh task after step-down', { failure: String(failure) });
     });
   }
 
@@ -552,7 +552,7 @@ export class MaintenanceService {
     swept.then(
       () => this.#schedule(),
       (failure) => {
-        this.#options.log.warn('maintenance deadlines could not be written', { failure: String(failure) });
+        this.#options.log.warn('failed to save maintenance deadlines', { failure: String(failure) });
         const { clock } = this.#options;
         this.#cancelTimer = clock.at(clock.now() + SWEEP_RETRY, () => this.#sweep());
       },
@@ -572,7 +572,7 @@ export class MaintenanceService {
     if (id === undefined) return;
     await this.#transact((desk) => desk.drop(id)).catch((failure) => {
       this.#loaded = false;
-      this.#options.log.warn('a dropped task could not be forgotten yet', { failure: String(failure) });
+      this.#options.log.warn('failed to remove dropped task', { failure: String(failure) });
     });
   }
 

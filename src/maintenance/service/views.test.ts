@@ -107,8 +107,12 @@ test('C6.4 C1.2 who waits is shown at each host it waits for, once, whatever it 
   expect(b?.waiting).toEqual([]);
   const doubts = (now: number) => at(now)[0]?.warnings.filter((w) => w.startsWith('task'));
   expect(doubts(DAY - 1)).toEqual([]);
-  expect(doubts(DAY)).toEqual(['task first of eve was last refreshed 1 d ago: still wanted?']);
+  expect(doubts(DAY)).toEqual([
+    'task first (owner eve) was last refreshed 1 d ago; drop it if it is no longer needed',
+  ]);
   expect(doubts(DAY + 5)).toHaveLength(2);
-  expect(a?.warnings).toEqual(['of-a-0 and of-a-1 of default/of-a are on one host and go down together']);
+  expect(a?.warnings).toEqual([
+    'of-a-0 and of-a-1 of default/of-a share a host and would be unavailable at the same time',
+  ]);
   expect(b?.warnings).toEqual([]);
 });

@@ -146,7 +146,10 @@ function coLocation(desk: Desk, nodes: readonly NodeSpec[]): readonly string[] {
   }
   return [...bySet]
     .filter(([, names]) => names.length > 1)
-    .map(([set, names]) => `${names.join(' and ')} of ${set} are on one host and go down together`);
+    .map(
+      ([set, names]) =>
+        `${names.join(' and ')} of ${set} share a host and would be unavailable at the same time`,
+    );
 }
 
 function stale(
@@ -162,10 +165,12 @@ function stale(
     const ago = formatDuration(now - entry.refreshedAt);
     if (entry.stale === true)
       return [
-        `task ${uid} of ${entry.owner} waits and was last asked for ${ago} ago: it holds nobody back until it is refreshed`,
+        `task ${uid} (owner ${entry.owner}) is stale (last refreshed ${ago} ago) and does not block other tasks until it is refreshed`,
       ];
     if (now - entry.refreshedAt < STALE) return [];
-    return [`task ${uid} of ${entry.owner} was last refreshed ${ago} ago: still wanted?`];
+    return [
+      `task ${uid} (owner ${entry.owner}) was last refreshed ${ago} ago; drop it if it is no longer needed`,
+    ];
   });
 }
 

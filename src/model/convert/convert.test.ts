@@ -198,7 +198,7 @@ test('mongod settings: the port becomes a field, log settings are left to the ag
   const refused = set(`${BASE}additionalMongodConfig: {storage: {dbPath: /x}, net: {port: 99999}}\n`);
   expect(problems(refused)).toEqual([
     'spec.additionalMongodConfig.net.port: must be a whole number from 1 to 65535',
-    expect.stringMatching(/^spec.additionalMongodConfig.storage.dbPath: is owned by Belay/),
+    expect.stringMatching(/^spec.additionalMongodConfig.storage.dbPath: is managed by Belay/),
   ]);
 });
 

@@ -44,7 +44,10 @@ export function convertMongodbCom(document: Loose): ConversionResult {
   if (kind === 'MongoDB') return convert(document, operatorMongodbSpec, convertMongodb);
   if (kind === 'MongoDBUser') return convert(document, operatorUserSpec, convertUser);
   const message = Object.hasOwn(UNSUPPORTED_KINDS, kind) ? UNSUPPORTED_KINDS[kind] : undefined;
-  return unsupported('kind', message ?? `is not known in ${MONGODB_COM}; accepted: MongoDB, MongoDBUser`);
+  return unsupported(
+    'kind',
+    message ?? `is not a known kind in ${MONGODB_COM}; accepted: MongoDB, MongoDBUser`,
+  );
 }
 
 function convert(

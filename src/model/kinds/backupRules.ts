@@ -41,10 +41,11 @@ export function backupStorageRules(document: Loose): Found {
   const unverified = spec['insecureSkipTLSVerify'] === true;
   const plain = /^http:/i.test(textAt(spec, 'endpointUrl') ?? '');
   if (unverified) {
-    const message = 'the certificate of the storage is not checked, so backups could go to anybody';
+    const message = "the storage's TLS certificate is not verified, so backups could be intercepted";
     found.warnings.push({ path: 'spec.insecureSkipTLSVerify', message });
   }
-  if (plain) found.warnings.push({ path: 'spec.endpointUrl', message: 'backups travel unencrypted' });
+  if (plain)
+    found.warnings.push({ path: 'spec.endpointUrl', message: 'backups are not encrypted in transit' });
   if (spec['caBundle'] !== undefined && (plain || unverified))
     found.warnings.push({
       path: 'spec.caBundle',

@@ -6,17 +6,17 @@ const eventSpec = z.strictObject({
   regarding: z
     .strictObject({
       kind: z.string().describe('Kind of the object.'),
-      namespace: z.string().optional().describe('Its namespace.'),
-      name: z.string().describe('Its name.'),
-      uid: z.string().optional().describe('Its identity.'),
+      namespace: z.string().optional().describe('Namespace of the object.'),
+      name: z.string().describe('Name of the object.'),
+      uid: z.string().optional().describe('UID of the object.'),
     })
-    .describe('What it is about.'),
+    .describe('The object that the event is about.'),
   type: z.enum(['Normal', 'Warning']).describe('Normal or Warning.'),
-  reason: z.string().describe('Stable name of what happened, in CamelCase.'),
-  message: z.string().describe('One sentence with values and units.'),
-  count: z.int().min(1).default(1).describe('How often it happened.'),
-  firstTimestamp: timestampText().optional().describe('When it first happened.'),
-  lastTimestamp: timestampText().optional().describe('When it last happened.'),
+  reason: z.string().describe('Machine-readable reason for the event, in CamelCase.'),
+  message: z.string().describe('Human-readable description.'),
+  count: z.int().min(1).default(1).describe('Number of occurrences.'),
+  firstTimestamp: timestampText().optional().describe('Time of the first occurrence.'),
+  lastTimestamp: timestampText().optional().describe('Time of the most recent occurrence.'),
 });
 
 /** Something that happened. Equal events are one with a count. */

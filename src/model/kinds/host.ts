@@ -7,12 +7,12 @@ const hostSpec = z.strictObject({
   address: checkedText('db1.example.com', advertisedHostProblem)
     .optional()
     .describe(
-      'DNS name under which members on this machine are advertised; by default the name of the object. Never an IP address.',
+      "DNS name that members on this host advertise. Defaults to the object's name. IP addresses are not allowed.",
     ),
   unschedulable: z
     .boolean()
     .default(false)
-    .describe('Place no further members here; those that are here stay.'),
+    .describe('Do not schedule new members on this host. Existing members are not affected.'),
   firstPort: wholeNumber(1, 65_535)
     .optional()
     .describe('First port for new members of databases that set no spec.port.'),
@@ -26,44 +26,46 @@ const hostSpec = z.strictObject({
 
 const hostStatus = z.strictObject({
   ...commonStatus,
-  address: z.string().optional().describe('Name under which members here are advertised.'),
+  address: z.string().optional().describe('DNS name that members on this host advertise.'),
   agentVersion: z.string().optional().describe('Version of the agent.'),
   agentKeys: z
     .array(
       z.strictObject({
         sha256: z.string().describe('SHA-256 of the DER-encoded public key, in hex.'),
-        issuedAt: timestampText().describe('When its certificate was issued.'),
-        notAfter: timestampText().describe('When its certificate expires.'),
+        issuedAt: timestampText().describe('When the certificate was issued.'),
+        notAfter: timestampText().describe('When the certificate expires.'),
       }),
     )
     .optional()
     .describe('Public keys that authenticate the agent. Joining again replaces them.'),
   lastSeen: timestampText().optional().describe('When the agent last reported.'),
-  connected: z.boolean().optional().describe('Whether the agent’s channel is open.'),
+  connected: z.boolean().optional().describe('Whether the agent is connected.'),
   os: z.string().optional().describe('Operating system.'),
   cpus: z.number().optional().describe('Processors.'),
   memoryBytes: z.number().optional().describe('Memory, in bytes.'),
   diskTotalBytes: z.number().optional().describe('Size of the data disk, in bytes.'),
   diskFreeBytes: z.number().optional().describe('Free space of the data disk, in bytes.'),
-  fingerprint: z.string().optional().describe('Identity of the physical machine, as far as it is known.'),
+  fingerprint: z.string().optional().describe('Identifier of the physical machine, if known.'),
   executables: z
     .record(z.string(), z.array(z.string()))
     .optional()
-    .describe('Executables found there, by product: their versions.'),
+    .describe('Installed versions of each binary.'),
   installable: z
     .array(z.string())
     .nullable()
     .optional()
     .describe('MongoDB versions that the agent can install; null while it first queries its sources.'),
-  members: z.array(z.string()).default([]).describe('Members it carries, as namespace/name.'),
+  members: z.array(z.string()).default([]).describe('Members on this host, as namespace/name.'),
   maintenance: z
     .strictObject({
       task: z.string().describe('Name of the task.'),
-      owner: z.string().describe('Whose it is.'),
-      until: timestampText().optional().describe('When its lock ends; absent: when it is given back.'),
+      owner: z.string().describe('Owner of the task.'),
+      until: timestampText()
+        .optional()
+        .describe('When the lock expires. If absent, the lock is held until it is released.'),
     })
     .optional()
-    .describe('Which maintenance task holds it as a whole.'),
+    .describe('Maintenance task that has locked the whole host.'),
 });
 
 /** A machine with an agent. */

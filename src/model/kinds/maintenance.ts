@@ -30,18 +30,18 @@ export const lockDuration = (): z.ZodString => durationWithin(LOCK_DURATION);
 
 /** Component an action locks: exactly one of host, node and disk. */
 const scopeSchema = z.strictObject({
-  host: someText().optional().describe('A machine, with every node on it.'),
+  host: someText().optional().describe('A host, including all of its nodes.'),
   address: someText()
     .optional()
     .describe(
       'The name under which gRPC replies report host; set when a client locks a host by its address.',
     ),
-  node: someText().optional().describe('A node: name of a member, or id of a node of a Topology.'),
+  node: someText().optional().describe('A member name or a Topology node ID.'),
   disk: z
     .strictObject({
       node: someText().optional().describe('Node the disk belongs to.'),
-      host: someText().optional().describe('Host the disk is in.'),
-      id: z.union([z.string(), z.int()]).optional().describe('Number of the disk on its node.'),
+      host: someText().optional().describe('Host that contains the disk.'),
+      id: z.union([z.string(), z.int()]).optional().describe('ID of the disk on its node.'),
       path: z.string().optional().describe('Path of the disk on its host.'),
     })
     .optional()
@@ -50,86 +50,97 @@ const scopeSchema = z.strictObject({
 
 const actionSchema = z.strictObject({
   type: z.enum(['lock', 'drain', 'cordon']).default('lock').describe('lock (exclusive), drain or cordon.'),
-  scope: scopeSchema.describe('What is taken.'),
+  scope: scopeSchema.describe('The host, node or disk that the action applies to.'),
   duration: lockDuration()
     .default('5m')
-    .describe('How long it is needed, from 1s to 30d; after that it counts as done.'),
+    .describe('Duration of the lock, from 1s to 30d. The lock then expires.'),
 });
 
 const groupSchema = z.strictObject({
   actions: z
     .array(actionSchema)
-    .min(1, { error: 'must name at least one action' })
-    .describe('Taken together or not at all.'),
+    .min(1, { error: 'must contain at least one action' })
+    .describe('Actions that are granted together or not at all.'),
 });
 
 const taskSpec = z.strictObject({
-  mode: z.enum(AVAILABILITY_MODES).default('strong').describe('strong, weak, force or smart.'),
+  mode: z
+    .enum(AVAILABILITY_MODES)
+    .default('strong')
+    .describe('Availability mode: strong, weak, force or smart.'),
   priority: wholeNumber(PRIORITY_RANGE.least, PRIORITY_RANGE.most)
     .default(0)
-    .describe('A smaller number is more urgent.'),
+    .describe('Task priority. Lower numbers go first.'),
   owner: lineText()
     .optional()
-    .describe('Who asked; by default the signed-in user, and only admins may name another.'),
+    .describe('Owner of the task. Defaults to the authenticated user; only admins can set another owner.'),
   reason: lineText()
     .max(128, { error: 'must be at most 128 characters' })
     .default('')
-    .describe('Why, for people.'),
-  maxInFlight: wholeNumber(0, 100_000).default(0).describe('Most actions taken at a time; 0 for no limit.'),
-  stepDown: z.boolean().optional().describe('Primaries among what is taken hand over before it is granted.'),
+    .describe('Human-readable reason for the maintenance.'),
+  maxInFlight: wholeNumber(0, 100_000)
+    .default(0)
+    .describe('Maximum number of actions granted at a time; 0 for no limit.'),
+  stepDown: z.boolean().optional().describe('Step down affected primaries before granting their locks.'),
   uid: z
     .string()
     .max(128, { error: 'must be at most 128 characters' })
     .optional()
-    .describe('Identity the client gave the task, where it is no name of an object.'),
-  compat: z.boolean().optional().describe('Judge it as YDB’s own maintenance service does, quirks included.'),
+    .describe('Task ID supplied by the client, if it is not a valid object name.'),
+  compat: z.boolean().optional().describe('Match YDB CMS behaviour for this task.'),
   topology: nameText('ydb-prod')
     .optional()
-    .describe('Topology the nodes belong to; by default the managed databases.'),
+    .describe('Topology that the nodes belong to. Defaults to the managed databases.'),
   groups: z
     .array(groupSchema)
-    .min(1, { error: 'must name at least one group' })
+    .min(1, { error: 'must contain at least one group' })
     .describe('Groups of actions.'),
 });
 
 const actionStateSchema = z.strictObject({
-  id: z.string().optional().describe('Identity of a granted action, for completing it.'),
+  id: z.string().optional().describe('ID of a granted action, used to complete it.'),
   group: z.int().optional().describe('Index of the group in spec.'),
   action: z.int().optional().describe('Index of the action in its group.'),
-  state: z.enum(['pending', 'performed', 'inProgress']).describe('Whether it may be worked on.'),
-  reason: z.string().describe('Stable name of what stands in the way.'),
-  message: z.string().default('').describe('What stands in the way, and until when.'),
-  deadline: timestampText().optional().describe('When a granted action counts as done.'),
-  grantedAt: timestampText().optional().describe('When it was granted.'),
-  durationMillis: z.int().optional().describe('How long it was granted for.'),
-  priority: z.int().optional().describe('Priority of the lock, where it is not the task’s.'),
+  state: z
+    .enum(['pending', 'performed', 'inProgress'])
+    .describe('State of the action. Start work only after it is granted.'),
+  reason: z.string().describe('Machine-readable reason why the action is pending.'),
+  message: z.string().default('').describe('Why the action is pending, and until when.'),
+  deadline: timestampText().optional().describe('When the lock expires.'),
+  grantedAt: timestampText().optional().describe('When the action was granted.'),
+  durationMillis: z.int().optional().describe('Duration of the lock.'),
+  priority: z.int().optional().describe("Priority of the lock, if different from the task's."),
   progress: z.number().optional().describe('Progress of a drain in percent.'),
   retryAfter: timestampText()
     .optional()
-    .describe('When it becomes possible by all deadlines that are known; left out where nobody knows.'),
+    .describe(
+      'Earliest time at which the action can be granted, based on known deadlines. Absent if unknown.',
+    ),
   blockers: z
     .array(z.record(z.string(), z.unknown()))
     .default([])
-    .describe('Locks, groups, rings, replica sets or limits in the way.'),
+    .describe('Locks, groups, rings, replica sets or limits that block the action.'),
 });
 
 const taskStatus = z.strictObject({
   ...commonStatus,
-  actions: z.array(actionStateSchema).default([]).describe('Actions that are not done yet.'),
+  actions: z.array(actionStateSchema).default([]).describe('Actions that have not been completed.'),
   retryAfter: timestampText()
     .optional()
-    .describe('When to ask again; where nobody knows when it becomes possible, five minutes later.'),
-  request: z.string().optional().describe('Identity of the request, unique in this installation.'),
-  owner: z.string().optional().describe('Who asked for it.'),
-  createTime: timestampText().optional().describe('When it was asked for.'),
-  lastRefreshTime: timestampText().optional().describe('When pending actions were last tried.'),
+    .describe('When to refresh the task. Five minutes after the last attempt if there is no estimate.'),
+  request: z.string().optional().describe('ID of the request, unique in this installation.'),
+  owner: z.string().optional().describe('User who made the request.'),
+  createTime: timestampText().optional().describe('Time of the request.'),
+  lastRefreshTime: timestampText().optional().describe('When pending actions were last evaluated.'),
   askBy: timestampText()
     .optional()
-    .describe('What waits keeps its place before less urgent tasks until then, unless somebody asks again.'),
+    .describe('Pending actions block lower-priority tasks until this time. Refreshing the task extends it.'),
   stale: z
     .boolean()
     .optional()
-    .describe('Nobody has asked again in time: what waits holds nobody back until somebody refreshes it.'),
+    .describe(
+      'The task was not refreshed in time. Its pending actions do not block other tasks until it is refreshed.',
+    ),
 });
 
 /** A request to take components out of service (C1). */
@@ -140,28 +151,40 @@ export type MaintenanceTask = DeepReadonly<z.output<typeof maintenanceTaskSchema
 export function inFlightProblem(maxInFlight: number, sizes: readonly number[]): string | null {
   const largest = sizes.reduce((a, b) => Math.max(a, b), 0);
   if (maxInFlight === 0 || largest <= Math.max(1, maxInFlight)) return null;
-  return `is ${maxInFlight}, and a group of ${largest} is granted whole or not at all: make it at least ${largest}, leave it out, or ask for them one by one`;
+  return `is ${maxInFlight}, but a group of ${largest} actions must be granted together; set it to at least ${largest}, omit it, or request the actions separately`;
 }
 
 const topologyNode = z.strictObject({
-  id: wholeNumber(1, 4_294_967_295).describe('Number of the node.'),
-  host: someText().describe('Machine it runs on.'),
+  id: wholeNumber(1, 4_294_967_295).describe('Node ID.'),
+  host: someText().describe('Host that the node runs on.'),
   port: wholeNumber(1, 65_535).optional().describe('Interconnect port.'),
   tenant: z.string().optional().describe('Database a dynamic node serves; absent for storage nodes.'),
-  location: z.record(z.string(), z.string()).default({}).describe('dataCenter, module, rack, unit.'),
-  version: z.string().optional().describe('Version it runs.'),
+  location: z
+    .record(z.string(), z.string())
+    .default({})
+    .describe('Location of the node: dataCenter, module, rack and unit.'),
+  version: z.string().optional().describe('Version that the node runs.'),
   state: z
     .enum(['Up', 'Down', 'Unknown'])
     .optional()
-    .describe('State as last known; unknown counts as down, and so does a state nobody has told.'),
-  startedAt: timestampText().optional().describe('When it was started; its State Storage ring settles then.'),
-  pile: someText().optional().describe('Pile of a bridged cluster; each is judged by itself.'),
+    .describe('Last known state. An unknown or unreported state counts as down.'),
+  startedAt: timestampText()
+    .optional()
+    .describe(
+      'Start time of the node. Its State Storage ring counts as unavailable for a short time afterwards.',
+    ),
+  pile: someText()
+    .optional()
+    .describe('Pile of a bridged cluster. Availability is checked separately for each pile.'),
   disks: z
     .array(
       z.strictObject({
-        id: wholeNumber(0, 4_294_967_295).describe('Number of the disk on its node.'),
+        id: wholeNumber(0, 4_294_967_295).describe('ID of the disk on its node.'),
         path: z.string().optional().describe('Path of the disk.'),
-        state: z.enum(['Normal', 'Faulty']).default('Normal').describe('Anything but Normal counts as down.'),
+        state: z
+          .enum(['Normal', 'Faulty'])
+          .default('Normal')
+          .describe('State of the disk. Any state other than Normal counts as down.'),
       }),
     )
     .default([])
@@ -169,84 +192,90 @@ const topologyNode = z.strictObject({
 });
 
 const storageGroup = z.strictObject({
-  id: wholeNumber(0, 4_294_967_295).describe('Number of the group.'),
+  id: wholeNumber(0, 4_294_967_295).describe('Storage group ID.'),
   erasure: z
     .enum(['none', 'block-4-2', 'mirror-3-dc', 'mirror-3of4'])
-    .describe('How data is spread over the group.'),
+    .describe('Erasure scheme of the group.'),
   vdisks: z
     .array(
       z.strictObject({
-        node: wholeNumber(1, 4_294_967_295).describe('Number of the node.'),
-        disk: wholeNumber(0, 4_294_967_295).describe('Number of the disk on that node.'),
+        node: wholeNumber(1, 4_294_967_295).describe('Node ID.'),
+        disk: wholeNumber(0, 4_294_967_295).describe('ID of the disk on that node.'),
         // No defaults here: there are very many of them, and a document has a largest size.
-        realm: wholeNumber(0, 255).optional().describe('Fail realm (data centre); by default 0.'),
-        domain: wholeNumber(0, 255).optional().describe('Fail domain; not looked at.'),
+        realm: wholeNumber(0, 255).optional().describe('Fail realm (data centre). Defaults to 0.'),
+        domain: wholeNumber(0, 255).optional().describe('Fail domain. Not used in availability checks.'),
         state: z
           .enum(['Ok', 'NotReplicated', 'Error'])
           .optional()
-          .describe('Anything but Ok counts as down; by default Ok.'),
+          .describe('State of the virtual disk. Defaults to Ok; any other state counts as down.'),
       }),
     )
     .describe('Virtual disks of the group.'),
 });
 
 const limitSchema = z.strictObject({
-  nodes: wholeNumber(0, 1_000_000).default(0).describe('Most unavailable nodes; 0 for no limit.'),
-  percent: wholeNumber(0, 100).default(13).describe('Most unavailable nodes in percent; 0 for no limit.'),
+  nodes: wholeNumber(0, 1_000_000)
+    .default(0)
+    .describe('Maximum number of unavailable nodes; 0 for no limit.'),
+  percent: wholeNumber(0, 100)
+    .default(13)
+    .describe('Maximum percentage of unavailable nodes; 0 for no limit.'),
 });
 
 const topologySpec = z.strictObject({
-  type: z.enum(['YDB']).default('YDB').describe('What kind of cluster it is.'),
-  nodes: z.array(topologyNode).default([]).describe('All nodes.'),
+  type: z.enum(['YDB']).default('YDB').describe('Type of the cluster.'),
+  nodes: z.array(topologyNode).default([]).describe('Nodes of the cluster.'),
   storageGroups: z.array(storageGroup).default([]).describe('Storage groups.'),
   stateStorage: z
     .strictObject({
-      nToSelect: wholeNumber(1, 255).describe('Rings a request needs.'),
+      nToSelect: wholeNumber(1, 255).describe('Number of rings selected for each request.'),
       rings: z.array(z.array(wholeNumber(1, 4_294_967_295))).describe('Nodes of each ring.'),
-      disabledRings: z.array(wholeNumber(0, 255)).default([]).describe('Rings that are switched off.'),
+      disabledRings: z.array(wholeNumber(0, 255)).default([]).describe('Disabled rings.'),
     })
     .optional()
-    .describe('State storage.'),
+    .describe('State Storage configuration.'),
   systemTabletNodes: z
     .array(wholeNumber(1, 4_294_967_295))
     .default([])
     .describe('Nodes that can run system tablets.'),
   healthMaxAge: durationText()
     .default('5m')
-    .describe('A state that was pushed longer ago counts as unknown, each by itself; 0s for never.'),
+    .describe('Age after which each reported state counts as unknown; 0s disables expiry.'),
   limits: z
     .strictObject({
-      cluster: limitSchema.prefault({}).describe('For the cluster.'),
-      tenant: limitSchema.prefault({}).describe('For each database.'),
+      cluster: limitSchema.prefault({}).describe('Limits for the whole cluster.'),
+      tenant: limitSchema.prefault({}).describe('Limits for each database.'),
     })
     .prefault({})
-    .describe('Limits on unavailable nodes (C4).'),
+    .describe('Limits on unavailable nodes.'),
 });
 
 const healthOfNode = z.strictObject({
-  id: wholeNumber(1, 4_294_967_295).describe('Number of the node.'),
+  id: wholeNumber(1, 4_294_967_295).describe('Node ID.'),
   state: z.enum(['Up', 'Down', 'Unknown']).optional().describe('State of the node.'),
-  startedAt: timestampText().optional().describe('When it was started.'),
-  version: z.string().optional().describe('Version it runs.'),
+  startedAt: timestampText().optional().describe('Start time of the node.'),
+  version: z.string().optional().describe('Version that the node runs.'),
 });
 const healthOfDisk = z.strictObject({
-  node: wholeNumber(1, 4_294_967_295).describe('Number of the node.'),
-  disk: wholeNumber(0, 4_294_967_295).describe('Number of the disk.'),
+  node: wholeNumber(1, 4_294_967_295).describe('Node ID.'),
+  disk: wholeNumber(0, 4_294_967_295).describe('Disk ID.'),
   state: z.enum(['Normal', 'Faulty']).describe('State of the disk.'),
 });
 const healthOfVdisk = z.strictObject({
-  group: wholeNumber(0, 4_294_967_295).describe('Number of the group.'),
-  node: wholeNumber(1, 4_294_967_295).describe('Number of the node.'),
+  group: wholeNumber(0, 4_294_967_295).describe('Storage group ID.'),
+  node: wholeNumber(1, 4_294_967_295).describe('Node ID.'),
   disk: wholeNumber(0, 4_294_967_295)
     .optional()
-    .describe('Number of the disk; without it all of the group on the node that are not named by theirs.'),
+    .describe(
+      "Disk ID. If omitted, the state applies to all of the group's virtual disks on the node that are not listed separately.",
+    ),
   state: z.enum(['Ok', 'NotReplicated', 'Error']).describe('State of the virtual disk.'),
 });
 
 const HEALTH_OF = {
-  nodes: 'Nodes whose state is told.',
-  disks: 'Disks whose state is told.',
-  vdisks: 'Virtual disks whose state is told.',
+  nodes: 'Reported node states.',
+  disks: 'Reported disk states.',
+  vdisks: 'Reported virtual disk states.',
 } as const;
 
 /** What a push tells of a Topology: only what is named changes. */
@@ -259,7 +288,9 @@ export type TopologyHealth = DeepReadonly<z.output<typeof topologyHealthSchema>>
 
 /** Each thing ages by itself (C5.3): one that the last push did not name keeps the time of the push that did. */
 const toldAt = {
-  observedAt: timestampText().optional().describe('When it was told, if not by the last push.'),
+  observedAt: timestampText()
+    .optional()
+    .describe('When this state was reported, if before the latest report.'),
 };
 
 const topologyStatus = z.strictObject({
@@ -269,13 +300,13 @@ const topologyStatus = z.strictObject({
       nodes: z.array(healthOfNode.extend(toldAt)).default([]).describe(HEALTH_OF.nodes),
       disks: z.array(healthOfDisk.extend(toldAt)).default([]).describe(HEALTH_OF.disks),
       vdisks: z.array(healthOfVdisk.extend(toldAt)).default([]).describe(HEALTH_OF.vdisks),
-      observedAt: timestampText().optional().describe('When health was last pushed.'),
+      observedAt: timestampText().optional().describe('Time of the latest health report.'),
       nodesSince: timestampText()
         .optional()
-        .describe('When the state of a node was pushed first; from then on states in spec age too.'),
+        .describe('Time of the first node state report. From then on, states in spec also expire.'),
     })
     .optional()
-    .describe('Health that was pushed; it goes before the states in spec.'),
+    .describe('Reported health, which overrides the states in spec.'),
 });
 
 /** An outside cluster known to maintenance. */

@@ -37,49 +37,51 @@ const mongodConfig = (what: string) =>
     .record(z.string(), z.unknown())
     .default({})
     .describe(
-      `Settings for ${what}, in the form of its configuration file or with dotted keys. Keys that Belay owns are refused with the field to set instead.`,
+      `Configuration file options for ${what}, nested or with dotted keys. Options that Belay manages are rejected.`,
     );
 
 const resourcesSchema = z.strictObject({
-  cpu: cpuText().optional().describe('Processors of one member, such as "2" or "500m".'),
+  cpu: cpuText().optional().describe('CPU per member, such as "2" or "500m".'),
   memory: bytesText()
     .optional()
     .describe(
-      'Memory of one member, such as "4Gi"; the cache is computed from it: max(0.25, 0.5·(GB − 0.5)).',
+      'Memory per member, such as "4Gi". Sets the WiredTiger cache size to max(0.25, 0.5·(GB − 0.5)) GB.',
     ),
 });
 
 const storageSchema = z.strictObject({
   size: bytesText()
     .default(DEFAULT_VOLUME_SIZE)
-    .describe('Size of the data volume of one member. It can grow, never shrink.'),
-  class: z.string().optional().describe('Storage class, where the platform has classes.'),
+    .describe("Size of each member's data volume. Can be increased but not decreased."),
+  class: z.string().optional().describe('Storage class, if the platform supports storage classes.'),
 });
 
 /** Settings of one member; its place in the list is the index of the member. Zero and absent differ (CFG-01). */
 const memberConfigSchema = z.strictObject({
-  votes: wholeNumber(0, 1).optional().describe('1 (default) or 0. At most seven members vote.'),
+  votes: wholeNumber(0, 1)
+    .optional()
+    .describe('Number of votes: 1 (default) or 0. A replica set can have at most seven voting members.'),
   priority: z
     .number({ error: (issue) => (issue.input === undefined ? undefined : 'must be a number from 0 to 1000') })
     .min(0, { error: 'must be a number from 0 to 1000' })
     .max(1000, { error: 'must be a number from 0 to 1000' })
     .optional()
     .describe(
-      'Preference for becoming primary, 0 to 1000; 1 by default, 0 for members that do not vote, hide or lag.',
+      'Election priority, from 0 to 1000. Defaults to 1, or to 0 for non-voting, hidden and delayed members.',
     ),
-  hidden: z.boolean().optional().describe('Hidden from clients; needs priority 0.'),
+  hidden: z.boolean().optional().describe('Hide the member from clients. Requires priority 0.'),
   tags: z
-    .record(z.string(), z.string({ error: 'must be text, the server accepts no other tag values' }))
+    .record(z.string(), z.string({ error: 'must be a string; MongoDB accepts only strings as tag values' }))
     .optional()
     .describe('Tags for read preferences and write concerns.'),
   secondaryDelaySecs: wholeNumber(0, 31_536_000)
     .optional()
-    .describe('Seconds this member stays behind on purpose; needs priority 0.'),
+    .describe('Replication delay of a delayed member, in seconds. Requires priority 0.'),
 });
 
 const componentSchema = z.strictObject({
   additionalMongodConfig: mongodConfig('these processes'),
-  resources: resourcesSchema.prefault({}).describe('Processors and memory of one of these processes.'),
+  resources: resourcesSchema.prefault({}).describe('CPU and memory per process.'),
 });
 
 const dataComponentSchema = componentSchema.extend({
@@ -87,10 +89,12 @@ const dataComponentSchema = componentSchema.extend({
     .extend({
       size: bytesText()
         .optional()
-        .describe('Size of the data volume; spec.storage.size by default. It can grow, never shrink.'),
+        .describe(
+          'Size of the data volume. Defaults to spec.storage.size. Can be increased but not decreased.',
+        ),
     })
     .prefault({})
-    .describe('Data volume of one of these members.'),
+    .describe('Data volume of each member.'),
 });
 
 const common = {
@@ -102,35 +106,42 @@ const common = {
   featureCompatibilityVersion: quotedText('7.0')
     .optional()
     .describe(
-      'What a new cluster begins with: the feature compatibility version of its version, such as "8.0", or AlwaysMatchVersion, which is the same. Later it changes nothing and upgrades never raise what is in force: belay raise-fcv NAME does when you are sure.',
+      'Initial feature compatibility version: the release series of spec.version, such as "8.0", or the equivalent AlwaysMatchVersion. Applies only at cluster creation. Upgrades never raise it; use belay raise-fcv NAME.',
     ),
   additionalMongodConfig: mongodConfig('mongod'),
-  persistent: z.boolean().default(true).describe('Keep data on a volume that outlives the member.'),
+  persistent: z.boolean().default(true).describe('Store data on a persistent volume.'),
   port: wholeNumber(1, 65_535)
     .optional()
     .describe(
-      'Port of the first member on a host; further members on that same host take the next ones. Without it the platform takes the first free ones from 27017 on.',
+      'Port of the first member on a host; additional members on that host use the following ports. Defaults to the first free ports from 27017.',
     ),
   security: securitySchema.prefault({}).describe('TLS, authentication and roles.'),
-  platform: z.enum(PLATFORMS).default('hosts').describe('What carries the members.'),
-  resources: resourcesSchema.prefault({}).describe('Processors and memory of one member.'),
-  storage: storageSchema.prefault({}).describe('Data volume of one member.'),
+  platform: z.enum(PLATFORMS).default('hosts').describe('Platform that runs the members.'),
+  resources: resourcesSchema.prefault({}).describe('CPU and memory per member.'),
+  storage: storageSchema.prefault({}).describe('Data volume of each member.'),
   exposure: exposureSchema
     .optional()
-    .describe('Reach the database from outside. Without it the database is private.'),
-  placement: placementSchema.prefault({}).describe('Which hosts may carry members, and how they are spread.'),
-  maintenance: maintenanceSchema.prefault({}).describe('When and how the database may be disturbed.'),
+    .describe('External access to the database. If omitted, the database is private.'),
+  placement: placementSchema
+    .prefault({})
+    .describe('Hosts that members can be scheduled on, and how members are spread across them.'),
+  maintenance: maintenanceSchema.prefault({}).describe('Maintenance windows and downtime policy.'),
   backup: backupSchema.optional().describe('Scheduled backups and point-in-time recovery.'),
-  dataSource: dataSourceSchema
+  dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
+  dataAccess: dataAccessSchema
     .optional()
-    .describe('Backup that a new cluster is filled from; it cannot be changed.'),
-  dataAccess: dataAccessSchema.optional().describe('Access of assistants through the data-access companion.'),
+    .describe('Database access for AI assistants through the data-access companion.'),
   suspend: z.boolean().default(false).describe('Stop all members and keep their volumes and credentials.'),
-  paused: z.boolean().default(false).describe('Leave the cluster alone: no effect of any kind while true.'),
+  paused: z
+    .boolean()
+    .default(false)
+    .describe('Pause reconciliation. Belay makes no changes to the cluster while this is true.'),
 } as const;
 
 const replicaSetFields = {
-  members: wholeNumber(1, MAX_MEMBERS).describe('Number of members. 1, 3, 5 or 7 of them vote.'),
+  members: wholeNumber(1, MAX_MEMBERS).describe(
+    'Number of members, of which 1, 3, 5 or 7 must be voting members.',
+  ),
   memberConfig: z
     .array(memberConfigSchema)
     .default([])
@@ -142,17 +153,19 @@ const votingCount = () => wholeNumber(1, MAX_MEMBERS, 'must be 1, 3, 5 or 7');
 
 const shardedFields = {
   shardCount: wholeNumber(1, MAX_SHARDS).describe(
-    'Number of shards. It can grow, and shrink only by shards of which nothing was made yet.',
+    'Number of shards. Can be increased; can be decreased only by shards that have not been provisioned yet.',
   ),
-  mongodsPerShardCount: votingCount().describe('Members of each shard: 1, 3, 5 or 7.'),
-  configServerCount: votingCount().describe('Members of the config-server set: 1, 3, 5 or 7.'),
-  mongosCount: wholeNumber(1, MAX_ROUTERS).describe('Number of routers.'),
+  mongodsPerShardCount: votingCount().describe('Number of members per shard: 1, 3, 5 or 7.'),
+  configServerCount: votingCount().describe(
+    'Number of members in the config server replica set: 1, 3, 5 or 7.',
+  ),
+  mongosCount: wholeNumber(1, MAX_ROUTERS).describe('Number of mongos routers.'),
   shard: dataComponentSchema.prefault({}).describe('Settings of the shard members.'),
   configSrv: dataComponentSchema.prefault({}).describe('Settings of the config servers.'),
   mongos: componentSchema.prefault({}).describe('Settings of the routers.'),
 } as const;
 
-const typeText = 'Standalone, ReplicaSet or ShardedCluster. It cannot be changed.';
+const typeText = 'Deployment type: Standalone, ReplicaSet or ShardedCluster. Immutable.';
 
 /** A single server, run as a one-member set (B1.2). */
 export const standaloneSpecSchema = z.strictObject({

@@ -40,7 +40,7 @@ function checkImmutable(old: Loose, next: Loose, problems: Problem[]): void {
     // where another problem kept the defaults from being filled in, and mean what they meant.
     if (is === undefined) continue;
     if (equalValues(was, is)) continue;
-    const shown = typeof was === 'object' || was === undefined ? '' : ` (it is ${String(was)})`;
+    const shown = typeof was === 'object' || was === undefined ? '' : ` (currently ${String(was)})`;
     problems.push({ path: `spec.${key}`, message: `cannot be changed once created${shown}; ${instead}` });
   }
 }
@@ -51,7 +51,7 @@ function checkShards(before: Loose, old: Loose, next: Loose, problems: Problem[]
   if (shards === undefined || wanted === undefined || wanted >= shards) return;
   const made = madeShards(before);
   const known =
-    made === null || made >= shards ? '' : `; ${made} of them are made already, the others can be taken back`;
+    made === null || made >= shards ? '' : `; the minimum is ${made}, the number already provisioned`;
   if (made !== null && wanted >= made) return;
   const message = `cannot shrink from ${shards} to ${wanted}: removing shards is not supported${known}`;
   problems.push({ path: 'spec.shardCount', message });
@@ -94,8 +94,9 @@ function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Proble
     const own = place.length > 0 ? roles : roles.filter((role) => !hasOwnSize(next, role));
     const there = largestVolume(before, own);
     if (there !== null && to.value >= there.bytes) continue;
-    const what = there === null ? was : `the ${sizeText(there.bytes)} that the volume of ${there.member} has`;
-    const message = `cannot shrink from ${what} to ${is}: volumes only grow`;
+    const what =
+      there === null ? was : `${sizeText(there.bytes)} (the current volume size of ${there.member})`;
+    const message = `cannot shrink from ${what} to ${is}: volumes can only be expanded`;
     problems.push({ path: `spec.${path.join('.')}`, message });
   }
 }
@@ -146,17 +147,21 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
   if (from === undefined || to === undefined) return;
   const path = 'spec.version';
   if (to === from - 1 && neverRan(before, to)) {
-    found.warnings.push({ path, message: `takes ${was} back, which no member runs yet`, once: true });
+    found.warnings.push({
+      path,
+      message: `reverts the upgrade to ${was}, which no member runs yet`,
+      once: true,
+    });
   } else if (to < from) {
-    const message = `cannot go from ${was} down to ${is}: downgrades across major versions are not supported; create a new database and ${COPY}`;
+    const message = `cannot downgrade from ${was} to ${is}: downgrades across major versions are not supported; create a new database and ${COPY}`;
     found.problems.push({ path, message });
   } else if (to > from + 1) {
-    const message = `cannot go from ${was} to ${is} in one step: upgrade to ${from + 1}.0 first, then raise its feature compatibility version`;
+    const message = `cannot upgrade from ${was} to ${is} in one step: upgrade to ${from + 1}.0 first, then raise its feature compatibility version`;
     found.problems.push({ path, message });
   } else if (to === from + 1) {
     checkFcvBeforeMajor(before, is, from, found);
   } else if (compareVersions(is, was) < 0) {
-    found.warnings.push({ path, message: `${is} is older than ${was}, which runs now`, once: true });
+    found.warnings.push({ path, message: `${is} is older than the running version ${was}`, once: true });
   }
 }
 
@@ -178,7 +183,7 @@ function neverRan(before: Loose, major: number): boolean {
 function checkFcvBeforeMajor(before: Loose, version: string, from: number, found: Found): void {
   const fcv = textAt(before, 'status', 'featureCompatibilityVersion');
   if (fcv === undefined || fcv === `${from}.0`) return;
-  const message = `cannot go to ${version} while the feature compatibility version is ${fcv}: it must be ${from}.0; raise it with belay raise-fcv`;
+  const message = `cannot upgrade to ${version} while the feature compatibility version is ${fcv}: it must be ${from}.0; raise it with belay raise-fcv`;
   found.problems.push({ path: 'spec.version', message });
 }
 
@@ -186,6 +191,7 @@ function checkTlsWithMembers(old: Loose, next: Loose, problems: Problem[]): void
   const mode = ['security', 'tls', 'mode'];
   const off = valueAt(old, mode) !== 'disabled' && valueAt(next, mode) === 'disabled';
   if (!off || old['members'] === next['members']) return;
-  const message = 'cannot be turned off together with a change of spec.members; apply one after the other';
+  const message =
+    'cannot be disabled in the same update that changes spec.members; apply the changes separately';
   problems.push({ path: 'spec.security.tls.mode', message });
 }

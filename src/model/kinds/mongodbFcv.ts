@@ -24,7 +24,7 @@ export function newFcvProblems(document: Loose): readonly Problem[] {
   const series = resolveVersion(version).kind === 'refused' ? undefined : seriesOf(version);
   if (fcv === undefined || fcv === SAME || series === undefined || fcv === series) return [];
   if (fcvFormProblems(spec).length > 0) return [];
-  const message = `${fcv} does not fit version ${version}, with which a new cluster begins; accepted: ${series}, ${SAME}`;
+  const message = `${fcv} does not match version ${version} of the new cluster; accepted: ${series}, ${SAME}`;
   return [{ path: PATH, message }];
 }
 
@@ -37,6 +37,6 @@ export function laterFcvWarnings(before: Loose, after: Loose): readonly Problem[
   const inForce = textAt(before, 'status', FIELD) ?? seriesOf(textAt(old, 'version') ?? '');
   if (wanted === inForce) return [];
   const verb = `belay raise-fcv ${textAt(before, 'metadata', 'name') ?? 'NAME'}`;
-  const message = `is what a new cluster begins with and changes nothing now: ${verb} raises what is in force, nothing lowers it`;
+  const message = `applies only at cluster creation; use ${verb} to raise the current value, which cannot be lowered`;
   return [{ path: PATH, message }];
 }

@@ -78,7 +78,7 @@ test('an unknown option only warns on a build that may have it, and in a stored 
   });
   expect(validate(documentOf(config), running(config))).toMatchObject({
     problems: [],
-    warnings: saying('accepted before'),
+    warnings: saying('already has this value'),
   });
 });
 

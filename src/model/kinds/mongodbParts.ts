@@ -20,11 +20,14 @@ export const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 's2', 'pgzip', 'zs
 
 /** Reaching the database from outside (A10.1). */
 export const exposureSchema = z.strictObject({
-  enabled: z.boolean().default(true).describe('Set to false to close the access and keep its settings.'),
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe('Set to false to disable external access and keep its settings.'),
   cidrs: z
     .array(cidrText())
     .default([])
-    .describe('Address ranges that may connect, such as "203.0.113.0/24"; at least one is required.'),
+    .describe('CIDR ranges that may connect, such as "203.0.113.0/24"; at least one is required.'),
 });
 export type Exposure = DeepReadonly<z.output<typeof exposureSchema>>;
 
@@ -33,13 +36,10 @@ export const placementSchema = z.strictObject({
   hosts: z
     .array(nameText('db1'))
     .optional()
-    .describe('Names of the Host objects that may carry members; all when absent.'),
+    .describe('Names of the Hosts that members can be scheduled on. Defaults to all hosts.'),
   hostSelector: z
     .strictObject({
-      matchLabels: z
-        .record(z.string(), z.string())
-        .default({})
-        .describe('Labels a host must have, all of them.'),
+      matchLabels: z.record(z.string(), z.string()).default({}).describe('Labels that a host must match.'),
     })
     .optional()
     .describe('Select hosts by their labels.'),
@@ -67,10 +67,10 @@ const windowSchema = z.strictObject({
     .string()
     .refine(isTimeOfDay, { error: 'must be a time of day such as "02:00"' })
     .optional()
-    .describe('Time of day at which it opens, "02:00"; used with days.'),
-  cron: cronText().optional().describe('When it opens as a cron line, instead of days and start.'),
+    .describe('Start time of the window, such as "02:00". Used with days.'),
+  cron: cronText().optional().describe('Start of the window as a cron expression. Replaces days and start.'),
   timeZone: timeZoneText().default('UTC').describe('Time zone of start and cron, such as "Europe/Prague".'),
-  duration: durationText().describe('How long it stays open, such as "2h".'),
+  duration: durationText().describe('Duration of the window, such as "2h".'),
 });
 export type MaintenanceWindow = DeepReadonly<z.output<typeof windowSchema>>;
 
@@ -79,22 +79,28 @@ export const maintenanceSchema = z.strictObject({
   windows: z
     .array(windowSchema)
     .default([])
-    .describe('When voluntary restarts and changes may happen; always when empty. Repairs do not wait.'),
+    .describe(
+      'Windows for planned restarts and changes. If empty, they can run at any time. Repairs ignore the windows.',
+    ),
   interruption: z
     .enum(['Never', 'Allowed'])
     .default('Never')
     .describe(
-      'Allowed lets maintenance take the database below its majority for a moment; with a single member nothing can be restarted otherwise.',
+      'Allowed permits maintenance that temporarily leaves the database without a majority. Required to restart a single-member database.',
     ),
 });
 export type Maintenance = DeepReadonly<z.output<typeof maintenanceSchema>>;
 
 const scheduleSchema = z.strictObject({
-  name: labelText('nightly').describe('Name of the schedule; it becomes part of the backups’ names.'),
-  cron: cronText().describe('When it runs, in UTC, as a cron line.'),
+  name: labelText('nightly').describe('Name of the schedule, used in backup names.'),
+  cron: cronText().describe('Schedule as a cron expression, in UTC.'),
   type: z.enum(BACKUP_TYPES).default('logical').describe('logical or physical.'),
-  keep: wholeNumber(1, 10_000).default(7).describe('Number of finished backups of this schedule to keep.'),
-  storage: nameText('minio').optional().describe('BackupStorage for this schedule, if not the main one.'),
+  keep: wholeNumber(1, 10_000)
+    .default(7)
+    .describe('Number of completed backups to retain for this schedule.'),
+  storage: nameText('minio')
+    .optional()
+    .describe('BackupStorage for this schedule. Defaults to the main storage.'),
 });
 
 /** Scheduled backups and point-in-time recovery (A11). */
@@ -104,12 +110,12 @@ export const backupSchema = z.strictObject({
     .default(true)
     .describe('Set to false to stop all backups and oplog slicing. Existing backups stay.'),
   storage: nameText('minio').describe('Name of the main BackupStorage of this namespace.'),
-  schedules: z.array(scheduleSchema).default([]).describe('What runs when and how much of it is kept.'),
-  compression: z.enum(COMPRESSIONS).default('s2').describe('How backups are packed.'),
+  schedules: z.array(scheduleSchema).default([]).describe('Backup schedules and retention.'),
+  compression: z.enum(COMPRESSIONS).default('s2').describe('Compression method for backups.'),
   pitr: z
     .strictObject({
-      enabled: z.boolean().default(false).describe('Keep the oplog, to restore to any moment.'),
-      oplogSpan: durationText().default('10m').describe('Length of one piece of the oplog.'),
+      enabled: z.boolean().default(false).describe('Back up the oplog for point-in-time recovery.'),
+      oplogSpan: durationText().default('10m').describe('Time span of each oplog slice.'),
     })
     .prefault({})
     .describe('Point-in-time recovery.'),
@@ -119,8 +125,10 @@ export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 /** The backup a new cluster is filled from (A11.5). */
 export const dataSourceSchema = z.strictObject({
   backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
-  namespace: labelText('default').optional().describe('Its namespace; by default that of this object.'),
-  pointInTime: timestampText().optional().describe('Moment to restore to, when the oplog was kept.'),
+  namespace: labelText('default')
+    .optional()
+    .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
+  pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
 });
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;
 
@@ -130,7 +138,12 @@ export const dataAccessSchema = z.strictObject({
   databases: z
     .array(someText())
     .default([])
-    .describe('Application databases in scope; all of them when empty. System databases are never in scope.'),
-  readWrite: z.boolean().default(false).describe('Add a user that may write, beside the one that reads.'),
+    .describe(
+      'Application databases that can be accessed; all if empty. System databases are always excluded.',
+    ),
+  readWrite: z
+    .boolean()
+    .default(false)
+    .describe('Create a read-write user in addition to the read-only user.'),
 });
 export type DataAccess = DeepReadonly<z.output<typeof dataAccessSchema>>;

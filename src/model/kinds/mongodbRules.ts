@@ -50,7 +50,7 @@ export function explainMongodbField(
   const at = path.map(String).join('.');
   const owner = FIELDS_BY_TYPE[name];
   if (at === 'spec' && owner !== undefined) {
-    return `belongs to type ${owner}, not to ${textAt(document, 'spec', 'type')}`;
+    return `applies only to type ${owner}, not to ${textAt(document, 'spec', 'type')}`;
   }
   if (at === 'spec' && name === 'arbiters') return NO_ARBITERS;
   if (/^spec\.memberConfig\.\d+$/.test(at) && /^arbiter/i.test(name)) return NO_ARBITERS;
@@ -60,7 +60,7 @@ export function explainMongodbField(
 
 /** Why arbiters are refused (B1.2). */
 export const NO_ARBITERS =
-  'arbiters are not supported: they hold no data, and with them a majority can acknowledge writes that one failure loses; use a data-bearing member';
+  'arbiters are not supported, because they store no data and reduce write durability; use a data-bearing member';
 
 /** Rules about several fields of a MongoDB. Works on unfinished documents too: whatever is not right is left out. */
 export function mongodbRules(document: Loose): { problems: Problem[]; warnings: Problem[] } {
@@ -91,21 +91,21 @@ function checkName(document: Loose, problems: Problem[]): void {
   if (!/^[a-z]/.test(name)) {
     problems.push({
       path,
-      message: 'must start with a letter, since names of members and services derive from it',
+      message: 'must start with a letter, because member and service names are derived from it',
     });
   } else if (name.length > most) {
-    const message = `has ${name.length} characters, at most ${most} are accepted, since names of members and services derive from it`;
+    const message = `has ${name.length} characters; the maximum is ${most}, because member and service names are derived from it`;
     problems.push({ path, message });
   } else if (name.includes('--')) {
     // Elsewhere than in `default` a service is called NAMESPACE--MEMBER: two clusters could meet in one name.
     problems.push({
       path,
-      message: 'must not contain two hyphens in a row, which end the namespace in names of services',
+      message: 'must not contain consecutive hyphens, which separate the namespace in service names',
     });
   } else if (!isDnsLabel(name)) {
     problems.push({
       path,
-      message: 'must not contain dots, since names of members and services derive from it',
+      message: 'must not contain dots, because member and service names are derived from it',
     });
   }
 }
@@ -122,7 +122,7 @@ function checkVersion(spec: Loose, found: Found): void {
   found.problems.push(...fcvFormProblems(spec));
 }
 
-const VOTING_TEXT = 'a replica set has 1, 3, 5 or 7 voting members';
+const VOTING_TEXT = 'a replica set must have 1, 3, 5 or 7 voting members';
 
 function checkMembers(spec: Loose, found: Found): void {
   const members = numberAt(spec, 'members');
@@ -151,13 +151,13 @@ function checkConfigServers(spec: Loose, problems: Problem[]): void {
   if (numberAt(spec, 'configServerCount') !== 1) return;
   if (textAt(spec, 'maintenance', 'interruption') === 'Allowed') return;
   const message =
-    '1 is not allowed: the whole cluster would stop with its only config server; use 3, or accept that with spec.maintenance.interruption: Allowed';
+    '1 is not allowed: a single config server is a single point of failure; use 3, or accept downtime with spec.maintenance.interruption: Allowed';
   problems.push({ path: 'spec.configServerCount', message });
 }
 
 function checkVoters(members: number, config: readonly unknown[], problems: Problem[]): void {
   if (config.length > members) {
-    const message = `has ${config.length} entries for ${members} members; give one per member at most`;
+    const message = `has ${config.length} entries for ${members} members; specify at most one per member`;
     problems.push({ path: 'spec.memberConfig', message });
   }
   const settings = Array.from({ length: members }, (_, index) => memberSettings(asMember(config[index])));
@@ -165,12 +165,12 @@ function checkVoters(members: number, config: readonly unknown[], problems: Prob
   if (!VOTING_COUNTS.includes(voters)) {
     const message =
       voters === members
-        ? `${members} is not allowed: ${VOTING_TEXT}; more members can be had without a vote, with votes: 0 in spec.memberConfig`
+        ? `${members} is not allowed: ${VOTING_TEXT}; add non-voting members with votes: 0 in spec.memberConfig`
         : `${members} members with ${voters} votes are not allowed: ${VOTING_TEXT}`;
     problems.push({ path: 'spec.members', message });
   }
   if (!settings.some(({ votes, priority }) => votes === 1 && priority > 0)) {
-    const message = 'no member could become primary: at least one needs a vote and a priority above 0';
+    const message = 'no member is electable: at least one needs a vote and a priority above 0';
     problems.push({ path: 'spec.memberConfig', message });
   }
 }
@@ -195,7 +195,7 @@ function checkMember(entry: unknown, path: string, found: Found): void {
   const given = priority !== undefined && priority > 0;
   const zero = { path: `${path}.priority` };
   if (given && votes === 0) {
-    found.problems.push({ ...zero, message: 'must be 0 for a member without a vote (votes: 0)' });
+    found.problems.push({ ...zero, message: 'must be 0 for a non-voting member (votes: 0)' });
   }
   if (given && hidden === true) found.problems.push({ ...zero, message: 'must be 0 for a hidden member' });
   if (given && delay > 0) {
@@ -206,7 +206,7 @@ function checkMember(entry: unknown, path: string, found: Found): void {
   if (delay > 0 && hidden !== true) {
     found.warnings.push({
       path: `${path}.secondaryDelaySecs`,
-      message: 'a delayed member should be hidden, or clients read old data',
+      message: 'a delayed member should be hidden, or clients may read stale data',
     });
   }
   if (delay > 0 && votes !== 0) {
@@ -230,7 +230,7 @@ function checkConfig(spec: Loose, problems: Problem[]): void {
   for (const key of isMap(routers) ? routerlessKeys(routers) : [])
     problems.push({
       path: `spec.mongos.additionalMongodConfig.${key}`,
-      message: 'is no setting of a router, which keeps no data; set it for spec.shard or spec.configSrv',
+      message: 'does not apply to mongos, which stores no data; set it in spec.shard or spec.configSrv',
     });
   if (
     textAt(spec, 'type') === 'ShardedCluster' &&
@@ -239,7 +239,7 @@ function checkConfig(spec: Loose, problems: Problem[]): void {
     problems.push({
       path: 'spec.additionalMongodConfig',
       message:
-        'a ShardedCluster has spec.shard, spec.configSrv and spec.mongos with their own additionalMongodConfig',
+        'for a ShardedCluster, set additionalMongodConfig in spec.shard, spec.configSrv or spec.mongos',
     });
   }
 }
@@ -248,7 +248,7 @@ function checkAuthentication(spec: Loose, problems: Problem[]): void {
   const authentication = mapAt(spec, 'security', 'authentication');
   const tls = mapAt(spec, 'security', 'tls');
   if (authentication['enabled'] === false) {
-    const message = 'authentication cannot be turned off; leave the field out and create a MongoDBUser';
+    const message = 'authentication cannot be disabled; remove this field and create a MongoDBUser';
     problems.push({ path: 'spec.security.authentication.enabled', message });
   }
   if (!listAt(authentication, 'modes').includes('X509')) return;
@@ -266,15 +266,18 @@ function checkExposure(spec: Loose, found: Found): void {
   if (cidrs.length === 0 && booleanAt(spec, 'exposure', 'enabled') !== false) {
     found.problems.push({
       path,
-      message: 'at least one address range is required, such as "203.0.113.0/24"',
+      message: 'at least one CIDR range is required, such as "203.0.113.0/24"',
     });
   }
   for (const [index, cidr] of cidrs.entries()) {
     if (typeof cidr !== 'string') continue;
     if (cidrs.indexOf(cidr) < index)
-      found.problems.push({ path: `${path}[${index}]`, message: `${cidr} is given twice` });
+      found.problems.push({ path: `${path}[${index}]`, message: `${cidr} is listed twice` });
     if (isWholeInternet(cidr))
-      found.warnings.push({ path: `${path}[${index}]`, message: `${cidr} lets everybody connect` });
+      found.warnings.push({
+        path: `${path}[${index}]`,
+        message: `${cidr} allows connections from any address`,
+      });
   }
 }
 
@@ -282,7 +285,7 @@ function checkExposure(spec: Loose, found: Found): void {
 function checkCron(path: string, text: string | undefined, problems: Problem[]): void {
   const cron = text === undefined ? undefined : parseCron(text);
   if (cron?.ok && neverComes(cron.value))
-    problems.push({ path, message: 'never comes: no month it names has such a day' });
+    problems.push({ path, message: 'never matches: that day does not exist in the specified months' });
 }
 
 function checkWindows(spec: Loose, problems: Problem[]): void {
@@ -291,7 +294,8 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
     const path = `spec.maintenance.windows[${index}]`;
     const weekly = window['days'] !== undefined || window['start'] !== undefined;
     const cron = window['cron'] !== undefined;
-    if (weekly && cron) problems.push({ path, message: 'takes either days and start, or cron' });
+    if (weekly && cron)
+      problems.push({ path, message: 'must have either days and start, or cron, but not both' });
     else if (!cron && (listAt(window, 'days').length === 0 || window['start'] === undefined)) {
       problems.push({ path, message: 'needs days and start, such as days: [Sat], start: "02:00", or cron' });
     }
@@ -308,7 +312,7 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
     const name = textAt(schedule, 'name');
     if (name === undefined) continue;
     if (seen.has(name)) {
-      problems.push({ path: `spec.backup.schedules[${index}].name`, message: `${name} is given twice` });
+      problems.push({ path: `spec.backup.schedules[${index}].name`, message: `${name} is listed twice` });
     }
     seen.add(name);
   }
@@ -328,7 +332,7 @@ function checkSingles(spec: Loose, found: Found): void {
     found.warnings.push({
       path: 'spec.maintenance.interruption',
       message:
-        'with a single member every restart is an outage, so upgrades and repairs wait until this is Allowed',
+        'restarting a single member causes downtime, so upgrades and repairs are blocked until this is Allowed',
     });
   }
   if (type === 'ShardedCluster' && textAt(spec, 'maintenance', 'interruption') !== 'Allowed')
@@ -336,12 +340,12 @@ function checkSingles(spec: Loose, found: Found): void {
       if (numberAt(spec, field) === 1)
         found.warnings.push({
           path: `spec.${field}`,
-          message: `with 1 ${what} its every restart is an outage, so upgrades and repairs wait until there are more or spec.maintenance.interruption is Allowed`,
+          message: `with 1 ${what}, every restart causes downtime, so upgrades and repairs are blocked until you add more or set spec.maintenance.interruption to Allowed`,
         });
   const dataAccess = listAt(spec, 'dataAccess', 'databases');
   for (const [index, name] of dataAccess.entries()) {
     if (!['admin', 'local', 'config'].includes(String(name))) continue;
-    const message = `${String(name)} is a system database and never in scope`;
+    const message = `${String(name)} is a system database and cannot be included`;
     found.problems.push({ path: `spec.dataAccess.databases[${index}]`, message });
   }
 }

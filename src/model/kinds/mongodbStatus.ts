@@ -25,72 +25,93 @@ export type MemberHealth = (typeof MEMBER_HEALTH)[number];
 /** What one process of the cluster does. */
 export const memberStatusSchema = z.strictObject({
   name: z.string().describe('Name of the member, such as orders-0.'),
-  index: z.int().optional().describe('Index of the member; indexes are never used again.'),
-  role: z.enum(['replica', 'shard', 'config', 'router']).optional().describe('What the process is part of.'),
-  replicaSet: z.string().optional().describe('Set the member belongs to.'),
+  index: z.int().optional().describe('Index of the member. Indexes are never reused.'),
+  role: z
+    .enum(['replica', 'shard', 'config', 'router'])
+    .optional()
+    .describe('Role of the process in the cluster.'),
+  replicaSet: z.string().optional().describe('Replica set that the member belongs to.'),
   serviceId: z
     .string()
     .optional()
     .describe(
-      'Its folder on the host: services/ID below the agent’s data folder, with its log and configuration.',
+      "Service ID. The member's log and configuration are in services/ID in the agent's data directory.",
     ),
-  hostName: z.string().optional().describe('Host (machine) that carries it.'),
-  host: z.string().optional().describe('Name under which it is advertised.'),
-  port: z.int().optional().describe('Port it listens on.'),
-  state: z.string().optional().describe('State in the set: PRIMARY, SECONDARY, STARTUP2, RECOVERING, DOWN …'),
+  hostName: z.string().optional().describe('Host that the member runs on.'),
+  host: z.string().optional().describe('Hostname that the member advertises.'),
+  port: z.int().optional().describe('Port that the member listens on.'),
+  state: z
+    .string()
+    .optional()
+    .describe('Replica set member state: PRIMARY, SECONDARY, STARTUP2, RECOVERING, DOWN …'),
   health: z.enum(MEMBER_HEALTH).optional().describe('healthy, unhealthy or unknown.'),
-  version: z.string().optional().describe('Version that runs, as reported by the process.'),
-  startedAt: timestampText().optional().describe('When its process was started; absent while none runs.'),
-  newestRun: z.string().optional().describe('Newest series, such as 8.0, that has run on its data.'),
-  configVersion: z.int().optional().describe('Configuration the member has been given and acknowledged.'),
-  votes: z.int().optional().describe('Votes it has in the set now.'),
+  version: z.string().optional().describe('Running version, as reported by the process.'),
+  startedAt: timestampText().optional().describe('Start time of the process. Absent if it is not running.'),
+  newestRun: z
+    .string()
+    .optional()
+    .describe("Latest release series, such as 8.0, that has opened the member's data files."),
+  configVersion: z
+    .int()
+    .optional()
+    .describe('Version of the configuration that the member has acknowledged.'),
+  votes: z.int().optional().describe('Votes in the current replica set configuration.'),
   voteSent: z
     .boolean()
     .optional()
-    .describe('It is being given its vote: whether it has it is not known until it was seen.'),
+    .describe('The member is being made a voting member, and the change is not confirmed yet.'),
   importSent: z
     .boolean()
     .optional()
-    .describe('It is being placed: whether anything of it is on a host is not known until it was seen.'),
-  priority: z.number().optional().describe('Priority it has in the set now.'),
-  hidden: z.boolean().optional().describe('Whether it is hidden in the set now.'),
+    .describe('The member is being provisioned, and its host has not confirmed it yet.'),
+  priority: z.number().optional().describe('Priority in the current replica set configuration.'),
+  hidden: z
+    .boolean()
+    .optional()
+    .describe('Whether the member is hidden in the current replica set configuration.'),
   secondaryDelaySecs: z
     .int()
     .optional()
-    .describe('Seconds it stays behind on purpose in the set now; absent without delay.'),
-  tags: z.record(z.string(), z.string()).optional().describe('Tags it has in the set now.'),
-  tlsMode: z.string().optional().describe('TLS mode that runs.'),
-  volumeBytes: z.number().optional().describe('Size its volume has, or is growing to, in bytes.'),
-  lagMillis: z.number().optional().describe('How far it is behind the primary, in milliseconds.'),
-  stage: z.enum(MEMBER_STAGES).optional().describe('Where it stands in its life.'),
-  replaces: z.string().optional().describe('Member whose place it is to take.'),
-  message: z.string().optional().describe('What it does or waits for, in one sentence.'),
+    .describe('Current replication delay, in seconds. Absent if the member is not delayed.'),
+  tags: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe('Tags in the current replica set configuration.'),
+  tlsMode: z.string().optional().describe('TLS mode in effect.'),
+  volumeBytes: z
+    .number()
+    .optional()
+    .describe('Size of the volume, or its target size during expansion, in bytes.'),
+  lagMillis: z.number().optional().describe('Replication lag, in milliseconds.'),
+  stage: z.enum(MEMBER_STAGES).optional().describe('Lifecycle stage of the member.'),
+  replaces: z.string().optional().describe('Member that this member replaces.'),
+  message: z.string().optional().describe('Current activity of the member, or the reason it is waiting.'),
   maintenance: z
     .strictObject({
-      task: z.string().describe('Maintenance task that holds it.'),
-      owner: z.string().describe('Whose task that is.'),
-      until: timestampText().optional().describe('When it counts as given back.'),
+      task: z.string().describe('Maintenance task that has locked the member.'),
+      owner: z.string().describe('Owner of the task.'),
+      until: timestampText().optional().describe('When the lock expires.'),
     })
     .optional()
-    .describe('Somebody may be working on it: that it is down is no fault.'),
+    .describe('Maintenance lock on the member. Downtime is expected while it is locked.'),
   progressPercent: z.number().optional().describe('Progress of an initial sync, 0 to 100.'),
-  lastSeen: timestampText().optional().describe('When its agent last reported it.'),
+  lastSeen: timestampText().optional().describe('When the agent last reported this member.'),
 });
 export type MemberStatus = DeepReadonly<z.output<typeof memberStatusSchema>>;
 
 /** What one replica set of the cluster does (A2.3). */
 export const replicaSetStatusSchema = z.strictObject({
-  name: z.string().describe('Name of the set.'),
-  role: z.enum(['replica', 'shard', 'config']).optional().describe('What the set is for.'),
-  stage: z.enum(['planned', 'users', 'ready']).optional().describe('How far its start has come.'),
+  name: z.string().describe('Name of the replica set.'),
+  role: z.enum(['replica', 'shard', 'config']).optional().describe('Role of the replica set in the cluster.'),
+  stage: z.enum(['planned', 'users', 'ready']).optional().describe('Bootstrap stage of the replica set.'),
   term: z.int().optional().describe('Election term.'),
-  configVersion: z.int().optional().describe('Version of the set’s configuration in the database.'),
-  primary: z.string().optional().describe('Name of the member that is primary.'),
+  configVersion: z.int().optional().describe('Version of the replica set configuration.'),
+  primary: z.string().optional().describe('Name of the primary.'),
   voters: z.int().optional().describe('Voting members.'),
   healthyVoters: z.int().optional().describe('Voting members known to be healthy.'),
   majority: z.int().optional().describe('Votes needed to elect a primary and to acknowledge writes.'),
-  featureCompatibilityVersion: z.string().optional().describe('FCV in force.'),
-  registered: z.boolean().optional().describe('Whether a router has added the set as a shard.'),
+  featureCompatibilityVersion: z.string().optional().describe('Current feature compatibility version.'),
+  registered: z.boolean().optional().describe('Whether the replica set has been added as a shard.'),
 });
 export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSchema>>;
 
@@ -99,7 +120,7 @@ const backupSummarySchema = z.strictObject({
   lastSuccessful: z
     .strictObject({
       name: z.string().describe('Name of the Backup.'),
-      restoreTo: timestampText().describe('Point in time of its data.'),
+      restoreTo: timestampText().describe('Point in time at which the backup is consistent.'),
     })
     .optional()
     .describe('The newest backup that can be restored.'),
@@ -118,8 +139,8 @@ const backupSummarySchema = z.strictObject({
     .array(
       z.strictObject({
         name: z.string().describe('Name of the schedule.'),
-        next: timestampText().optional().describe('When it runs next.'),
-        skipped: z.int().describe('Runs skipped because its previous backup had not finished.'),
+        next: timestampText().optional().describe('Time of the next run.'),
+        skipped: z.int().describe('Runs skipped because the previous backup had not finished.'),
       }),
     )
     .describe('The active schedules.'),
@@ -131,62 +152,62 @@ export const mongodbStatusSchema = z.strictObject({
   now: z
     .string()
     .optional()
-    .describe('What is being done, or what blocks it, in a few words; absent when nothing is.'),
-  version: z.string().optional().describe('Version all members run; absent while they differ.'),
-  featureCompatibilityVersion: z.string().optional().describe('FCV in force.'),
-  readyMembers: z.int().optional().describe('Members that are healthy and active.'),
-  totalMembers: z.int().optional().describe('Members there should be.'),
+    .describe('Summary of the current activity, or why it is blocked. Absent when idle.'),
+  version: z.string().optional().describe('Version that all members run. Absent while versions differ.'),
+  featureCompatibilityVersion: z.string().optional().describe('Current feature compatibility version.'),
+  readyMembers: z.int().optional().describe('Number of healthy, active members.'),
+  totalMembers: z.int().optional().describe('Desired number of members.'),
   primary: z.string().optional().describe('Name of the primary of a replica set.'),
-  members: z.array(memberStatusSchema).default([]).describe('Every process.'),
-  replicaSets: z.array(replicaSetStatusSchema).default([]).describe('Every replica set.'),
-  balancer: z.enum(['on', 'off']).optional().describe('Whether chunks are moved between shards now.'),
+  members: z.array(memberStatusSchema).default([]).describe('Status of each mongod and mongos process.'),
+  replicaSets: z.array(replicaSetStatusSchema).default([]).describe('Status of each replica set.'),
+  balancer: z.enum(['on', 'off']).optional().describe('Current state of the balancer.'),
   balancerBefore: z
     .enum(['on', 'off'])
     .optional()
     .describe(
-      'What the balancer was before Belay began to hold it off for a change, and will be again; absent while it does not.',
+      'Balancer state to restore after a rolling change. Present only while Belay keeps the balancer stopped.',
     ),
   endpoints: z
     .array(
       z.strictObject({
-        kind: z.enum(['private', 'public']).describe('Reachable inside, or from outside.'),
-        member: z.string().optional().describe('Member behind it.'),
-        host: z.string().describe('Name or address.'),
+        kind: z.enum(['private', 'public']).describe('Whether the endpoint is internal or external.'),
+        member: z.string().optional().describe('Member that serves the endpoint.'),
+        host: z.string().describe('Hostname or IP address.'),
         port: z.int().describe('Port.'),
       }),
     )
     .default([])
-    .describe('Where clients connect.'),
-  connectionString: z.string().optional().describe('Connection string without user and password.'),
-  publicConnectionString: z.string().optional().describe('The same from outside.'),
-  operation: z.string().optional().describe('Name of the operation that runs.'),
+    .describe('Endpoints for client connections.'),
+  connectionString: z.string().optional().describe('Connection string without credentials.'),
+  publicConnectionString: z.string().optional().describe('Connection string for external clients.'),
+  operation: z.string().optional().describe('Name of the running operation.'),
   operations: z
     .array(
       z.strictObject({
-        uid: z.string().describe('Uid of its document.'),
-        name: z.string().describe('Name of its document.'),
-        type: z.string().describe('Restart, Replace and so on.'),
-        state: z.enum(['Running', 'Succeeded', 'Failed', 'Cancelled']).describe('How it stands.'),
-        message: z.string().optional().describe('How it ended.'),
-        requestedBy: z.string().optional().describe('Who asked for it.'),
+        uid: z.string().describe('UID of the Operation.'),
+        name: z.string().describe('Name of the Operation.'),
+        type: z.string().describe('Type of the operation, such as Restart or Replace.'),
+        state: z.enum(['Running', 'Succeeded', 'Failed', 'Cancelled']).describe('State of the operation.'),
+        message: z.string().optional().describe('Result of the operation.'),
+        requestedBy: z.string().optional().describe('User who made the request.'),
       }),
     )
     .optional()
-    .describe('The operation that runs, and those that just ended; absent when there is none.'),
+    .describe('Running and recently finished operations. Absent if there are none.'),
   windowOverride: z
     .strictObject({
-      until: timestampText().describe('When changes wait for the windows again.'),
-      operation: z.string().describe('Operation that asked for it.'),
-      reason: z.string().optional().describe('Why it was asked for.'),
-      requestedBy: z.string().optional().describe('Who asked for it.'),
+      until: timestampText().describe('When the override expires.'),
+      operation: z.string().describe('Operation that requested the override.'),
+      reason: z.string().optional().describe('Reason for the override.'),
+      requestedBy: z.string().optional().describe('User who made the request.'),
     })
     .optional()
-    .describe('Somebody lets changes go on outside the maintenance windows; absent when nobody does.'),
+    .describe('Active override that allows changes outside the maintenance windows.'),
   waits: z
     .array(
       z.strictObject({
-        reason: z.string().describe('Reason of the wait, as in the Progressing condition.'),
-        member: z.string().optional().describe('Member that is waited for.'),
+        reason: z.string().describe('Reason for the wait, as in the Progressing condition.'),
+        member: z.string().optional().describe('Member that Belay is waiting for.'),
         since: timestampText().describe('When the wait began or last made progress.'),
       }),
     )
@@ -195,6 +216,6 @@ export const mongodbStatusSchema = z.strictObject({
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),
-  planned: z.array(z.string()).optional().describe('The next steps, in words.'),
+  planned: z.array(z.string()).optional().describe('Descriptions of the next planned steps.'),
 });
 export type MongoDBStatus = DeepReadonly<z.output<typeof mongodbStatusSchema>>;

@@ -11,20 +11,22 @@ import {
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
 
-const target = { mongodbResourceRef: objectReference('MongoDB').describe('What it is done to.') } as const;
+const target = {
+  mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB that the operation applies to.'),
+} as const;
 const member = someText().describe('Name of the member, such as orders-1.');
 
 /** How long windows can be overridden. */
 const OVERRIDE = { least: MINUTE, most: 30 * DAY, text: 'must be from 1m to 30d' } as const;
 
-const TYPE_TEXT = 'What is to be done.';
+const TYPE_TEXT = 'Type of the operation.';
 
 /** Imperative operations (A13.1), told apart by `type`. */
 export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('Restart').describe(TYPE_TEXT),
     ...target,
-    members: z.array(someText()).default([]).describe('Only these; all when empty.'),
+    members: z.array(someText()).default([]).describe('Members to include; all if empty.'),
   }),
   z.strictObject({
     type: z.literal('Replace').describe(TYPE_TEXT),
@@ -34,7 +36,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('RotateUsers').describe(TYPE_TEXT),
     ...target,
-    users: z.array(someText()).default([]).describe('Only these system users; all when empty.'),
+    users: z.array(someText()).default([]).describe('System users to include; all if empty.'),
   }),
   z.strictObject({
     type: z.literal('RotateTLS').describe(TYPE_TEXT),
@@ -43,17 +45,20 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('RaiseFCV').describe(TYPE_TEXT),
     ...target,
-    version: z.string().optional().describe('Wanted version "X.Y"; by default that of the running binaries.'),
+    version: z
+      .string()
+      .optional()
+      .describe('Target version as "X.Y". Defaults to the running release series.'),
   }),
   z.strictObject({
     type: z.literal('ForceReconfig').describe(TYPE_TEXT),
     ...target,
     acknowledge: z
       .literal('LoseUnreplicatedWrites', {
-        error: 'must be LoseUnreplicatedWrites: that is what it may cost',
+        error: 'must be LoseUnreplicatedWrites, to acknowledge possible data loss',
       })
       .describe(
-        'Writes that only the lost members hold are lost; say that you know: LoseUnreplicatedWrites.',
+        'Must be LoseUnreplicatedWrites, to acknowledge that writes that reached only the lost members are discarded.',
       ),
   }),
   z.strictObject({
@@ -86,18 +91,13 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
       reason: lineText()
         .min(1, { error: 'must not be empty' })
         .optional()
-        .describe('Why changes may not wait for the maintenance window; only with end it may be left out.'),
-      duration: durationWithin(OVERRIDE)
-        .default('2h')
-        .describe('How long they may go on outside the windows, from 1m to 30d.'),
-      end: z
-        .boolean()
-        .optional()
-        .describe('Ends what is active instead: changes wait for the windows again.'),
+        .describe('Reason for overriding the maintenance windows. Required unless end is true.'),
+      duration: durationWithin(OVERRIDE).default('2h').describe('Duration of the override, from 1m to 30d.'),
+      end: z.boolean().optional().describe('End the active override.'),
     })
     .refine(({ end, reason }) => end === true || reason !== undefined, {
       path: ['reason'],
-      error: 'is required: say why changes may not wait for the maintenance window',
+      error: 'is required: specify the reason for overriding the maintenance windows',
     }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
   z.strictObject({
@@ -108,8 +108,8 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     type: z.literal('Move').describe(TYPE_TEXT),
     ...target,
     member,
-    host: nameText('db4').optional().describe('Host to move it to; by default the platform chooses.'),
-    avoidHosts: z.array(nameText('db3')).default([]).describe('Hosts it must not come to.'),
+    host: nameText('db4').optional().describe('Target host. Chosen automatically if omitted.'),
+    avoidHosts: z.array(nameText('db3')).default([]).describe('Hosts to exclude.'),
   }),
 ]);
 export type OperationSpec = DeepReadonly<z.output<typeof operationSpecSchema>>;
@@ -132,17 +132,17 @@ export const isOperationOver = (state: unknown): boolean =>
 
 const operationStatus = z.strictObject({
   ...commonStatus,
-  state: z.enum(OPERATION_STATES).optional().describe('How far it has come.'),
-  completedMembers: z.array(z.string()).default([]).describe('Members it is done with.'),
-  currentMember: z.string().optional().describe('Member it works on.'),
+  state: z.enum(OPERATION_STATES).optional().describe('State of the backup.'),
+  completedMembers: z.array(z.string()).default([]).describe('Members that the operation has completed.'),
+  currentMember: z.string().optional().describe('Member in progress.'),
   progressPercent: z.number().optional().describe('Progress, 0 to 100.'),
-  cancellable: z.boolean().optional().describe('Whether it can be stopped safely now.'),
-  cancelRequested: z.boolean().optional().describe('Whether someone asked to stop it.'),
-  requestedBy: z.string().optional().describe('Who asked for it.'),
-  attempts: z.int().optional().describe('Consecutive failures of its present step.'),
-  nextTryAt: timestampText().optional().describe('When its present step is tried again.'),
-  startedAt: timestampText().optional().describe('When it started.'),
-  finishedAt: timestampText().optional().describe('When it ended.'),
+  cancellable: z.boolean().optional().describe('Whether the operation can be cancelled safely now.'),
+  cancelRequested: z.boolean().optional().describe('Whether cancellation has been requested.'),
+  requestedBy: z.string().optional().describe('User who made the request.'),
+  attempts: z.int().optional().describe('Consecutive failures of the current step.'),
+  nextTryAt: timestampText().optional().describe('When the current step will be retried.'),
+  startedAt: timestampText().optional().describe('Start time.'),
+  finishedAt: timestampText().optional().describe('Completion time.'),
 });
 
 /** A durable record of something that was asked for. */

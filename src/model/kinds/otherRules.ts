@@ -22,16 +22,16 @@ export function taskRules(document: Loose): Found {
       if (scope['address'] !== undefined && scope['host'] === undefined)
         found.problems.push({
           path: `${path}.address`,
-          message: 'applies only together with host; leave it out',
+          message: 'applies only together with host; remove it',
         });
       const named = ['host', 'node', 'disk'].filter((key) => scope[key] !== undefined);
       if (isMap(action) && named.length !== 1) {
-        found.problems.push({ path, message: 'must name exactly one of host, node, disk' });
+        found.problems.push({ path, message: 'must specify exactly one of host, node, disk' });
       }
       found.warnings.push(...unusedDiskFields(mapAt(scope, 'disk'), `${path}.disk`));
       const type = textAt(action, 'type') ?? 'lock';
       if (type !== 'lock' && named.length === 1 && named[0] !== 'node') {
-        found.problems.push({ path, message: `${type} takes a node only` });
+        found.problems.push({ path, message: `${type} applies only to a node` });
       }
     }
   }
@@ -43,7 +43,7 @@ const unusedDiskFields = (disk: Loose, path: string): readonly Problem[] =>
     .filter((field) => disk[field] !== undefined)
     .map((field) => ({
       path: `${path}.${field}`,
-      message: 'has no effect: name a disk by node and id, or by host and path',
+      message: 'has no effect: specify a disk by node and id, or by host and path',
     }));
 
 /** Linux gives these to connections unless `net.ipv4.ip_local_port_range` says otherwise. */
@@ -54,12 +54,12 @@ export function hostRules(document: Loose): Found {
   const found: Found = { problems: [], warnings: [] };
   const address = textAt(document, 'spec', 'address');
   if (address !== undefined && isLoopback(address)) {
-    const message = `${address} reaches only this machine, so all members of a set must be on it`;
+    const message = `${address} is reachable only from this machine, so all members of a replica set must run on it`;
     found.warnings.push({ path: 'spec.address', message });
   }
   const port = numberAt(document, 'spec', 'firstPort') ?? 0;
   if (port >= OUTGOING.first && port <= OUTGOING.last) {
-    const message = `is among the ports that connections to elsewhere usually go out from (${OUTGOING.first} to ${OUTGOING.last}): one of them may hold a member's port whenever it starts`;
+    const message = `is in the ephemeral port range (${OUTGOING.first} to ${OUTGOING.last}), so an outgoing connection may be using the port when a member starts`;
     found.warnings.push({ path: 'spec.firstPort', message });
   }
   return found;

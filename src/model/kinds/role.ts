@@ -32,23 +32,23 @@ export const roleSchema = z.strictObject({
       z.strictObject({
         actions: z
           .array(someText())
-          .min(1, { error: 'must name at least one action' })
+          .min(1, { error: 'must contain at least one action' })
           .describe('Permitted actions.'),
-        resource: resourceSchema.describe('What they may be done to.'),
+        resource: resourceSchema.describe('Resource that the actions apply to.'),
       }),
     )
     .default([])
-    .describe('What the role permits.'),
+    .describe('Privileges that the role grants.'),
   roles: z
     .array(
       z.strictObject({
         role: someText().describe('Name of the role.'),
-        db: someText().describe('Its database.'),
+        db: someText().describe('Database of the inherited role.'),
       }),
     )
     .default([])
-    .describe('Roles whose privileges it includes.'),
+    .describe('Roles from which this role inherits privileges.'),
   authenticationRestrictions: restrictionsSchema
     .default([])
-    .describe('From where, and to where, holders of the role may connect.'),
+    .describe('Client and server addresses that users with this role are restricted to.'),
 });

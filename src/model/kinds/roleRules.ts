@@ -67,7 +67,7 @@ function resourceProblem(resource: Loose, path: string): Problem | null {
   const has = (key: string): boolean => resource[key] !== undefined;
   const flag = ['cluster', 'anyResource'].find(has);
   if (flag !== undefined) {
-    if (resource[flag] === false) return { path: `${path}.${flag}`, message: 'must be true, or be left out' };
+    if (resource[flag] === false) return { path: `${path}.${flag}`, message: 'must be true, or omitted' };
     const alone = Object.keys(resource).filter(has).length === 1;
     return alone ? null : { path, message: `takes either ${flag}: true, or db and collection` };
   }

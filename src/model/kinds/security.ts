@@ -13,7 +13,7 @@ export type AuthMode = (typeof AUTH_MODES)[number];
 
 const certificateDomain = checkedText('db.example.com', (text) => {
   if (isIpLiteral(text))
-    return 'must be a DNS name; public addresses are added to certificates by themselves';
+    return 'must be a DNS name; public addresses are added to certificates automatically';
   const name = text.startsWith('*.') ? text.slice(2) : text;
   return isDnsName(name.toLowerCase()) ? undefined : 'must be a DNS name such as "db.example.com"';
 });
@@ -22,39 +22,38 @@ const tlsSchema = z.strictObject({
   mode: z
     .enum(TLS_MODES)
     .default('requireTLS')
-    .describe('disabled, allowTLS, preferTLS or requireTLS; a change passes through all modes between.'),
+    .describe(
+      'disabled, allowTLS, preferTLS or requireTLS. A change is rolled out through each intermediate mode.',
+    ),
   ca: nameText('orders-ca')
     .optional()
     .describe(
-      'Secret or config map with the CA (entry ca-pem) of supplied certificates. By default Belay creates a CA for the database.',
+      'Secret or config map with the CA (key ca-pem) of supplied certificates. By default Belay creates a CA for the database.',
     ),
   certsSecretPrefix: nameText('prod')
     .optional()
     .describe(
-      'Use supplied certificates from the secrets <prefix>-<name>-cert. By default certificates are issued here.',
+      'Use supplied certificates from the secrets <prefix>-<name>-cert. By default Belay issues the certificates.',
     ),
   additionalCertificateDomains: z
     .array(certificateDomain)
     .default([])
-    .describe('More DNS names for the certificates that are issued here.'),
+    .describe('Additional DNS names for the certificates that Belay issues.'),
 });
 
 const authenticationSchema = z.strictObject({
-  enabled: z
-    .boolean()
-    .default(true)
-    .describe('Always true: a database without authentication is not offered.'),
+  enabled: z.boolean().default(true).describe('Must be true. Authentication cannot be disabled.'),
   modes: z
     .array(z.enum(AUTH_MODES))
-    .min(1, { error: `must name at least one of ${AUTH_MODES.join(', ')}` })
+    .min(1, { error: `must contain at least one of ${AUTH_MODES.join(', ')}` })
     .default(['SCRAM-SHA-256'])
-    .describe('Ways in which clients prove who they are: SCRAM-SHA-256, SCRAM-SHA-1, X509.'),
+    .describe('Client authentication mechanisms: SCRAM-SHA-256, SCRAM-SHA-1, X509.'),
 });
 
 /** TLS, authentication and roles of a cluster. */
 export const securitySchema = z.strictObject({
-  tls: tlsSchema.prefault({}).describe('Encryption of all connections.'),
-  authentication: authenticationSchema.prefault({}).describe('Who may connect.'),
-  roles: z.array(roleSchema).default([]).describe('Roles that the control plane keeps in the database.'),
+  tls: tlsSchema.prefault({}).describe('TLS settings for all connections.'),
+  authentication: authenticationSchema.prefault({}).describe('Client authentication settings.'),
+  roles: z.array(roleSchema).default([]).describe('User-defined roles that Belay manages in the database.'),
 });
 export type Security = DeepReadonly<z.output<typeof securitySchema>>;

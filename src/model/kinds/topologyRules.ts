@@ -26,7 +26,7 @@ class Names<K> {
   add(name: K, path: string, what: string): boolean {
     const first = this.#at.get(name);
     if (first === undefined) this.#at.set(name, path);
-    else this.#problems.push({ path, message: `${what} is given twice, first at ${first}` });
+    else this.#problems.push({ path, message: `${what} is listed twice, first at ${first}` });
     return first === undefined;
   }
 }
@@ -125,14 +125,14 @@ function shapeRules(group: unknown, path: string, { problems, warnings }: Found)
   const size = SIZES.get(erasure);
   if (size === undefined || !Array.isArray(mapAt(group)['vdisks'])) return;
   const vdisks = listAt(group, 'vdisks');
-  const has = `has ${formatCount(vdisks.length, 'virtual disk')}, a group of ${erasure}`;
+  const has = `has ${formatCount(vdisks.length, 'virtual disk')}, but a ${erasure} group`;
   if (vdisks.length < size) {
-    const message = `${has} has ${size}: name those that are missing, or correct the erasure`;
+    const message = `${has} has ${size}; add the missing disks, or correct the erasure scheme`;
     problems.push({ path, message });
     return;
   }
   if (vdisks.length > size) {
-    const message = `${has} usually has ${size}: look whether all of them belong to it`;
+    const message = `${has} usually has ${size}; check that all of them belong to this group`;
     warnings.push({ path, message });
   }
   if (erasure !== 'mirror-3-dc') return;
@@ -144,7 +144,7 @@ function shapeRules(group: unknown, path: string, { problems, warnings }: Found)
   const counts = [...realms].sort(([a], [b]) => a - b);
   if (counts.length === REALMS && counts.every(([, count]) => count >= REALMS)) return;
   const told = counts.map(([realm, count]) => `${count} in realm ${realm}`).join(', ');
-  const message = `has ${told}, a group of ${erasure} has ${REALMS} in each of ${REALMS} realms: give each virtual disk the realm of its data centre`;
+  const message = `has ${told}, but a ${erasure} group has ${REALMS} in each of ${REALMS} realms; set each virtual disk's realm to its data centre`;
   problems.push({ path, message });
 }
 
@@ -163,11 +163,11 @@ function ringRules(spec: Loose, nodes: Nodes, problems: Problem[]): void {
       members.add(node, `${at}[${i}]`, `node ${node}`);
     }
     if (Array.isArray(rings[r]) && listAt(rings[r]).length === 0)
-      problems.push({ path: at, message: 'must name at least one node' });
+      problems.push({ path: at, message: 'must contain at least one node' });
     if (piles.size > 1)
       problems.push({
         path: at,
-        message: `its nodes are of several piles: ${[...piles].map((p) => p || '(none)').join(', ')}`,
+        message: `has nodes from more than one pile: ${[...piles].map((p) => p || '(none)').join(', ')}`,
       });
   }
   const select = numberAt(storage, 'nToSelect');
@@ -180,7 +180,7 @@ function ringRules(spec: Loose, nodes: Nodes, problems: Problem[]): void {
     if (typeof ring !== 'number') continue;
     const path = `spec.stateStorage.disabledRings[${i}]`;
     if (ring >= rings.length)
-      problems.push({ path, message: `there is no ring ${ring}; they are numbered from 0` });
+      problems.push({ path, message: `ring ${ring} does not exist; rings are numbered from 0` });
     disabled.add(ring, path, `ring ${ring}`);
   }
 }
@@ -195,7 +195,7 @@ function tabletRules(spec: Loose, nodes: Nodes, problems: Problem[]): void {
   }
 }
 
-const noNode = (path: string, node: number): Problem => ({ path, message: `there is no node ${node}` });
+const noNode = (path: string, node: number): Problem => ({ path, message: `node ${node} does not exist` });
 
 /** Starts of nodes that lie in the future, seen from `now`. */
 export function startProblems(spec: Loose, now: Millis): readonly Problem[] {
@@ -206,7 +206,7 @@ export function startProblems(spec: Loose, now: Millis): readonly Problem[] {
 
 function startProblem(path: string, startedAt: string | undefined, now: Millis): readonly Problem[] {
   if (startedAt === undefined || !(Date.parse(startedAt) > now + START_AHEAD)) return [];
-  return [{ path, message: 'must not lie in the future: no node has started then' }];
+  return [{ path, message: 'must not be in the future' }];
 }
 
 /** How a push may name a virtual disk. */
@@ -231,7 +231,7 @@ export function healthProblems(
     nodeNames.add(id, path, `node ${id}`);
     problems.push(...startProblem(`nodes[${i}].startedAt`, startedAt, now));
     if (state === undefined && startedAt === undefined && version === undefined) {
-      const message = 'is required where nothing else is told of a node: Up, Down or Unknown';
+      const message = 'is required if no other field of the node is reported: Up, Down or Unknown';
       problems.push({ path: `nodes[${i}].state`, message });
     }
   }
@@ -248,7 +248,7 @@ export function healthProblems(
     const known = groups.get(group);
     const on = disk === undefined ? `node ${node}` : `disk ${disk} of node ${node}`;
     if (known === undefined)
-      problems.push({ path: `vdisks[${i}].group`, message: `there is no storage group ${group}` });
+      problems.push({ path: `vdisks[${i}].group`, message: `storage group ${group} does not exist` });
     else if (!known.has(on)) {
       const message = `storage group ${group} has no virtual disk on ${on}`;
       problems.push({ path: `vdisks[${i}].${disk === undefined ? 'node' : 'disk'}`, message });

@@ -21,23 +21,23 @@ const userRoleSchema = z.strictObject({
 
 /** Spec of a MongoDBUser. */
 export const userSpecSchema = z.strictObject({
-  username: someText().describe('Name in the database; any text, it need not be fit for DNS.'),
+  username: someText().describe('Username in MongoDB. Does not have to be a DNS name.'),
   db: someText()
     .default('admin')
-    .describe(`Database the user is defined in, admin by default; ${EXTERNAL_DB} for X.509 users.`),
+    .describe(`Authentication database. Defaults to admin; use ${EXTERNAL_DB} for X.509 users.`),
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB the user belongs to.'),
   passwordSecretKeyRef: secretKeyReference('password')
     .optional()
     .describe(
-      'Where the password is kept. Without it one is generated and kept in the connection-string secret.',
+      'Secret that contains the password. If omitted, a password is generated and stored in the connection string secret.',
     ),
-  roles: z.array(userRoleSchema).default([]).describe('What the user may do.'),
+  roles: z.array(userRoleSchema).default([]).describe('Roles granted to the user.'),
   authenticationRestrictions: restrictionsSchema
     .optional()
     .describe('Addresses from which and to which the user may connect; one entry must match.'),
   mechanisms: z
     .array(z.enum(['SCRAM-SHA-256', 'SCRAM-SHA-1']))
-    .min(1, { error: 'must name at least one mechanism, or be left out' })
+    .min(1, { error: 'must contain at least one mechanism, or be omitted' })
     .optional()
     .describe('SCRAM mechanisms to create credentials for; by default all that the server offers.'),
   customData: z.record(z.string(), z.unknown()).optional().describe('Any data to store with the user.'),
@@ -48,9 +48,12 @@ export const userSpecSchema = z.strictObject({
 
 const userStatusSchema = z.strictObject({
   ...commonStatus,
-  username: z.string().optional().describe('Name last applied; after a change the old one is removed.'),
-  db: z.string().optional().describe('Database last applied.'),
-  roles: z.array(userRoleSchema).default([]).describe('Roles last applied.'),
+  username: z
+    .string()
+    .optional()
+    .describe('Last applied username. If the username changes, the previous user is dropped.'),
+  db: z.string().optional().describe('Last applied authentication database.'),
+  roles: z.array(userRoleSchema).default([]).describe('Last applied roles.'),
   connectionStringSecretName: z.string().optional().describe('Secret that holds the connection strings.'),
   lastApplied: timestampText().optional().describe('When the database last confirmed the user.'),
 });

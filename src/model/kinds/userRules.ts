@@ -14,11 +14,11 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
   if ((db === 'admin' && reserved.includes(username)) || username === '__system') {
     problems.push({
       path: 'spec.username',
-      message: `${username} is kept by Belay itself; choose another name`,
+      message: `${username} is reserved for a Belay system user; choose another name`,
     });
   }
   if (username.includes('\0'))
-    problems.push({ path: 'spec.username', message: 'must not contain the character NUL' });
+    problems.push({ path: 'spec.username', message: 'must not contain a NUL character' });
   if (/\p{Surrogate}/u.test(username))
     problems.push({ path: 'spec.username', message: 'must be valid Unicode' });
   if (!isDatabaseName(db) && db !== EXTERNAL_DB) {
@@ -26,11 +26,14 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
   }
   for (const field of ['passwordSecretKeyRef', 'mechanisms']) {
     if (db !== EXTERNAL_DB || spec[field] === undefined) continue;
-    const message = `users of ${EXTERNAL_DB} prove themselves with a certificate and have no password; leave it out`;
+    const message = `users of ${EXTERNAL_DB} authenticate with a certificate and have no password; remove this field`;
     problems.push({ path: `spec.${field}`, message });
   }
   if (db === 'local')
-    problems.push({ path: 'spec.db', message: 'local is not replicated, users cannot be kept in it' });
+    problems.push({
+      path: 'spec.db',
+      message: 'users cannot be created in the local database, which is not replicated',
+    });
   checkRoles(spec, problems, warnings);
   checkRestrictions(spec, 'spec', problems);
   return { problems, warnings };
@@ -45,12 +48,12 @@ function checkRoles(spec: Loose, problems: Problem[], warnings: Problem[]): void
     if (textAt(role, 'name') === '__system') {
       problems.push({
         path: `${path}.name`,
-        message: '__system is for the server itself and cannot be granted',
+        message: '__system is an internal role and cannot be granted',
       });
     }
-    if (seen.has(id)) problems.push({ path, message: `${id} is given twice` });
+    if (seen.has(id)) problems.push({ path, message: `${id} is listed twice` });
     seen.add(id);
   }
   if (roles.length === 0)
-    warnings.push({ path: 'spec.roles', message: 'a user without roles may do nothing' });
+    warnings.push({ path: 'spec.roles', message: 'a user without roles has no privileges' });
 }

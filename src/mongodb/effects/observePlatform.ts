@@ -119,7 +119,7 @@ function listServices(
   const listing = platformOf(platforms, desired).listServices({ desired, hosts: hostsOf(state), refresh });
   // Leaves the platform time to return a partial listing after its own timeouts.
   return within(clock, 2 * OBSERVATION_LIMIT, 'services', listing).catch((failure: unknown) => {
-    log.warn('services could not be listed', { cluster: state.uid, error: asBelayError(failure).message });
+    log.warn('failed to list services', { cluster: state.uid, error: asBelayError(failure).message });
     return null;
   });
 }

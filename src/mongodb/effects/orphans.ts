@@ -39,7 +39,7 @@ export function orphanedUsers(
     const { namespace, name } = clusterKeyOf(user);
     const drafted = orphanStatus(
       user,
-      `MongoDB ${namespace}/${name} does not exist; applied as soon as it does`,
+      `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`,
     );
     const value = withTransitionTimes(drafted, user.status, deps.clock.now());
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });

@@ -40,7 +40,7 @@ export function watchSealed(options: SealedWatchOptions): () => void {
       known = marks;
     } catch (failure) {
       const { code, message } = asBelayError(failure);
-      if (!stopped) log.warn('secrets could not be looked at', { code, error: message });
+      if (!stopped) log.warn('failed to check secrets', { code, error: message });
     }
     if (!stopped) cancel = clock.at(clock.now() + LOOK_EVERY, () => void look());
   };

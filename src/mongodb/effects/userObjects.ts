@@ -271,13 +271,13 @@ function byAge({ metadata: a }: StoredObject, { metadata: b }: StoredObject): nu
 
 function refusal(spec: UserSpec, other: StoredObject | undefined): UserObject['refused'] {
   if (spec.db === 'admin' && (SYSTEM_USERNAMES as readonly string[]).includes(spec.username)) {
-    return { reason: 'ReservedName', message: `${spec.username} in admin is one of Belay's own users` };
+    return { reason: 'ReservedName', message: `${spec.username} in admin is a Belay system user` };
   }
   if (other === undefined) return null;
   const { namespace, name } = keyOf(other);
   return {
     reason: 'NameTaken',
-    message: `${spec.db}.${spec.username} belongs to MongoDBUser ${namespace}/${name}, which is older`,
+    message: `${spec.db}.${spec.username} is already managed by MongoDBUser ${namespace}/${name}`,
   };
 }
 
@@ -289,7 +289,7 @@ function notDropped(user: StoredObject, state: Pick<State, 'users'>): UserObject
   );
   return holder === undefined
     ? null
-    : { reason: 'NameTaken', message: `${db}.${username} is still to be dropped for another MongoDBUser` };
+    : { reason: 'NameTaken', message: `${db}.${username} is pending deletion by another MongoDBUser` };
 }
 
 async function foreignSecret(secrets: UserSecrets, user: StoredObject): Promise<UserObject['refused']> {

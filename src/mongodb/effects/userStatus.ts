@@ -40,7 +40,7 @@ export function userStatus(
     .filter((name) => enablesMechanism(cluster.desired, name) === false)
     .map(
       (name) =>
-        `cannot log in with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
+        `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
     );
   return { ...statusOf(user.object, standing(user, applied, cluster, plan), applied, user), warnings };
 }
@@ -54,17 +54,17 @@ function standing(user: UserObject, applied: AppliedUser | null, cluster: UserCl
   const problem = problemOf(user, state);
   if (problem !== null) return problem;
   if (desired.deleting)
-    return { phase: 'Deleting', reason: 'Deleting', message: 'is dropped from the database' };
+    return { phase: 'Deleting', reason: 'Deleting', message: 'dropping the user from the database' };
   if (applied?.hash === userHash(desired, cluster)) {
-    return { phase: 'Ready', reason: 'Applied', message: 'the database knows the user as declared' };
+    return { phase: 'Ready', reason: 'Applied', message: 'the user is up to date' };
   }
   const ready = state.replicaSets.every((set) => set.stage === 'ready');
   if (ready && plan.act?.because === 'UserChanged') {
-    return { phase: 'Reconciling', reason: 'UserChanged', message: 'is applied to the database' };
+    return { phase: 'Reconciling', reason: 'UserChanged', message: 'applying the user to the database' };
   }
   return ready
-    ? { phase: 'Pending', reason: 'WaitingForPrimary', message: 'waits for a primary of the cluster' }
-    : { phase: 'Pending', reason: 'WaitingForCluster', message: 'waits for the cluster to become ready' };
+    ? { phase: 'Pending', reason: 'WaitingForPrimary', message: 'waiting for a primary' }
+    : { phase: 'Pending', reason: 'WaitingForCluster', message: 'waiting for the cluster to become ready' };
 }
 
 function problemOf(user: UserObject, state: State): Standing | null {

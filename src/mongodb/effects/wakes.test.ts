@@ -100,7 +100,9 @@ test('L4 A13.3 a host that comes back wakes the cluster that left a replaced mem
   control = await rig.start('two', withLeft('spare'));
   await rig.clock.advance(MINUTE);
   const warnings = async () => (await statusOf(rig.store, 'orders'))?.warnings.join();
-  expect(await warnings()).toContain('orders-9 is out of the set; what is left of it on host spare');
+  expect(await warnings()).toContain(
+    'orders-9 was removed from the replica set; cleanup finishes when host spare',
+  );
   expect(await passes(() => rig.fleet.connect('spare', true))).toBeGreaterThan(0);
   await rig.clock.advance(MINUTE);
   expect(await warnings()).not.toContain('orders-9');

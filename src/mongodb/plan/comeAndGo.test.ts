@@ -34,7 +34,7 @@ test('L1 A6.3 A6.2 an only member that is to be hidden waits until those who cou
   play.desired = desired({ members: [hidden, ...desired({}, 2).members], generation: 2 });
   const lines = play.toTheEnd().filter((line) => !line.startsWith('wait'));
   expect(lines.at(-1)).toBe('converged');
-  const votes = lines.findIndex((line) => line.startsWith('orders-2 gets its vote'));
+  const votes = lines.findIndex((line) => line.startsWith('make orders-2 a voting member'));
   const handsOver = lines.indexOf('stepDown orders-0');
   expect(votes).toBeGreaterThan(-1);
   expect(handsOver).toBeGreaterThan(votes);
@@ -49,7 +49,7 @@ test('L3 a primary that is to lead no more and one that leaves are told apart', 
   play.states = ['PRIMARY', 'SECONDARY', 'SECONDARY'];
   for (const index of [1, 2]) withRow(play, index, { priority: 0, hidden: true });
   play.desired = desired({ members: [hidden, hidden, hidden], generation: 2 });
-  expect(wait()).toBe('orders-0 is primary and is to lead no more; no caught-up member could take over');
+  expect(wait()).toBe('orders-0 is primary and must step down, but no electable secondary is caught up');
 });
 
 test('S1 L1 A14.2 who is to leave and has not left yet sleeps and comes back with the others, and leaves then', () => {
@@ -231,7 +231,7 @@ test('A6.3 a newcomer gets its vote also when the clock has gone back since it w
   };
   expect(memberHost(play.state.members[2]!)).toBe('db3:27017');
   expect(at(900_000)).toBeUndefined();
-  expect(at(200_000)).toContain('orders-2 gets its vote');
+  expect(at(200_000)).toContain('make orders-2 a voting member');
 });
 
 test('A13.6 L1 a set that can spare nobody grows while an operation waits for that; a larger one keeps its members', () => {

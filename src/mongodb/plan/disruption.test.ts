@@ -26,7 +26,7 @@ function askedFor(members: number): readonly string[] {
 }
 
 test('A13.3 S13 the replacement of a member asks for its leave', () => {
-  expect(askedFor(3)).toContain('orders-0 leaves the set');
+  expect(askedFor(3)).toContain('orders-0 removal from the replica set');
 });
 
 test('A13.3 L1 the replacement of the only member asks for nothing: two voters could spare nobody, and nothing goes down', () => {
@@ -101,7 +101,7 @@ test('C2.5 C3.2 a router that leaves asks for itself; one that never served, or 
   const askedBy = (state: State, change: Partial<Desired> = {}): readonly string[] =>
     disruptionsOf(step, state, observed(), sharded(change)).map(({ member, why }) => `${member} ${why}`);
   const leaving = withMember(all, router, { stage: 'removing' });
-  expect(askedBy(leaving)).toEqual([`${router} leaves`]);
+  expect(askedBy(leaving)).toEqual([`${router} removal`]);
   expect(askedBy(withMember(leaving, router, { activated: null }))).toEqual([]);
   expect(askedBy(leaving, { deleting: { keepVolumes: false } })).toEqual([]);
 });
@@ -129,5 +129,5 @@ test('A14.2 S2 while the members of a cluster stop their grants are kept beside 
     set.reading(),
     asleep,
   );
-  expect(first).toMatchObject({ member: 'orders-0', why: 'is suspended', mode: 'force' });
+  expect(first).toMatchObject({ member: 'orders-0', why: 'suspension', mode: 'force' });
 });

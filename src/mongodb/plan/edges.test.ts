@@ -190,7 +190,7 @@ test('L3 ROL-07 a process that does not answer is starting for a minute, then it
     )?.detail;
   };
   expect(told({ since: 41_000 })).toBe('orders-1 is starting: no answer');
-  expect(told({ since: 39_000 })).toBe('orders-1 runs and does not answer: no answer');
+  expect(told({ since: 39_000 })).toBe('orders-1 is running but not responding: no answer');
   expect(told({ since: 99_000, stopping: true })).toBe('orders-1 is being stopped');
 });
 
@@ -242,9 +242,9 @@ test('A13.4 L3 one that does not take the new password yet is told of as on its 
     return plan(set.reading(), set.desired, failed, set.now + 1).waits.map((w) => `${w.on}: ${w.detail}`);
   };
   expect(said('router')).toContain(
-    'Backoff: orders-0 does not take the new password yet, since routers keep users for a while; it is asked again: Authentication failed.',
+    'Backoff: orders-0 does not accept the new password yet, because routers cache users; retrying: Authentication failed.',
   );
-  expect(said('replicaSet').join()).toContain('since it reaches secondaries a little later');
+  expect(said('replicaSet').join()).toContain('because it has not replicated yet');
 });
 
 // ── sets of a cluster ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -275,10 +275,10 @@ test('S7 A8.5 both what was deployed and what runs count for a member’s series
     return notOfSeries(all, '8.0');
   };
   expect(differs('8.0.32-14', '8.0.29-13')).toBeNull();
-  expect(differs('7.0.43-23', '8.0.32-14')).toBe('orders-1 is deployed as 7.0.43-23');
-  expect(differs(null, '8.0.32-14')).toBe('orders-1 is deployed as nothing yet');
+  expect(differs('7.0.43-23', '8.0.32-14')).toBe('the deployed version of orders-1 is 7.0.43-23');
+  expect(differs(null, '8.0.32-14')).toBe('the deployed version of orders-1 is none');
   expect(differs('8.0.32-14', '7.0.43-23')).toBe('orders-1 runs 7.0.43-23');
-  expect(differs('8.0.32-14', null)).toBe('it is not known what orders-1 runs');
+  expect(differs('8.0.32-14', null)).toBe('the running version of orders-1 is unknown');
 });
 
 test('S7 a binary that ran is not put back across majors, also while nobody hears of it', () => {

@@ -53,10 +53,10 @@ function operationEvents(before: MongoDBStatus | null, after: MongoDBStatus): re
     const was = before?.operations?.find((o) => o.uid === uid)?.state;
     // What an override lets happen, and until when, is an event of its own.
     if (was === state || (type === 'OverrideWindows' && state === 'Succeeded')) return [];
-    const who = requestedBy === undefined ? '' : ` (asked for by ${requestedBy})`;
+    const who = requestedBy === undefined ? '' : ` (requested by ${requestedBy})`;
     const what = `${type} ${name}${who}`;
     if (state === 'Running')
-      return [{ type: 'Normal', reason: 'OperationStarted', message: `${what} begins` }];
+      return [{ type: 'Normal', reason: 'OperationStarted', message: `${what} started` }];
     const how = message === undefined ? what : `${what}: ${message}`;
     return [{ type: state === 'Failed' ? 'Warning' : 'Normal', reason: `Operation${state}`, message: how }];
   });
@@ -67,11 +67,11 @@ function overrideEvents(before: MongoDBStatus | null, after: MongoDBStatus): rea
   const [was, is] = [before?.windowOverride, after.windowOverride];
   if (is !== undefined && is.operation !== was?.operation) {
     const who = is.requestedBy === undefined ? '' : `${is.requestedBy}: `;
-    const message = `changes do not wait for the maintenance windows until ${is.until} (${who}${is.reason ?? is.operation})`;
+    const message = `maintenance windows are overridden until ${is.until} (${who}${is.reason ?? is.operation})`;
     return [{ type: 'Normal', reason: 'WindowsOverridden', message }];
   }
   if (was === undefined || is !== undefined) return [];
-  const message = `changes wait for the maintenance windows again (${was.operation} is over)`;
+  const message = `maintenance windows apply again (${was.operation} has ended)`;
   return [{ type: 'Normal', reason: 'WindowsOverrideEnded', message }];
 }
 
@@ -119,8 +119,8 @@ function replacementEvents(
 ): EventDraft[] {
   const { name, replaces } = member;
   if (replaces !== undefined && old?.replaces === undefined)
-    return [{ type: 'Normal', reason: 'Replacing', message: `${name} is made to replace ${replaces}` }];
+    return [{ type: 'Normal', reason: 'Replacing', message: `creating ${name} to replace ${replaces}` }];
   if (replaces !== undefined || old?.replaces === undefined || member.stage === 'removing') return [];
   if (after.members.some((m) => m.name === old.replaces)) return [];
-  return [{ type: 'Normal', reason: 'Replaced', message: `${name} has the place of ${old.replaces}` }];
+  return [{ type: 'Normal', reason: 'Replaced', message: `${name} replaced ${old.replaces}` }];
 }

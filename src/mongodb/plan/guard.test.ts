@@ -188,7 +188,7 @@ test('S2 S14 no set is initiated while the platform still changes the binary of 
   const { act, waits } = plan(o, d, busy, 0);
   expect(act).toBeNull();
   expect(waits.map(({ detail }) => detail)).toContain(
-    'orders is initiated when all members are up; missing: orders-2',
+    'waiting for all members to start before initiating orders; missing: orders-2',
   );
 });
 

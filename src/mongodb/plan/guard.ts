@@ -47,10 +47,10 @@ export function guardMemberIdle(
   { desired, state, stepId }: GuardInput,
 ): Refusal | null {
   if (desired.deleting !== null || desired.suspend)
-    return refuse('Stale', 'deletion or suspension was asked for meanwhile');
+    return refuse('Stale', 'deletion or suspension has been requested');
   const pending = pendingOf(state, member);
   return pending !== null && pending.stepId !== stepId
-    ? refuse('OperationPending', `${pending.action} of ${member} is under way`)
+    ? refuse('OperationPending', `${pending.action} of ${member} is in progress`)
     : null;
 }
 
@@ -62,7 +62,7 @@ export function guardNoDowngrade(
   const view = findView(cluster, member);
   const newest = view === undefined ? null : newestRunOf(view);
   return newest !== null && majorStep(newest, version) === 'down'
-    ? refuse('VersionsDiffer', `${newest} has run on the data of ${member}`)
+    ? refuse('VersionsDiffer', `the data files of ${member} have been opened by ${newest}`)
     : null;
 }
 
@@ -77,7 +77,9 @@ export function guardNoOtherDisruption({ member }: OnMember, { state, observed }
         losesItsRuntime(state, v.member) ||
         takesOver(v, all)),
   );
-  return other === undefined ? null : refuse('OperationPending', `${other.member.name} is under way (S2)`);
+  return other === undefined
+    ? null
+    : refuse('OperationPending', `a change to ${other.member.name} is in progress`);
 }
 
 /** Only secrets differ in the member's next config, so sending it does not restart the process. */
@@ -89,7 +91,7 @@ export function guardNoRestart({ member }: OnMember, { state }: Cluster): Refusa
   const same = state.goal === null || activated.configHash === goalHash(state.goal, record.role);
   return same && activated.restartToken === restartToken(state, record)
     ? null
-    : refuse('OperationPending', `${member} gets another change first`);
+    : refuse('OperationPending', `${member} has another change pending`);
 }
 
 export function guardRouter({ via }: Via, { state, observed }: Cluster): Refusal | null {
@@ -97,16 +99,14 @@ export function guardRouter({ via }: Via, { state, observed }: Cluster): Refusal
   const router = all.find((v) => v.member.name === via && v.member.role === 'router');
   return router !== undefined && isHealthy(router, all)
     ? null
-    : refuse('RouterNotReady', `router ${via} does not reach the config servers`);
+    : refuse('RouterNotReady', `router ${via} cannot reach the config servers`);
 }
 
 export function guardPrimary({ via }: Via, cluster: Cluster): Refusal | null {
   const members = viewsOfSet(cluster, memberOf(cluster.state, via)?.replicaSet);
   if (replicaSetIds(members, null).length > 1)
-    return refuse('NotOwned', 'members of two different sets are seen (INI-06)');
-  return primaryOf(members)?.member.name === via
-    ? null
-    : refuse('NotPrimary', `${via} is not the primary any more`);
+    return refuse('NotOwned', 'the members belong to two different replica sets');
+  return primaryOf(members)?.member.name === via ? null : refuse('NotPrimary', `${via} is no longer primary`);
 }
 
 /** For cluster-wide commands, which a sharded cluster receives through a router. */

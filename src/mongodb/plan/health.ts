@@ -32,13 +32,17 @@ export const planHealth: Planner = (scene) => {
   for (const view of scene.all.filter((v) => isRouter(v.member) && v.database !== null)) {
     if (isHealthy(view, scene.all)) continue;
     const { name } = view.member;
-    const why = isStopping(view) ? 'is being stopped' : 'does not reach the config servers';
+    const why = isStopping(view) ? 'is being stopped' : 'cannot reach the config servers';
     decisions.push(wait('WaitingForMembers', soon(scene), `router ${name} ${why}`, name));
   }
   const [has, wanted] = [stayingMembers(scene.state).length, wantedMembers(scene.desired)];
   if (has !== wanted && decisions.length === 0) {
     decisions.push(
-      wait('WaitingForMembers', soon(scene), `${has} members come back before they become ${wanted}`),
+      wait(
+        'WaitingForMembers',
+        soon(scene),
+        `waiting for ${has} members to start before scaling to ${wanted}`,
+      ),
     );
   }
   return verdict(decisions, false);
@@ -68,7 +72,7 @@ function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberV
   const lag = lagOf(view, members);
   return waiting(
     lag === null
-      ? 'is SECONDARY and its distance to the primary is not known'
-      : `is ${formatDuration(lag)} behind`,
+      ? 'is SECONDARY with unknown replication lag'
+      : `is ${formatDuration(lag)} behind the primary`,
   );
 }

@@ -57,7 +57,7 @@ test('A13.3 S2 a member that is down and being replaced is not given a change an
 
 test('A13.3 S4 what is left of the old one is kept until the new one has its vote', () => {
   const set = replacing();
-  passUntil(set, 'orders-1 leaves');
+  passUntil(set, 'remove orders-1 from the replica set');
   set.states[3] = 'RECOVERING';
   const lines = Array.from({ length: 8 }, () => set.pass());
   expect(lines.join()).not.toContain('delete');
@@ -79,8 +79,10 @@ test('A6.4 S1 of two that leave the one that is down goes first where the set co
   set.crash(2);
   set.crash(3);
   set.desired = desired({ generation: 2 }, 3);
-  const first = Array.from({ length: 6 }, () => set.pass()).find((line) => line.includes('leaves'));
-  expect(first).toBe('orders-3 leaves: votes 5 → 4, majority 3 → 3');
+  const first = Array.from({ length: 6 }, () => set.pass()).find((line) =>
+    line.includes('from the replica set'),
+  );
+  expect(first).toBe('remove orders-3 from the replica set: votes 5 → 4, majority 3 → 3');
 });
 
 test('S5 CFG-01 a vote that moves in a set of seven voters is taken away before it is given', () => {

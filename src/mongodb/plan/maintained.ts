@@ -9,7 +9,7 @@ export const holderOf = ({ maintenance = [] }: Observed, member: string): InMain
 
 /** `task m-1 of eve until 2026-01-01T00:00:00Z` */
 export const taskText = ({ task, owner, until }: Omit<InMaintenance, 'member'>): string =>
-  `task ${task} of ${owner}${until === null ? '' : ` until ${formatMoment(until)}`}`;
+  `task ${task} (owner ${owner})${until === null ? '' : ` until ${formatMoment(until)}`}`;
 
 /** What is said of a member that is not well meanwhile. */
 export const maintenanceText = (held: InMaintenance): string => `is in maintenance: ${taskText(held)}`;

@@ -30,8 +30,8 @@ export function groupNames({ name, spec }: NamedSpec): readonly string[] {
 /** Why one cannot be beside another that is there already, in one sentence; null: it can. */
 export function nameClash(one: NamedSpec, there: NamedSpec): string | null {
   if (isSharded(there.spec) && clusterOfGroup(one.name) === there.name)
-    return `${one.name} is the name of a part of sharded cluster ${there.name}; choose another`;
+    return `${one.name} is already used by a component of sharded cluster ${there.name}; choose another name`;
   if (groupNames(one).includes(there.name))
-    return `a part of this sharded cluster would be called ${there.name}, and there is a MongoDB of that name; choose another`;
+    return `a component of this sharded cluster would have the same name as MongoDB ${there.name}; choose another name`;
   return null;
 }

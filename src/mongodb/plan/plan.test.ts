@@ -19,13 +19,13 @@ const transcript = (o: Observed, d: Desired, s: State): string =>
 test('A4.1 A4.2 A5.1 A5.2 golden: creation of three members on three hosts, in order', () => {
   const d = desired();
   expect(transcript(observed(), d, initialState(d))).toMatchInlineSnapshot(`
-    "1 ensureCredentials cluster · keyfile, system users and certificates · nothing goes down
-    2 import orders-0,orders-1,orders-2 · make runtime and volume: db1 on a free port from 27017 up, db2 on a free port from 27017 up, db3 on a free port from 27017 up · nothing goes down
+    "1 ensureCredentials cluster · generate the keyfile, system user passwords and certificates · nothing goes down
+    2 import orders-0,orders-1,orders-2 · create service and volume: db1 on the first free port from 27017, db2 on the first free port from 27017, db3 on the first free port from 27017 · nothing goes down
     3 deploy orders-0,orders-1,orders-2 · deploy 8.0.32-14 · nothing goes down
-    4 publish orders-0,orders-1,orders-2 · hand over the configuration; the processes start with it · nothing goes down
-    5 initiate orders · initiate with 3 members at once, through orders-0 · nothing goes down
-    6 createFirstUser orders · userAdmin, by the localhost exception of the elected primary · nothing goes down
-    7 reconcileSystemUsers orders · clusterAdmin, clusterMonitor, backup, databaseAdmin and roles · nothing goes down"
+    4 publish orders-0,orders-1,orders-2 · write the configuration and start the processes · nothing goes down
+    5 initiate orders · initiate the replica set with 3 members on orders-0 · nothing goes down
+    6 createFirstUser orders · create userAdmin on the primary using the localhost exception · nothing goes down
+    7 reconcileSystemUsers orders · create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles · nothing goes down"
   `);
 });
 
@@ -34,13 +34,13 @@ test('A5.1 B1.2 golden: a Standalone is a set of one', () => {
   expect(
     transcript(observed({ hosts: [host('local', { address: 'localhost' })] }), d, initialState(d)),
   ).toMatchInlineSnapshot(`
-    "1 ensureCredentials cluster · keyfile, system users and certificates · nothing goes down
-    2 import orders-0 · make runtime and volume: localhost on a free port from 27017 up (host local) · nothing goes down
+    "1 ensureCredentials cluster · generate the keyfile, system user passwords and certificates · nothing goes down
+    2 import orders-0 · create service and volume: localhost on the first free port from 27017 (host local) · nothing goes down
     3 deploy orders-0 · deploy 8.0.32-14 · nothing goes down
-    4 publish orders-0 · hand over the configuration; the processes start with it · nothing goes down
-    5 initiate orders · initiate with 1 member at once, through orders-0 · nothing goes down
-    6 createFirstUser orders · userAdmin, by the localhost exception of the elected primary · nothing goes down
-    7 reconcileSystemUsers orders · clusterAdmin, clusterMonitor, backup, databaseAdmin and roles · nothing goes down"
+    4 publish orders-0 · write the configuration and start the processes · nothing goes down
+    5 initiate orders · initiate the replica set with 1 member on orders-0 · nothing goes down
+    6 createFirstUser orders · create userAdmin on the primary using the localhost exception · nothing goes down
+    7 reconcileSystemUsers orders · create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles · nothing goes down"
   `);
 });
 
@@ -51,8 +51,8 @@ test('A14.1 A14.3 golden: deletion takes runtimes, then volumes, then secrets, t
   expect(transcript(seen(s, base, ['PRIMARY', 'SECONDARY', 'SECONDARY']), d, s)).toMatchInlineSnapshot(`
     "1 deleteRuntime orders-0,orders-1,orders-2 · stop and remove orders-0, orders-1, orders-2 · these members go down
     2 deleteVolume orders-0,orders-1,orders-2 · delete volumes v-orders-0, v-orders-1, v-orders-2 with their data · cannot be undone
-    3 deleteSecrets cluster · credentials and certificates · cannot be undone
-    4 forget cluster · nothing is left · nothing goes down"
+    3 deleteSecrets cluster · delete credentials and certificates · cannot be undone
+    4 forget cluster · all resources are removed · nothing goes down"
   `);
 });
 
@@ -77,9 +77,9 @@ test('A14.2 golden: suspension removes runtimes only, resumption brings them bac
     })),
   };
   expect(transcript(observed(), base, suspended)).toMatchInlineSnapshot(`
-    "1 import orders-0,orders-1,orders-2 · make runtime and volume: db1:27017, db2:27017, db3:27017 · nothing goes down
+    "1 import orders-0,orders-1,orders-2 · create service and volume: db1:27017, db2:27017, db3:27017 · nothing goes down
     2 deploy orders-0,orders-1,orders-2 · deploy 8.0.32-14 · nothing goes down
-    3 publish orders-0,orders-1,orders-2 · hand over the configuration; the processes start with it · nothing goes down"
+    3 publish orders-0,orders-1,orders-2 · write the configuration and start the processes · nothing goes down"
   `);
 });
 
@@ -281,7 +281,7 @@ test('A4.3 A4.4 A4.5 A4.7 a foreign or unreadable service at a member’s name s
   expect([p.act, p.blocks[0]?.by]).toEqual([null, 'OwnershipConflict']);
   const masked = plan(observed({ services: [{ ...foreign, masked: true }] }), d, s, 0).blocks[0];
   expect(masked?.by).toBe('OwnershipUnreadable');
-  expect(masked?.fix).toMatch(/delete that service .*, or run one pass/);
+  expect(masked?.fix).toMatch(/delete that service .*, or reconcile once/);
   expect(plan(observed({ services: null }), d, s, 0).act).toBeNull();
 });
 
@@ -324,7 +324,7 @@ test('S4 a volume is deleted only when asked for, out of service and with our ma
   // The planner asks for no such deletion either, and says what lies there; the others go.
   for (const [owner, why] of [
     [null, 'has no readable owner marker'],
-    ['other', 'carries the marker of somebody else'],
+    ['other', "has another owner's marker"],
   ] as const) {
     const { act, blocks } = plan(observed({ services: [volume(owner)] }), d, s, 0);
     expect(act?.steps).toEqual(['orders-1', 'orders-2'].map((member) => ({ kind: 'deleteVolume', member })));
@@ -360,7 +360,7 @@ test('A4.9 placement: spread over hosts, next free ports, a taken fixed port and
   );
   expect(taken.blocks[0]).toMatchObject({
     by: 'PortTaken',
-    detail: 'port 27017 on host db1 is taken by MongoDB default/other',
+    detail: 'port 27017 on host db1 is in use by MongoDB default/other',
   });
   expect(plan(observed({ hosts: [host('db1', { executables: {} })] }), d, s, 0).blocks[0]?.by).toBe(
     'NoExecutables',
@@ -560,7 +560,7 @@ test('A4.9 L2 L3 a chosen port that somebody else took is given up while no set 
     by: 'PortTaken',
     needs: 'person',
     detail: 'orders-0 on host db1 cannot start: port taken',
-    fix: 'stop what has the port; the member then starts by itself within half a minute',
+    fix: 'stop the process that uses the port; the member then starts automatically within 30 s',
   });
 });
 
@@ -593,6 +593,6 @@ test('A4.5 L3 before members are made what is there already is looked up, and th
   const want = desired();
   const state = { ...initialState(want), credentialsReady: true };
   expect(plan(observed({ services: null }), want, state, 0).waits.map((w) => w.detail)).toContain(
-    'what the platform has already is looked up before making orders-0, orders-1, orders-2',
+    'checking for existing services before creating orders-0, orders-1, orders-2',
   );
 });

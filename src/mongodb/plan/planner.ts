@@ -71,7 +71,8 @@ export const saidOf = ({ member, message }: Pick<RetryState, 'member' | 'message
   message.startsWith(`${member} `) ? `it${message.slice(member.length)}` : message;
 
 /** Removes elapsed times, which would change the status on every reconcile. */
-export const withoutClock = (text: string): string => text.replace(/ runs for [^:]*/, ' runs');
+export const withoutClock = (text: string): string =>
+  text.replace(/ has been running for [^:]*/, ' is in progress');
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
 const refusedFor = (retry: RetryState): Decision =>
@@ -79,7 +80,7 @@ const refusedFor = (retry: RetryState): Decision =>
     'Refused',
     'person',
     `${retry.action} of ${retry.member} was refused: ${saidOf(retry)}`,
-    'correct the spec or what it is about; it is tried again at any change, at the latest in ten minutes',
+    'correct the spec or the reported cause; Belay retries after any change, or within ten minutes',
   );
 
 /** Failures that need intervention. Retries continue. */
@@ -93,7 +94,7 @@ const NEEDS_HELP: Readonly<
   NoExecutables: {
     by: 'NoExecutables',
     needs: 'person',
-    fix: 'install the version on the host, or give the agent --bin-dir with it',
+    fix: "install the version on the host, or point the agent's --bin-dir at it",
   },
   InstallFailed: {
     by: 'NoExecutables',
@@ -103,27 +104,27 @@ const NEEDS_HELP: Readonly<
   OwnershipConflict: {
     by: 'OwnershipConflict',
     needs: 'person',
-    fix: 'move the foreign service or volume away, or choose another cluster name',
+    fix: 'move the conflicting service or volume elsewhere, or choose another cluster name',
   },
   ForeignData: {
     by: 'ForeignData',
     needs: 'person',
-    fix: 'move that data folder away, or point the member at an empty volume',
+    fix: 'move that data directory elsewhere, or give the member an empty volume',
   },
   VolumeNotFound: {
     by: 'VolumeLost',
     needs: 'person',
-    fix: 'bring the volume back to its host, or replace the member',
+    fix: 'restore the volume on its host, or replace the member',
   },
   DataIsNewer: {
     by: 'VersionStep',
     needs: 'spec',
-    fix: 'set spec.version to one of the series that has run on its data',
+    fix: 'set spec.version to the release series that last opened the data files',
   },
   DiskFull: {
     by: 'DiskFull',
     needs: 'capacity',
-    fix: 'free or add disk space on the host; nothing was lost',
+    fix: 'free or add disk space on the host; no data was lost',
   },
 };
 
@@ -164,4 +165,4 @@ export function verdict(decisions: readonly (Decision | null)[], barrier: boolea
 
 /** Waits for an observation of the latest reconfiguration. */
 export const behind = (scene: Scene, set: string): Decision =>
-  wait('ObservationStale', soon(scene), `${set} has a newer configuration than the last reading shows`);
+  wait('ObservationStale', soon(scene), `waiting for ${set} to report its new configuration`);

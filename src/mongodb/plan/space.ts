@@ -24,14 +24,15 @@ export interface SpaceVerdict {
 export function spaceOf(all: readonly MemberView[], observed: Observed): SpaceVerdict {
   const disks = [...volumes(all), ...hosts(all, observed)];
   if (disks.length === 0)
-    return { status: 'Unknown', reason: 'NotReported', message: 'no member has reported its disk' };
+    return { status: 'Unknown', reason: 'NotReported', message: 'no member has reported its disk usage' };
   const low = disks.filter((disk) => disk.freeBytes < disk.totalBytes * SPACE_WARNING);
-  if (low.length === 0) return { status: 'True', reason: 'Enough', message: 'every disk has room' };
+  if (low.length === 0)
+    return { status: 'True', reason: 'Enough', message: 'all disks have enough free space' };
   const said = low.map(({ what, totalBytes, freeBytes }) => {
     const used = Math.floor((1 - freeBytes / totalBytes) * 100);
     return `${what} is ${used} % full (of ${formatBytes(totalBytes)})`;
   });
-  const advice = 'make room or add some: when it is full, members stop and nothing we do helps';
+  const advice = 'free or add disk space; members stop when the disk is full';
   return { status: 'False', reason: 'Low', message: `${said.join(', ')}; ${advice}` };
 }
 
@@ -43,7 +44,7 @@ export function promisedTooMuch(all: readonly MemberView[], observed: Observed):
     if (member.stage === 'removing' || total <= 0 || promised <= total) return [];
     const where = member.host === null ? '' : ` on host ${member.host}`;
     return [
-      `the volume of ${member.name} is to hold ${formatBytes(promised)}, and its disk${where} is ${formatBytes(total)} in all`,
+      `the volume of ${member.name} requests ${formatBytes(promised)}, but its disk${where} has a capacity of ${formatBytes(total)}`,
     ];
   });
 }

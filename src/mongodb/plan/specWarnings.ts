@@ -11,7 +11,7 @@ const when = (applies: boolean, path: string, message: string): readonly Warning
 
 /** Changes that do not reach existing members or users. */
 export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
-  const kept = 'members that have their place keep it; only new ones follow this';
+  const kept = 'applies only to new members; existing members are not moved';
   const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
   return [
     ...when(before.port !== after.port, 'spec.port', kept),
@@ -30,7 +30,7 @@ export function remarks(spec: MongoDBSpec): readonly Warning[] {
     ...when(
       !spec.persistent,
       'spec.persistent',
-      'has no effect on hosts: data is kept on a volume all the same',
+      'has no effect on hosts: data is always stored on a persistent volume',
     ),
     ...when(spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
     ...when(

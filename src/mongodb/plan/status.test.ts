@@ -114,8 +114,8 @@ test('A15.1 members that share a host, or may share a machine, are said', () => 
     return of({ ...o, hosts: reported }, 0, { state: record }).warnings;
   };
   expect(on(['db1', 'db2', 'db3'])).toEqual([]);
-  expect(on(['db1', 'db1', 'db1'])).toEqual([expect.stringContaining('losing it loses the set')]);
-  expect(on(['db1', 'db1', 'db2'])).toEqual([expect.stringContaining('host db1 carries more than one')]);
+  expect(on(['db1', 'db1', 'db1'])).toEqual([expect.stringContaining('a single point of failure')]);
+  expect(on(['db1', 'db1', 'db2'])).toEqual([expect.stringContaining('host db1 runs more than one')]);
   expect(on(['db1', 'db2', 'db3'], ['same', 'same', 'x'])).toEqual([
     expect.stringContaining('the same machine'),
   ]);
@@ -127,7 +127,7 @@ test('B2.12 a cluster that waits for an operation has the same status at every l
   const o = seen(record, d, HEALTHY);
   const first = of(o, 1_000, { state: record });
   expect(of(o, 63_000, { state: record, before: first })).toEqual(first);
-  expect(JSON.stringify(first)).toContain('deploy of orders-2 runs');
+  expect(JSON.stringify(first)).toContain('deploy of orders-2 is in progress');
 });
 
 test('A7.5 events: phases, primaries and members that went or came back, each once', () => {
@@ -240,7 +240,7 @@ test('C6.4 a member down under a person’s lock is shown in maintenance, and is
     ['RECOVERING', 'unhealthy'],
   ] as const) {
     const is = of({ ...seen(state, d, ['PRIMARY', 'SECONDARY', down]), maintenance: [held] }, 0, { before });
-    const text = 'is in maintenance: task m-1 of eve until 1970-01-01T00:10:00Z';
+    const text = 'is in maintenance: task m-1 (owner eve) until 1970-01-01T00:10:00Z';
     expect([is.phase, is.message]).toEqual(['Reconciling', `orders-2 ${text}`]);
     expect(is.members[2]).toMatchObject({ health, message: text });
     expect(condition(is, 'Ready')).toMatchObject({ status: 'False', reason: 'InMaintenance' });
@@ -254,7 +254,7 @@ test('C6.4 L3 what is waited for is the maintenance, and not the agent of a mach
   const held = { member: 'orders-2', task: 'm-1', owner: 'eve', until: 600_000 };
   const away = seen(state, d, ['PRIMARY', 'SECONDARY', null]);
   const is = of({ ...away, maintenance: [held] });
-  const text = 'orders-2 is in maintenance: task m-1 of eve until 1970-01-01T00:10:00Z';
+  const text = 'orders-2 is in maintenance: task m-1 (owner eve) until 1970-01-01T00:10:00Z';
   expect([is.now, condition(is, 'Progressing')]).toMatchObject([
     text,
     { reason: 'InMaintenance', message: text },
@@ -269,7 +269,7 @@ test('C6.4 L3 what is waited for is the maintenance, and not the agent of a mach
   expect(waits({ ...away, maintenance: [held] }).join()).not.toContain('AgentNotConnected');
   const over = of(away);
   expect([over.now, condition(over, 'Progressing')?.reason]).toEqual([
-    'nothing is known of orders-2: no agent on host db3 reports it',
+    'the state of orders-2 is unknown: no agent on host db3 reports it',
     'AgentNotConnected',
   ]);
   // Somebody else's machine is no reason for this one's silence.
@@ -292,7 +292,9 @@ test('A7.4 STK-04 what a person must correct is what a status says, not that the
     ['SnapshotRejected', wrong({ configError: 'Unrecognized option: nosuch' })],
     ['ProcessFailing', wrong({ process: { ...exited, message: 'Unrecognized option: nosuch' } })],
   ] as const) {
-    expect(is.now, by).toMatch(new RegExp(`^${by}: orders-2 .*Unrecognized option: nosuch; correct what`));
+    expect(is.now, by).toMatch(
+      new RegExp(`^${by}: orders-2 .*Unrecognized option: nosuch; correct the reported`),
+    );
     expect(condition(is, 'Blocked')?.reason).toBe(by);
     expect(condition(is, 'Progressing')).toMatchObject({ status: 'False', reason: by });
   }
@@ -303,7 +305,7 @@ test('A7.4 a set that runs and only cannot get more members has not failed, and 
   const o = { ...seen(state, d, HEALTHY), hosts: [host('db1', { schedulable: false })] };
   const is = of(o, 0, { want, state: advance(state, want, o, 0) });
   expect([is.phase, condition(is, 'Blocked')?.reason]).toEqual(['Reconciling', 'NoHosts']);
-  expect(is.message).toContain('new members are not to be placed on db1');
+  expect(is.message).toContain('scheduling is disabled on db1');
 });
 
 test('C6.4 S15 what is down besides is a fault all the same, and so is a set without a primary', () => {
@@ -326,15 +328,15 @@ test('A7.5 a sentence about a member names it once, wherever in it that is', () 
   };
   expect(told('has ended')).toBe('orders-2 has ended');
   expect(told('orders-2 has ended: no')).toBe('orders-2 has ended: no');
-  const waits = 'restart of orders-2 waits for orders-1: healthy voters 2 of 3, majority 2';
+  const waits = 'restart of orders-2 is waiting for orders-1: healthy voters 2 of 3, majority 2';
   expect(told(waits)).toBe(waits);
   expect(told('waits for orders-20')).toBe('orders-2 waits for orders-20');
   const retry = { action: 'reload', member: 'orders-2', code: 'MemberIsPrimary', failures: 99, nextTryAt: 0 };
   const failing = {
     ...state,
-    retries: [{ ...retry, message: 'orders-2 is primary by now: it hands over first' }],
+    retries: [{ ...retry, message: 'orders-2 has become primary and must step down first' }],
   };
   expect(condition(of(seen(state, d, HEALTHY), 0, { state: failing }), 'Blocked')?.message).toBe(
-    'reload of orders-2 keeps failing (99 times): it is primary by now: it hands over first',
+    'reload of orders-2 keeps failing (99 times): it has become primary and must step down first',
   );
 });

@@ -123,7 +123,7 @@ test('A6.2 RES-01 members of a sharded cluster get the limits, cache and configu
   const { state } = foresee(observed({ hosts }), want, initialState(want), 0);
   const of = (role: string) => {
     const member = state.members.find((m) => m.role === role);
-    if (member === undefined) throw new Error(`there is no ${role}`);
+    if (member === undefined) throw new Error(`${role} does not exist`);
     const { limits, cacheGb, userConfig, product } = snapshotInputs(state, want, member, 1);
     return { limits, cacheGb, userConfig, product };
   };

@@ -17,8 +17,8 @@ function sharedHosts({ state, desired }: Scene): string[] {
       m.replicaSet === group.name && m.host !== null ? [m.host] : [],
     );
     const shared = [...new Set(hosts.filter((h, i) => hosts.indexOf(h) !== i))].sort();
-    const what = desired.sharded === null ? 'this set' : group.name;
-    return shared.map((h) => `host ${h} carries more than one member of ${what}`);
+    const what = desired.sharded === null ? 'this replica set' : group.name;
+    return shared.map((h) => `host ${h} runs more than one member of ${what}`);
   });
 }
 
@@ -28,14 +28,14 @@ export function placementWarnings(input: Scene): string[] {
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
   if (hosts.length < 2) return [];
   if (new Set(hosts).size === 1)
-    return [`all ${hosts.length} members are on host ${hosts[0]}: losing it loses the set`];
+    return [`all ${hosts.length} members are on host ${hosts[0]}, a single point of failure`];
   const warnings = [...sharedHosts(input), ...domainWarnings(input.state, input.desired, input.observed)];
   const prints = [...new Set(hosts)].map(
     (h) => input.observed.hosts.find((o) => o.name === h)?.fingerprint ?? null,
   );
   if (prints.includes(null))
-    warnings.push('failure domains of some hosts are unknown: no separation is claimed');
-  else if (new Set(prints).size < prints.length) warnings.push('some hosts seem to be the same machine');
+    warnings.push('failure domains of some hosts are unknown, so members may share one');
+  else if (new Set(prints).size < prints.length) warnings.push('some hosts appear to be the same machine');
   return warnings;
 }
 
@@ -44,7 +44,7 @@ export function leftBehind({ state, observed }: Scene): readonly string[] {
   return (state.retired ?? []).flatMap((m) => {
     if (!observed.hosts.some((h) => h.name === m.host && h.connected))
       return [
-        `${m.name} is out of the set; what is left of it on host ${m.host} is removed when that host is back, or forgotten with it: belay delete host ${m.host}`,
+        `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: belay delete host ${m.host}`,
       ];
     const strange = m.serviceId === null ? strangeVolume({ state, observed }, m) : null;
     return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND}`];

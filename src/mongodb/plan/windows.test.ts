@@ -93,7 +93,7 @@ test('C7.1 a plan goes on to its end and says from which step on it waits for th
     {
       on: 'MaintenanceWindow',
       detail:
-        'from step 1 on: orders-2 waits for the maintenance window (Sat 02:00 for 2h, Europe/Prague), which opens at 2026-11-28 01:00 UTC',
+        'from step 1 on: orders-2 is waiting for the maintenance window (Sat 02:00 for 2h, Europe/Prague), which opens at 2026-11-28 01:00 UTC',
     },
   ]);
 });
@@ -173,7 +173,7 @@ test('C7.1 an override is shown with who, why and until when, begins and ends wi
     {
       type: 'Normal',
       reason: 'WindowsOverridden',
-      message: `changes do not wait for the maintenance windows until ${until} (eve: CVE-2026-1)`,
+      message: `maintenance windows are overridden until ${until} (eve: CVE-2026-1)`,
     },
   ]);
   const same = told(begun, wednesday + HOUR, is);
@@ -181,7 +181,7 @@ test('C7.1 an override is shown with who, why and until when, begins and ends wi
   const over = {
     type: 'Normal',
     reason: 'WindowsOverrideEnded',
-    message: 'changes wait for the maintenance windows again (now is over)',
+    message: 'maintenance windows apply again (now has ended)',
   };
   expect(told(begun, wednesday + 2 * HOUR, is)).toMatchObject({ events: [over] });
   set.requests = [asked('now'), asked('enough', { end: true, reason: 'done' })];

@@ -135,7 +135,7 @@ function serviceSpec(spec: MemberSpec, placement: Placement): ServiceSpec {
 }
 
 const noHost = (subject: string): BelayError =>
-  new BelayError('NoHost', `${subject} is not placed on a host`, {
+  new BelayError('NoHost', `${subject} is not scheduled on a host`, {
     retry: 'never',
     fix: 'list hosts in spec.placement.hosts, or join an agent',
   });

@@ -82,7 +82,7 @@ export class ServiceCache {
         return { items: items.map((item) => ({ ...item, host })), until: this.#monotonic() + TTL };
     } catch (failure) {
       const error = asBelayError(failure);
-      this.#log.warn('services could not be listed', { host, code: error.code, error: error.message });
+      this.#log.warn('failed to list services', { host, code: error.code, error: error.message });
     }
     return { items: null, until: this.#monotonic() + FAILURE_TTL };
   }

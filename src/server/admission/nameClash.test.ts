@@ -26,7 +26,7 @@ test('A6.5 VAL-12 a cluster that is called like a part of a sharded one is refus
   for (const name of ['events-cfg', 'events-mongos', 'events-s0', 'events-s7']) {
     const found = await problemsOf({ events: sharded }, name, replicaSet);
     expect(found, name).toMatchObject([{ path: 'metadata.name' }]);
-    expect(found[0]?.message).toContain(`${name} is the name of a part of sharded cluster events`);
+    expect(found[0]?.message).toContain(`${name} is already used by a component of sharded cluster events`);
   }
   const both = { 'events-cfg': replicaSet, 'events-s1': replicaSet, 'events-s2': replicaSet };
   expect((await problemsOf(both, 'events', sharded)).map((p) => p.message.match(/events-\w+/)?.[0])).toEqual([

@@ -101,7 +101,7 @@ test('C6.2 errors carry a result all the same, and the words that say what is wr
   expect(replies.map((r) => [r.status, r.issues[0]])).toEqual([
     ['BAD_REQUEST', 'Task not found: nope'],
     ['BAD_REQUEST', 'Task not found: nope'],
-    ['BAD_REQUEST', 'there is no node played/99'],
+    ['BAD_REQUEST', 'node played/99 does not exist'],
     ['BAD_REQUEST', 'Empty actions'],
   ]);
 });
@@ -122,7 +122,10 @@ test('C6.2 a host made of digits is a number of a node; drain takes nodes only',
     ...request('u'),
     actionGroups: [{ actions: [{ action: { case: 'drainAction', value: { scope: named } } }] }],
   });
-  expect([drain.status, drain.issues]).toEqual(['BAD_REQUEST', ['Unsupported scope: drain takes a node']]);
+  expect([drain.status, drain.issues]).toEqual([
+    'BAD_REQUEST',
+    ['Unsupported scope: drain applies only to a node'],
+  ]);
 });
 
 test('C6.2 get tells all options while something is held; compat: only while something waits', async () => {
@@ -271,7 +274,7 @@ test('C6.2 C1.2 C5.5 an action over max_inflight says what it waits for; compat:
     const [state] = result.actionGroupStates[1]?.actionStates ?? [];
     return [ActionState_ActionReason[state?.reason ?? 0], state?.details];
   };
-  expect(await told(BETTER)).toEqual(['GENERIC', 'waits for its turn: the task holds at most 1 at a time']);
+  expect(await told(BETTER)).toEqual(['GENERIC', "queued: the task's limit on concurrent locks is 1"]);
   expect(await told(ORIGINAL)).toEqual(['UNSPECIFIED', '']);
 });
 

@@ -63,18 +63,18 @@ test('steps of one moment belong together', () => {
   const known = durationsOf([
     entry('import', 1000, 'ScaleUp'),
     entry('import', 1000, 'ScaleUp'),
-    entry('reconfig', 9000, 'ScaleUp', 3, { change: 'orders-3 gets its vote: votes 3 → 4' }),
+    entry('reconfig', 9000, 'ScaleUp', 3, { change: 'make orders-3 a voting member: votes 3 → 4' }),
   ]);
   expect(known.get('import')).toEqual({ millis: 8000, of: 2 });
   expect(known.get('reconfig')).toEqual({ millis: 3, of: 1 });
-  expect(kindOf('reconfig', 'orders-3 gets its vote')).toBe('reconfig');
+  expect(kindOf('reconfig', 'make orders-3 a voting member')).toBe('reconfig');
 });
 
 const joined = 'orders-3, orders-4 join without vote and priority';
 /** A join at that time that copied so much, and the vote when it was done. */
 const copy = (at: number, millis: number, copies: number | undefined, reason = 'ScaleUp') => [
   entry('reconfig', at, reason, 3, { change: joined, ...(copies === undefined ? {} : { copies }) }),
-  entry('reconfig', at + millis, reason, 3, { change: 'orders-3 gets its vote: votes 3 → 4' }),
+  entry('reconfig', at + millis, reason, 3, { change: 'make orders-3 a voting member: votes 3 → 4' }),
 ];
 const plannedCopy = (copies: number | null) => ({ verb: 'reconfig', detail: joined, copies });
 
@@ -82,7 +82,7 @@ test('letting members in is expected to take as long as their copy at the pace o
   const expected = expectationsOf([...copy(0, 10_000, 100 * MIB), ...copy(100_000, 60_000, 300 * MIB)]);
   // 10 MiB and 5 MiB in a second: 7.5.
   expect(expected(plannedCopy(750 * MIB))).toEqual({ millis: 100_000, of: 2, bytes: 750 * MIB });
-  expect(expected({ verb: 'reconfig', detail: 'orders-3 gets its vote', copies: null })).toEqual({
+  expect(expected({ verb: 'reconfig', detail: 'make orders-3 a voting member', copies: null })).toEqual({
     millis: 3,
     of: 2,
   });

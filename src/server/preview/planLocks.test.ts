@@ -34,7 +34,7 @@ test('C3.2 C6.4 a plan says which step waits for whose maintenance task, on whic
   const { hostName: host } = (await api.call('GET', ORDERS)).body.status.members[2];
   expect([waitsOf(await planned(CHANGE)), waitsOf(await restart())]).toEqual([[], []]);
   const until = await hold('kernel', host);
-  const held = `waits: orders-2 on host ${host} is held by task kernel of the operator until ${until}`;
+  const held = `is waiting for a lock: orders-2 on host ${host} is held by task kernel (owner the operator) until ${until}`;
   const change = await planned(CHANGE);
   expect(waitsOf(change)).toEqual([
     `MaintenanceGrant: from step 1 on: orders-2: restart with configuration 2 ${held}`,
@@ -71,7 +71,7 @@ test('C3.1 C3.2 a plan says which more urgent task is to have a member first, th
     'pending',
   );
   expect((await api.call('DELETE', `${TASKS}/kernel`)).status).toBe(204);
-  const wanted = `waits: orders-1 on host ${one} is requested by the higher-priority task disks of the operator`;
+  const wanted = `is waiting for a lock: orders-1 on host ${one} is requested by the higher-priority task disks (owner the operator)`;
   const word = 'restart with configuration 2';
   expect(waitsOf(await restart(['orders-1']))).toEqual([
     `MaintenanceGrant: from step 1 on: orders-1: ${word} ${wanted}`,
@@ -101,7 +101,7 @@ test('C3.1 C3.2 a plan says which more urgent task holds up a member by waiting 
   const disruptions = [{ step: 1, member: 'orders-2', why: 'restart', mode: 'strong' }] as const;
   const told = await waitsForLocks(deps, object, state, { disruptions } as never);
   expect(told.map((w) => w.detail)).toEqual([
-    `from step 1 on: orders-2: restart waits: orders-0 on host ${first?.host} is requested by the higher-priority task disks of eve`,
+    `from step 1 on: orders-2: restart is waiting for a lock: orders-0 on host ${first?.host} is requested by the higher-priority task disks (owner eve)`,
   ]);
 });
 

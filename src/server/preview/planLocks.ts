@@ -44,7 +44,7 @@ export async function waitsForLocks(
     const held = holder ?? wanted.find(({ task }) => isFor(answer.refusal, task));
     if (held === undefined || told.has(held.task)) continue;
     told.add(held.task);
-    const detail = `from step ${step} on: ${disruption.member}: ${disruption.why} waits: ${held.text}`;
+    const detail = `from step ${step} on: ${disruption.member}: ${disruption.why} is waiting for a lock: ${held.text}`;
     waits.push({ on: 'MaintenanceGrant', detail });
   }
   return waits;
@@ -93,7 +93,7 @@ function higherPriorityTask(
     const first = waiting.find((w) => w.priority < priority && !w.stale && w.owner !== ENGINE_OWNER);
     if (first === undefined) return [];
     const { task, owner } = first;
-    const text = `${member} on host ${host} is requested by the higher-priority task ${task} of ${owner}`;
+    const text = `${member} on host ${host} is requested by the higher-priority task ${task} (owner ${owner})`;
     return [{ task, text }];
   });
 }

@@ -380,7 +380,9 @@ test('A8.1 that a version is older than the one before is said when it is applie
   await call('POST', '/api/v1/apply', { body: orders({ version: '8.0.32-14' }) });
   await clock.advance(5 * SECOND);
   const back = orders({ version: '8.0.29-13' });
-  const warnings = [{ path: 'spec.version', message: '8.0.29-13 is older than 8.0.32-14, which runs now' }];
+  const warnings = [
+    { path: 'spec.version', message: '8.0.29-13 is older than the running version 8.0.32-14' },
+  ];
   for (const query of ['?dryRun=plan', ''])
     expect((await call('POST', `/api/v1/apply${query}`, { body: back })).body.warnings).toEqual(warnings);
   await clock.advance(60 * SECOND);

@@ -87,12 +87,12 @@ test('C1.5 a document that can never be granted is warned of, shown as refused, 
   };
   const applied = await api.call('POST', '/api/v1/apply', { body: document });
   expect(applied.text).toContain(
-    'can never be granted in the current configuration: there is no host nowhere',
+    'can never be granted in the current configuration: host nowhere does not exist',
   );
   await api.clock.advance(60_000);
   expect((await api.call('GET', `${TASKS}/doc`)).body).toMatchObject({
     code: 'Invalid',
-    detail: 'Maintenance task doc was refused: there is no host nowhere',
+    detail: 'Maintenance task doc was refused: host nowhere does not exist',
   });
   expect((await api.call('DELETE', `${TASKS}/doc`)).status).toBe(204);
   expect((await api.call('GET', `${TASKS}/doc`)).status).toBe(404);
@@ -128,7 +128,7 @@ test('C1.5 wrong requests: a code, every problem, and nothing left behind', asyn
   const send = async (body: unknown) => (await api.call('POST', TASKS, { body })).body;
   expect(await send({ hosts: ['nowhere'] })).toMatchObject({
     code: 'Invalid',
-    detail: 'there is no host nowhere',
+    detail: 'host nowhere does not exist',
   });
   expect(await send({})).toMatchObject({ code: 'Invalid' });
   expect(await send({ hosts: ['y1'], priority: 200 })).toMatchObject({ code: 'Invalid' });
@@ -272,12 +272,12 @@ test('C6.3 C1.5 a push that names what is not there is refused whole, with every
   expect([answer.status, answer.body.code]).toEqual([422, 'Invalid']);
   expect(answer.body.errors.map((e: { path: string; message: string }) => `${e.path}: ${e.message}`)).toEqual(
     [
-      'nodes[1].id: there is no node 12',
-      'nodes[2].id: node 1 is given twice, first at nodes[0].id',
-      'nodes[3].startedAt: must not lie in the future: no node has started then',
-      'disks[0].node: there is no node 12',
+      'nodes[1].id: node 12 does not exist',
+      'nodes[2].id: node 1 is listed twice, first at nodes[0].id',
+      'nodes[3].startedAt: must not be in the future',
+      'disks[0].node: node 12 does not exist',
       'disks[1].disk: node 1 has no disk 7',
-      'vdisks[0].group: there is no storage group 5',
+      'vdisks[0].group: storage group 5 does not exist',
       'vdisks[1].node: storage group 1 has no virtual disk on node 12',
     ],
   );
@@ -291,7 +291,7 @@ test('C6.3 L3 a start in the future is refused: its ring would never settle', as
   expect(answer.body.errors).toHaveLength(8);
   expect(answer.body.errors[7]).toEqual({
     path: 'spec.nodes[7].startedAt',
-    message: 'must not lie in the future: no node has started then',
+    message: 'must not be in the future',
   });
 });
 
@@ -314,7 +314,7 @@ test('C1.2 C6.3 a refusal names the topology whose group, ring and nodes stand i
 test('C1.1 C1.5 a group larger than what may be in flight is refused with its field, asked for or written down', async () => {
   await put();
   const message =
-    'is 1, and a group of 2 is granted whole or not at all: make it at least 2, leave it out, or ask for them one by one';
+    'is 1, but a group of 2 actions must be granted together; set it to at least 2, omit it, or request the actions separately';
   const body = { hosts: ['y1', 'y2'], together: true, mode: 'weak', maxInFlight: 1 };
   const refused = await api.call('POST', TASKS, { body });
   expect([refused.status, refused.body.code]).toEqual([422, 'Invalid']);
@@ -340,7 +340,7 @@ test('C1.2 what waits for its turn in its own task says so', async () => {
   const { body: made } = await api.call('POST', TASKS, { body });
   expect(made.groups[1][0]).toMatchObject({
     reason: 'InFlightCap',
-    message: 'waits for its turn: the task holds at most 1 at a time',
+    message: "queued: the task's limit on concurrent locks is 1",
   });
 });
 
@@ -362,7 +362,7 @@ test('C6.4 hosts with holders and waiting tasks; a document that is applied is a
     waiting: [],
   });
   const object = await api.call('GET', '/api/v1/maintenancetasks/by-hand');
-  expect(object.body.status).toMatchObject({ phase: 'Ready', message: '1 granted, 0 waiting' });
+  expect(object.body.status).toMatchObject({ phase: 'Ready', message: '1 granted, 0 pending' });
   expect((await api.call('DELETE', '/api/v1/maintenancetasks/by-hand')).status).toBe(204);
   await api.clock.advance(1);
   expect((await api.call('GET', TASKS)).body.items).toEqual([]);
@@ -469,7 +469,7 @@ test('C5.3 C6.3 a push without a state starts no clock; what is wrong with a bod
   expect((await push({ nodes: [{ id: 1 }] })).body.errors).toEqual([
     {
       path: 'nodes[0].state',
-      message: 'is required where nothing else is told of a node: Up, Down or Unknown',
+      message: 'is required if no other field of the node is reported: Up, Down or Unknown',
     },
   ]);
   for (let i = 0; i < 3; i++) {

@@ -155,7 +155,7 @@ function actionJson(
 
 /** Waiting for the task's own locks is no reason to force it. */
 const waitsForOthers = (message: string, task: string): boolean =>
-  !message.includes('taken by this request too') && !message.includes(`of task ${task} (owner `);
+  !message.includes('by this request too') && !message.includes(`of task ${task} (owner `);
 
 export const nodeJson = ({ node, state, holders }: NodeView): Json => ({
   key: node.key,

@@ -56,7 +56,7 @@ test('A13.1 what cannot be done is refused before anything is stored, with what 
   expect((await ask({ type: 'Restart' }, 'viewer')).status).toBe(403);
   expect(await ask({ type: 'Restart', members: ['orders-7'] })).toMatchObject({
     status: 409,
-    body: { code: 'Refused', detail: 'Restart of orders: there is no member orders-7' },
+    body: { code: 'Refused', detail: 'Restart of orders: member orders-7 does not exist' },
   });
   expect(await ask({ type: 'Restart', mongodbResourceRef: { name: 'ordres' } })).toMatchObject({
     status: 422,
@@ -117,8 +117,8 @@ test('A13.1 L3 a plan of an operation says what holds the operation up, and what
   fleet.connect('db3', false);
   await clock.advance(5 * SECOND);
   const away = [
-    'AgentNotConnected: nothing is known of orders-2: no agent on host db3 reports it',
-    'WouldLoseMajority: restart of orders-1 waits for orders-2 (not reported): healthy voters 2 of 3, majority 2',
+    'AgentNotConnected: the state of orders-2 is unknown: no agent on host db3 reports it',
+    'WouldLoseMajority: restart of orders-1 is waiting for orders-2 (not reported): healthy voters 2 of 3, majority 2',
   ];
   expect(await planned()).toEqual({ waits: away, steps: true, converges: true });
   await call('PATCH', ORDERS, { body: { spec: { paused: true } }, type: 'application/merge-patch+json' });
@@ -164,7 +164,7 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   const bare = await ask({ reason: undefined });
   expect([bare.status, JSON.stringify(bare.body.errors)]).toEqual([
     422,
-    expect.stringContaining('say why changes may not wait'),
+    expect.stringContaining('specify the reason for overriding'),
   ]);
   const last = await ask({ end: true, reason: undefined });
   expect(last.status).toBe(201);
@@ -267,7 +267,7 @@ test('A13.1 A14.2 suspend and resume change the document when their turn has com
   // What is asked for and has not begun may be taken back.
   expect((await call('POST', `${OPERATIONS}?dryRun=validate`, { body: SUSPEND })).status).toBe(200);
   await clock.advance(30 * SECOND);
-  expect(await stateOf(up)).toMatchObject({ state: 'Succeeded', message: 'it runs again' });
+  expect(await stateOf(up)).toMatchObject({ state: 'Succeeded', message: 'resumed' });
   const awake = (await call('GET', ORDERS)).body;
   expect(awake).toMatchObject({ spec: { suspend: false }, metadata: { annotations: { team: 'shop' } } });
   expect(Object.keys(awake.metadata.annotations)).toEqual(['team']);

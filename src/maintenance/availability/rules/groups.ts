@@ -154,14 +154,14 @@ function vdiskName(pass: Pass, v: number): string {
 }
 
 function noParity(pass: Pass, v: number, g: number): Refusal {
-  const message = `group ${pass.fleet.groupNames[g]} has no parity parts: taking ${vdiskName(pass, v)} takes its data away; only force does that`;
+  const message = `group ${pass.fleet.groupNames[g]} has no parity parts: locking ${vdiskName(pass, v)} makes its data unavailable, which requires force mode`;
   return refuse('DISALLOW', 'NoParity', message, [
     { kind: 'group', group: pass.fleet.groupIds[g] as number, out: [] },
   ]);
 }
 
 function oneAtATime(pass: Pass, g: number): Refusal {
-  const message = `cannot get two or more disks from the same group at the same time in partial permissions allowed mode: group ${pass.fleet.groupNames[g]} gives one per refresh`;
+  const message = `cannot get two or more disks from the same group at the same time in partial permissions allowed mode: group ${pass.fleet.groupNames[g]} allows one per refresh`;
   return refuse('DISALLOW_TEMP', 'OneAtATime', message, [
     { kind: 'group', group: pass.fleet.groupIds[g] as number, out: [] },
   ]);
@@ -187,7 +187,7 @@ function tooMany(pass: Pass, v: number, g: number, own: number): Refusal {
   const others = outs.filter((o) => o.vdisk !== v);
   const names = outNames(pass, v, others);
   const rule = `${mode} allows ${judged === 'weak' ? weakRule(erasure) : '1'}`;
-  const message = `too many unavailable vdisks: ${outs.length} of ${fleet.membersOf(g).length} in group ${name} (${erasure}) would be out, ${rule}; out: ${namesText(names)}`;
+  const message = `too many unavailable vdisks: ${outs.length} of ${fleet.membersOf(g).length} in group ${name} (${erasure}) would be unavailable, ${rule}; unavailable: ${namesText(names)}`;
   const by = [{ kind: 'group' as const, group: id, out: others.map((o) => nodeKey(pass, o.vdisk)) }];
   return refuse('DISALLOW_TEMP', 'TooManyUnavailableVDisks', message, by, freeTime(pass, v, others, judged));
 }

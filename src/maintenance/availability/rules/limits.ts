@@ -37,8 +37,8 @@ export function checkNodeFree(pass: Pass, n: number): Refusal | null {
   }
   if (fleet.state(n) !== 'unknown' || fleet.memberOf(n) !== undefined) return null;
   if (fleet.nodes[n]?.kind === 'router') return null;
-  const why = fleet.told(n)?.note ?? 'nobody has reported it';
-  const message = `Cannot lock ${name}: node state: 'Unspecified': ${why}, so nobody knows what it carries now`;
+  const why = fleet.told(n)?.note ?? 'its state has not been reported';
+  const message = `Cannot lock ${name}: node state: 'Unspecified': ${why}, so availability cannot be checked`;
   return refuse('DISALLOW_TEMP', 'NodeUnknown', message, [
     { kind: 'node', node: fleet.nodes[n]?.key ?? '', state: 'unknown' },
   ]);
@@ -69,7 +69,7 @@ function checkLimit(pass: Pass, set: LimitSet, n: number): Refusal | null {
   if (othersOut(pass, set, n) === 0) return null;
   const alone = disabled - othersOut(pass, set, n);
   if (nodesLimit > 0 && disabled > nodesLimit) {
-    const sentence = `${disabled} of at most ${nodesLimit} nodes of ${kind} ${name} would be unavailable`;
+    const sentence = `${disabled} nodes of ${kind} ${name} would be unavailable, the limit is ${nodesLimit}`;
     const most = Math.max(nodesLimit, alone);
     return tooManyTogether(pass, set, n, most) ?? tooMany(pass, set, sentence, disabled - most);
   }
@@ -111,7 +111,8 @@ export function checkTablets(pass: Pass, n: number): Refusal | null {
       how === 'strong' ? disabled * 2 <= set.total : disabled < set.total;
     const ok = mode === 'smart' ? fits('strong') || (!holdsOf(pass, set) && fits('weak')) : fits(mode);
     if (ok) continue;
-    const rule = mode === 'weak' ? 'at least one must stay' : 'at least half must stay';
+    const rule =
+      mode === 'weak' ? 'at least one must remain available' : 'at least half must remain available';
     const most = mode === 'weak' ? set.total - 1 : Math.floor(set.total / 2);
     const sentence = `${disabled} of ${set.total} nodes that can run system tablet ${set.spec.name} would be unavailable, ${rule}`;
     return tooManyTogether(pass, set, n, most) ?? tooMany(pass, set, sentence, disabled - most);
@@ -136,22 +137,22 @@ function tooManyTogether(pass: Pass, set: LimitSet, n: number, most: number): Re
   const own = [...new Set([...set.out, n])].filter((m) => m === n || goesAlong(pass, m));
   // What is down already is out without the group.
   if (own.length <= most) return null;
-  const message = `${own.length} of ${set.total} nodes of ${set.spec.kind} ${set.spec.name} are asked for together, at most ${most} may be unavailable; ${cureOf(pass, set, own)}, or force`;
+  const message = `${own.length} of ${set.total} nodes of ${set.spec.kind} ${set.spec.name} are requested together, but at most ${most} may be unavailable; ${cureOf(pass, set, own)}, or use force mode`;
   return refuse('DISALLOW', 'TooManyTogether', message);
 }
 
 /** A host as a whole is one, whatever is on it; nodes of system tablets are counted also then. */
 function cureOf(pass: Pass, set: LimitSet, own: readonly number[]): string {
   const hosts = new Set(own.map((m) => pass.fleet.nodes[m]?.host));
-  if (hosts.size > 1) return 'ask for them one by one';
-  return set.spec.kind === 'tablets' ? 'use another mode' : `ask for host ${[...hosts].join()} as a whole`;
+  if (hosts.size > 1) return 'request them separately';
+  return set.spec.kind === 'tablets' ? 'use another mode' : `request the whole host ${[...hosts].join()}`;
 }
 
 /** `excess`: so many have to be back before this one may go. */
 function tooMany(pass: Pass, set: LimitSet, sentence: string, excess: number): Refusal {
   const out = [...set.out].sort((a, b) => a - b);
   const keys = out.map((n) => pass.fleet.nodes[n]?.key ?? '');
-  const message = `${kindText(set)} limit reached: ${sentence}; out: ${namesText(out.slice(0, 6).map((n) => outText(pass.fleet, n)))}`;
+  const message = `${kindText(set)} limit reached: ${sentence}; unavailable: ${namesText(out.slice(0, 6).map((n) => outText(pass.fleet, n)))}`;
   const by = [{ kind: 'limit' as const, of: `${set.spec.kind} ${set.spec.name}`, out: keys.slice(0, 20) }];
   return refuse('DISALLOW_TEMP', REASON[set.spec.kind], message, by, backAt(pass, out, excess));
 }

@@ -78,17 +78,17 @@ function lockText(ref: LockRef): string {
   switch (ref.kind) {
     case 'held': {
       const { id, owner, deadline } = ref.permission;
-      const until = deadline === null ? 'until it is dropped' : `until ${formatMoment(deadline)}`;
+      const until = deadline === null ? 'until the task is dropped' : `until ${formatMoment(deadline)}`;
       return `locked by ${id} of task ${ref.task} (owner ${owner}) ${until}`;
     }
     case 'announced':
       return ref.after === undefined
         ? `out of service until ${formatMoment(ref.until)}, announced by ${ref.owner}`
-        : `given back a moment ago by task ${ref.after} (owner ${ref.owner}) and counts as out until ${formatMoment(ref.until)}, when it is known how it came back`;
+        : `recently released by task ${ref.after} (owner ${ref.owner}) and treated as unavailable until ${formatMoment(ref.until)} while its health is rechecked`;
     case 'queued':
-      return `wanted by the more urgent task ${ref.task} (owner ${ref.owner}, priority ${ref.priority})`;
+      return `requested by higher-priority task ${ref.task} (owner ${ref.owner}, priority ${ref.priority})`;
     case 'pass':
-      return 'taken by this request too';
+      return 'locked by this request too';
   }
 }
 
@@ -124,7 +124,11 @@ export function lockedRefusal(
   retryAt: Millis | null = freeAt(ref),
 ): Refusal {
   if (ref.kind === 'pass' && twice)
-    return refuse('WRONG_REQUEST', 'WrongRequest', `${name} is in this group twice: name it once`);
+    return refuse(
+      'WRONG_REQUEST',
+      'WrongRequest',
+      `${name} is listed twice in this group; remove the duplicate`,
+    );
   const message = `Cannot lock ${name}: node state: 'Locked': it is ${lockText(ref)}`;
   return refuse(code, reasonOf(ref), message, lockBlocker(name, ref), retryAt);
 }

@@ -55,8 +55,8 @@ function tooManyOnOneHost(pass: Pass, storage: StateStorage, n: number): Refusal
   const along = own.flatMap((ring) => ring.nodes.filter((m) => m === n || goesAlong(pass, m)));
   const together = along.every((m) => pass.fleet.nodes[m]?.host === host);
   const where = together ? 'have replicas on one host' : 'have replicas in this group';
-  const cure = together ? 'use another mode' : 'ask for them one by one, use another mode';
-  const message = `${own.length} state storage rings ${where}, and ${pass.mode} allows ${budget}; ${cure}, or force (an outage)`;
+  const cure = together ? 'use another mode' : 'request them separately, use another mode';
+  const message = `${own.length} state storage rings ${where}, and ${pass.mode} mode allows ${budget}; ${cure}, or use force mode (causes downtime)`;
   return refuse('DISALLOW', together ? 'TooManyOnOneHost' : 'TooManyTogether', message);
 }
 
@@ -99,7 +99,7 @@ function tooMany(
     });
     const text =
       state === 'settling'
-        ? `ring ${r}${of} settles until ${new Date(ring.lastStart + RING_SETTLE).toISOString().slice(0, 19)}Z`
+        ? `ring ${r}${of} restarted recently and counts as unavailable until ${new Date(ring.lastStart + RING_SETTLE).toISOString().slice(0, 19)}Z`
         : `ring ${r}${of}: ${namesText(out.map((n) => outText(pass.fleet, n)))}`;
     parts.push(text);
   });

@@ -73,12 +73,12 @@ const mayLead = (pass: Pass, set: ReplicaSet, n: number): boolean =>
 function handingOver(pass: Pass, n: number): string {
   const spec = pass.fleet.setOf(n)?.spec;
   if (!leads(pass, n))
-    return `nobody reports ${name(pass, n)}, which may be primary of ${spec?.key}: it is waited until that is known, or go without step-down`;
+    return `the state of ${name(pass, n)} is unknown and it may be the primary of ${spec?.key}; wait for its agent to report, or request the lock without step-down`;
   const start = `${name(pass, n)} is primary of ${spec?.key}`;
   if (spec?.paused === true)
-    return `${start}, which is paused: let it hand over (rs.stepDown()), or set spec.paused to false`;
+    return `${start}, which is paused: run rs.stepDown(), or set spec.paused to false`;
   const note = pass.fleet.told(n)?.note;
-  return `${start} and hands over first${note === undefined ? '' : ` (${note})`}`;
+  return `${start} and must step down first${note === undefined ? '' : ` (${note})`}`;
 }
 
 /** The members on one host are too many by themselves, with all others well: then waiting does not help. */
@@ -99,9 +99,9 @@ function tooManyOnOneHost(pass: Pass, set: ReplicaSet, n: number): Refusal | nul
   const host = pass.fleet.nodes[n]?.host;
   const together = [...own].every((m) => pass.fleet.nodes[m]?.host === host);
   const [why, cure] = together
-    ? ['they are on one host', 'spread them']
-    : ['they are asked for together', 'ask for them one by one'];
-  const message = `${names} of ${set.spec.key} go down together: ${why}, and ${pass.mode} does not allow so many; ${cure}, use another mode, or force (an outage)`;
+    ? ['they are on one host', 'move them to separate hosts']
+    : ['they are requested together', 'request them separately'];
+  const message = `${names} of ${set.spec.key} would be unavailable at the same time because ${why}, which ${pass.mode} mode does not allow; ${cure}, use another mode, or use force mode (causes downtime)`;
   return refuse('DISALLOW', together ? 'TooManyOnOneHost' : 'TooManyTogether', message, [
     { kind: 'replicaSet', set: set.spec.key, out: [] },
   ]);
@@ -133,7 +133,7 @@ function without(pass: Pass, set: ReplicaSet, n: number, member: SetMemberSpec):
 
 function checkCopies(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusal | null {
   if (set.dataMembers <= 1 && pass.fleet.memberOf(n)?.data) {
-    const message = `${name(pass, n)} is the only member of ${set.spec.key} with data: any work on it is an outage. Set spec.maintenance.interruption to Allowed, or use force`;
+    const message = `${name(pass, n)} is the only data-bearing member of ${set.spec.key}, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode`;
     return refuse('DISALLOW_TEMP', 'OnlyMember', message, [
       { kind: 'replicaSet', set: set.spec.key, out: [] },
     ]);
@@ -142,7 +142,7 @@ function checkCopies(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusa
 }
 
 function lastCopy(pass: Pass, set: ReplicaSet, n: number): Refusal {
-  const sentence = `${name(pass, n)} holds the last copy of ${set.spec.key} that is known to be good`;
+  const sentence = `${name(pass, n)} is the last healthy data-bearing member of ${set.spec.key}`;
   return standsInTheWay(pass, set, n, 'LastCopy', sentence);
 }
 
@@ -153,11 +153,11 @@ function checkVotes(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusal
   const back = Math.max(set.majority - rest.voters, strict ? unavailable - 1 : 0);
   // Somebody else being out does not forbid work on a member without a vote, but a lost majority does.
   if (rest.voters < set.majority) {
-    const sentence = `${set.spec.key} would have ${rest.voters} of ${set.voters} voters, its majority is ${set.majority}${behind(set)}`;
+    const sentence = `${set.spec.key} would have ${rest.voters} of ${set.voters} voting members available, but a majority is ${set.majority}${behind(set)}`;
     return standsInTheWay(pass, set, n, 'WouldLoseMajority', sentence, back);
   }
   if (!strict || unavailable <= 1) return null;
-  const sentence = `${unavailable} of ${set.voters} voters of ${set.spec.key} would be out, ${pass.mode} allows 1`;
+  const sentence = `${unavailable} of ${set.voters} voting members of ${set.spec.key} would be unavailable, but ${pass.mode} mode allows 1`;
   return standsInTheWay(pass, set, n, 'TooManyUnavailableMembers', sentence, back);
 }
 
@@ -170,7 +170,7 @@ function checkWrites(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusa
   const needed = writeConcern === 'majority' ? Math.min(set.majority, set.dataVoters) : writeConcern;
   const have = writeConcern === 'majority' ? rest.dataVoters : rest.acknowledging;
   if (have >= needed) return null;
-  const sentence = `${set.spec.key} could not acknowledge writes: w:${writeConcern} needs ${needed} members with data, ${have} would be left`;
+  const sentence = `${set.spec.key} could not acknowledge writes: w:${writeConcern} needs ${needed} data-bearing members, but ${have} would be left`;
   return standsInTheWay(pass, set, n, 'WriteConcernUnsatisfiable', sentence);
 }
 
@@ -178,7 +178,7 @@ function checkWrites(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusa
 function checkConfig(pass: Pass, set: ReplicaSet, n: number): Refusal | null {
   const config = pass.fleet.sets[set.config];
   if (config === undefined || config.upVoters >= config.majority) return null;
-  const sentence = `config servers ${config.spec.key} of ${set.spec.key} have ${config.upVoters} of ${config.voters} voters, their majority is ${config.majority}`;
+  const sentence = `config servers ${config.spec.key} of ${set.spec.key} have ${config.upVoters} of ${config.voters} voting members available, but a majority is ${config.majority}`;
   return standsInTheWay(pass, config, n, 'ConfigServersUnavailable', sentence);
 }
 
@@ -212,7 +212,7 @@ function standsInTheWay(
   const who =
     out.length === 0
       ? ''
-      : `; out: ${namesText(out.map((m) => `${outText(pass.fleet, m)} on ${pass.fleet.nodes[m]?.host}`))}`;
+      : `; unavailable: ${namesText(out.map((m) => `${outText(pass.fleet, m)} on ${pass.fleet.nodes[m]?.host}`))}`;
   const by = [
     { kind: 'replicaSet' as const, set: set.spec.key, out: out.map((m) => pass.fleet.nodes[m]?.key ?? '') },
   ];

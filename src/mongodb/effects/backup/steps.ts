@@ -46,7 +46,7 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGo
   if (recovery === null) return credentials.login(state.uid, 'backup');
   const password = await userSecrets.password(recovery.secret);
   if (password === null)
-    throw new BelayError('SecretMissing', `the password of ${recovery.user} is gone`, { retry: 'later' });
+    throw new BelayError('SecretMissing', `the password of ${recovery.user} is missing`, { retry: 'later' });
   return { user: recovery.user, db: 'admin', password };
 }
 

@@ -23,11 +23,11 @@ export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
 async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
   const latest = await store.get(keyOf(object));
   if (latest === null || latest.metadata.uid !== object.metadata.uid)
-    throw new BelayError('NotFound', 'the MongoDB is gone', { retry: 'later' });
+    throw new BelayError('NotFound', 'the MongoDB no longer exists', { retry: 'later' });
   const spec = latest.spec as MongoDBSpec;
   if (spec.suspend === suspend) return done({ generation: latest.metadata.generation });
   if (latest.metadata.generation !== object.metadata.generation)
-    throw new BelayError('Conflict', 'the document changed meanwhile', { retry: 'later' });
+    throw new BelayError('Conflict', 'the object was modified concurrently', { retry: 'later' });
   const { [KEPT_ANNOTATION]: _, ...annotations } = latest.metadata.annotations;
   const change = { spec: { ...spec, suspend }, ...(suspend ? {} : { annotations }) };
   const changed = await store.update(keyOf(object), change, latest.metadata.resourceVersion);

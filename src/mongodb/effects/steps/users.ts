@@ -32,7 +32,7 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   const document = documentOf(work, step.user.uid);
   const password = passwordRef === null ? null : await userSecrets.password(passwordRef);
   if (password === null && db !== EXTERNAL_DB) {
-    throw new BelayError('UserPasswordMissing', `the password of ${username} is gone`, { retry: 'later' });
+    throw new BelayError('UserPasswordMissing', `the password of ${username} is missing`, { retry: 'later' });
   }
   await holdUser(work, document.object);
   const options = optionsToSend(state, step.user);
@@ -107,14 +107,14 @@ function withAdvice(outcome: StepOutcome): StepOutcome {
 function documentOf(work: Work, uid: string): UserObject {
   const document = work.reading.userObjects.find((user) => user.desired.uid === uid);
   if (document !== undefined) return document;
-  throw new BelayError('NotFound', 'the MongoDBUser is gone', { retry: 'later' });
+  throw new BelayError('NotFound', 'the MongoDBUser no longer exists', { retry: 'later' });
 }
 
 /** The document may not vanish while the database knows the user (B3.5). */
 async function holdUser(work: Work, user: StoredObject): Promise<void> {
   const latest = await work.store.get(keyOf(user));
   if (latest === null || latest.metadata.uid !== user.metadata.uid) {
-    throw new BelayError('NotFound', 'the MongoDBUser is gone', { retry: 'later' });
+    throw new BelayError('NotFound', 'the MongoDBUser no longer exists', { retry: 'later' });
   }
   const { finalizers, deletionTimestamp, resourceVersion } = latest.metadata;
   if (finalizers.includes(USER_FINALIZER)) return;

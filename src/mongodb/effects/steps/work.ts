@@ -59,7 +59,7 @@ export const done = (result: Extract<StepOutcome, { kind: 'done' }>['result']): 
 
 export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   const found = memberOf(work.state, name);
-  if (found === null) throw new BelayError('NotPlaced', `there is no member ${name}`, { retry: 'never' });
+  if (found === null) throw new BelayError('NotPlaced', `member ${name} does not exist`, { retry: 'never' });
   return found;
 }
 
@@ -70,7 +70,7 @@ export function asSeen({ state, reading }: Work, { name }: MemberState): Precond
 }
 
 export const notPlaced = (name: string): BelayError =>
-  new BelayError('NotPlaced', `${name} has no place yet`, { retry: 'later' });
+  new BelayError('NotPlaced', `${name} has not been scheduled yet`, { retry: 'later' });
 
 export function ref({ name, host, serviceId }: MemberState): MemberRef {
   if (host === null || serviceId === null) throw notPlaced(name);

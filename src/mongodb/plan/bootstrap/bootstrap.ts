@@ -27,7 +27,14 @@ export const planIdentity: Planner = (scene) => {
       );
       const detail = `${who.map((v) => v.member.name).join(', ')} belongs to another replica set called ${set.name} (ids ${ids.join(', ')})`;
       return verdict(
-        [blocked('SplitIdentity', 'person', detail, 'stop the stray member and move its data away')],
+        [
+          blocked(
+            'SplitIdentity',
+            'person',
+            detail,
+            'stop that member and move its data directory elsewhere',
+          ),
+        ],
         true,
       );
     }
@@ -36,16 +43,9 @@ export const planIdentity: Planner = (scene) => {
       members.length > 0 &&
       members.every((v) => v.database?.initiated === false);
     if (lost) {
-      const detail = `every member of ${set.name} has an empty data folder though this set was initiated before`;
+      const detail = `${set.name} was already initiated, but every member has an empty data directory`;
       return verdict(
-        [
-          blocked(
-            'ForeignData',
-            'person',
-            detail,
-            'bring the volumes back, or delete the cluster and create it anew',
-          ),
-        ],
+        [blocked('ForeignData', 'person', detail, 'restore the volumes, or delete and recreate the cluster')],
         true,
       );
     }
@@ -79,17 +79,17 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
     return wait(
       'WaitingForMembers',
       soon(scene),
-      `${set.name} is initiated when all members are up; missing: ${missing.map((v) => v.member.name).join(', ')}`,
+      `waiting for all members to start before initiating ${set.name}; missing: ${missing.map((v) => v.member.name).join(', ')}`,
     );
   }
   const strangers = members.filter((v) => v.database?.usersExist === true);
   if (strangers.length > 0) {
-    const detail = `${strangers.map((v) => v.member.name).join(', ')} holds users although ${set.name} was never initiated`;
+    const detail = `${strangers.map((v) => v.member.name).join(', ')} already has users, but ${set.name} was never initiated`;
     return blocked(
       'ForeignData',
       'person',
       detail,
-      'move that data away; a member with data is never initiated',
+      'move the existing data elsewhere; Belay initiates only empty members',
     );
   }
   const held = backingOff(scene, 'initiate', set.name);
@@ -102,7 +102,7 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
     first === null ? electable.has(memberHost(v.member) ?? '') : v.member.name === first,
   );
   if (config === null || via === undefined)
-    return wait('WaitingForMembers', soon(scene), `members of ${set.name} have no place yet`);
+    return wait('WaitingForMembers', soon(scene), `members of ${set.name} have not been scheduled yet`);
   return act(
     'Bootstrapping',
     [{ kind: 'initiate', replicaSet: set.name, via: via.member.name, config }],
@@ -130,7 +130,7 @@ function firstUser(scene: Scene, set: ReplicaSetState): Decision | null {
     act(
       'UsersMissing',
       [{ kind: 'createFirstUser', replicaSet: set.name, via: primary.member.name }],
-      `first user on ${primary.member.name}`,
+      `create the first user on ${primary.member.name}`,
     )
   );
 }

@@ -43,7 +43,7 @@ export const planChangedBeforeBootstrap: Planner = (scene) => {
         ? { kind: 'deploy', member, version: versionOf(m) }
         : { kind: 'publish', member, configVersion: scene.state.configVersion + 1 };
     });
-  const change = 'the spec changed before the set was initiated';
+  const change = 'the spec changed before the replica set was initiated';
   const go = steps.length > 0 ? act('ConfigurationChanged', steps, change) : null;
   const settled = redeploy.length === 0 && stale.length === 0;
   return settled ? null : { decisions: [go, ...held, ...help].filter((d) => d !== null), barrier: true };

@@ -40,7 +40,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
       ),
     describe: ({ config, via }) => ({
       impact: NO_IMPACT,
-      detail: `initiate with ${formatCount(config.members.length, 'member')} at once, through ${via}`,
+      detail: `initiate the replica set with ${formatCount(config.members.length, 'member')} on ${via}`,
     }),
   },
   createFirstUser: {
@@ -52,7 +52,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
     predict: withUsersCreated,
     describe: () => ({
       impact: NO_IMPACT,
-      detail: 'userAdmin, by the localhost exception of the elected primary',
+      detail: 'create userAdmin on the primary using the localhost exception',
     }),
   },
 };
@@ -63,16 +63,17 @@ function guardInitiate({ replicaSet: set, via }: StepOf<'initiate'>, cluster: Cl
   const members = viewsOfSet(cluster, set).filter((v) => v.member.stage !== 'removing');
   const record = state.replicaSets.find((r) => r.name === set);
   if (record === undefined || record.stage !== 'bootstrap' || record.replicaSetId !== null)
-    return refuse('AlreadyInitiated', `${set} was initiated before`);
+    return refuse('AlreadyInitiated', `${set} is already initiated`);
   const before = record.initiatedVia ?? via;
   if (before !== via)
-    return refuse('AlreadyInitiated', `${before} was asked before, and may be about to form ${set}`);
+    return refuse('AlreadyInitiated', `an earlier request to ${before} may still initiate ${set}`);
   if (!members.every(runsItsSnapshot)) return refuse('MemberNotReady', `not every member of ${set} is up`);
   const busy = members.find((v) => pendingOf(state, v.member.name) !== null);
-  if (busy !== undefined) return refuse('OperationPending', `the platform works on ${busy.member.name}`);
+  if (busy !== undefined)
+    return refuse('OperationPending', `a platform operation on ${busy.member.name} is in progress`);
   if (initiated(members) !== false)
-    return refuse('AlreadyInitiated', `a member of ${set} belongs to a set already`);
+    return refuse('AlreadyInitiated', `a member of ${set} already belongs to a replica set`);
   if (members.some((v) => v.database?.usersExist === true))
-    return refuse('AlreadyInitiated', `a member of ${set} holds data`);
+    return refuse('AlreadyInitiated', `a member of ${set} already has data`);
   return null;
 }

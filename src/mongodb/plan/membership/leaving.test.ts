@@ -45,7 +45,7 @@ test('A6.4 one that is down with its change, or unknown, may leave at once', () 
     play.pass();
     goes(play);
     play.desired = desired({ mongodConfig: { a: 1 }, generation: 3 }, 1);
-    expect(play.pass()).toBe('orders-2 leaves: votes 3 → 2, majority 2 → 2');
+    expect(play.pass()).toBe('remove orders-2 from the replica set: votes 3 → 2, majority 2 → 2');
   }
 });
 
@@ -67,10 +67,10 @@ test('S3 L1 a primary that is not to be one any more waits with its hand-over fo
   play.desired = desired({ members: [{ ...first, priority: 0 }, ...rest], generation: 2 });
   expect(play.toTheEnd().filter((line) => /vote|stepDown|settings|converged/.test(line))).toEqual([
     'orders-1, orders-2 join without vote and priority',
-    'orders-1 gets its vote: votes 1 → 2, majority 1 → 2',
-    'orders-2 gets its vote: votes 2 → 3, majority 2 → 2',
+    'make orders-1 a voting member: votes 1 → 2, majority 1 → 2',
+    'make orders-2 a voting member: votes 2 → 3, majority 2 → 2',
     'stepDown orders-0',
-    'settings of orders-0',
+    'update the settings of orders-0',
     'converged',
   ]);
 });
@@ -95,7 +95,7 @@ test('S2 A8.1 one whose upgrade is taken back is under way until its process, wh
   const decided = plan(ending, play.desired, state, play.now + 1);
   expect([decided.act, decided.waits.map((w) => w.detail)]).toEqual([
     null,
-    ['orders-1 restarts; no other member is touched meanwhile', 'orders-1 is being stopped'],
+    ['orders-1 is restarting; changes to other members are on hold', 'orders-1 is being stopped'],
   ]);
   const upgrade = { kind: 'upgrade', member: 'orders-2', version: '8.0.29-13' } as const;
   expect(guard(upgrade, ending, play.desired, state, play.now + 1)?.reason).toBe('OperationPending');
@@ -118,7 +118,7 @@ test('S3 A6.4 a primary that leaves and has a successor hands over at once; with
     promoted.config = withRow(promoted, index, { votes: 0, priority: 0 });
     promoted.state = withMember(promoted.state, `orders-${index}`, { stage: 'syncing', caughtUpSince: 0 });
   }
-  expect(promoted.pass()).toBe('orders-0 gets its vote: votes 1 → 2, majority 1 → 2');
+  expect(promoted.pass()).toBe('make orders-0 a voting member: votes 1 → 2, majority 1 → 2');
 
   const joined = leader(2, 1);
   joined.config = { ...joined.config, members: joined.config.members.filter((row) => row._id !== 0) };
@@ -134,14 +134,16 @@ test('L3 S3 a primary that leaves and has nobody to take over says so, and who h
   play.desired = desired({ members: [member, member], generation: 2 });
   const state = advance(play.state, play.desired, play.reading(), 1);
   const [wait] = plan(play.reading(), play.desired, state, 1).waits.filter((w) => /primary/.test(w.detail));
-  expect(wait?.detail).toBe('orders-2 is primary and leaves; no caught-up member could take over');
+  expect(wait?.detail).toBe(
+    'orders-2 is primary and is being removed, but no electable secondary is caught up',
+  );
 
   const sick = new Play(desired({}, 4));
   sick.states = ['PRIMARY', 'RECOVERING', 'RECOVERING', 'SECONDARY'];
   const fewer = desired({ generation: 2 }, 3);
   const learnt = advance(sick.state, fewer, sick.reading(), 1);
   expect(plan(sick.reading(), fewer, learnt, 1).waits.map((w) => w.detail)).toContain(
-    "the set's members are not changed while orders-1, orders-2 cannot be counted on",
+    'membership changes are waiting for unavailable members: orders-1, orders-2',
   );
 });
 
@@ -163,7 +165,7 @@ test('A6.3 S1 a vote is given only to one that was seen caught up before, and is
     const record = withMember(play.state, 'orders-2', { stage: 'syncing', caughtUpSince });
     // As it was when the record was read: nothing is learnt in between.
     const { act } = plan(play.reading(), play.desired, record, 5000);
-    return act?.detail.includes('orders-2 gets its vote') === true;
+    return act?.detail.includes('make orders-2 a voting member') === true;
   };
   expect([gets(1000, 'SECONDARY'), gets(null, 'SECONDARY'), gets(5000, 'SECONDARY')]).toEqual([
     true,

@@ -22,8 +22,8 @@ test('A6.1 A6.3 S5 3 → 5: new indexes, joined without vote, promoted one by on
     'deploy orders-3',
     'publish orders-3',
     'orders-3, orders-4 join without vote and priority',
-    'orders-3 gets its vote: votes 3 → 4, majority 2 → 3',
-    'orders-4 gets its vote: votes 4 → 5, majority 3 → 3',
+    'make orders-3 a voting member: votes 3 → 4, majority 2 → 3',
+    'make orders-4 a voting member: votes 4 → 5, majority 3 → 3',
     'converged',
   ]);
   expect(play.config.members.map((m) => [m._id, m.votes, m.priority])).toEqual(
@@ -77,15 +77,15 @@ test('A6.3 a member that lags keeps its place without a vote until it was seen c
   for (let i = 0; i < 5; i++) expect(play.pass()).toBe('wait InitialSync');
   play.states[3] = 'SECONDARY';
   expect(play.pass()).toBe('wait InitialSync');
-  expect(play.pass()).toContain('orders-3 gets its vote');
+  expect(play.pass()).toContain('make orders-3 a voting member');
 });
 
 test('A6.4 S4 5 → 3: the highest index first, out of the set, then its runtime, then its volume; indexes are not used again', () => {
   const play = new Play(desired({}, 5));
   play.desired = desired();
   expect(withoutWaits(play.toTheEnd())).toEqual([
-    'orders-4 leaves: votes 5 → 4, majority 3 → 3',
-    'orders-3 leaves: votes 4 → 3, majority 3 → 2',
+    'remove orders-4 from the replica set: votes 5 → 4, majority 3 → 3',
+    'remove orders-3 from the replica set: votes 4 → 3, majority 3 → 2',
     'deleteRuntime orders-3',
     'deleteVolume orders-3',
     'deleteRuntime orders-4',
@@ -102,7 +102,7 @@ test('S3 A6.4 a primary that leaves hands over first, to a member that stays', (
   play.desired = desired();
   expect(play.pass()).toBe('stepDown orders-4');
   expect(play.states.slice(0, 3)).toContain('PRIMARY');
-  expect(play.pass()).toContain('orders-4 leaves');
+  expect(play.pass()).toContain('remove orders-4 from the replica set');
 });
 
 test('A6.4 S1 no one leaves or is promoted while a majority before or after would not be healthy', () => {
@@ -113,7 +113,7 @@ test('A6.4 S1 no one leaves or is promoted while a majority before or after woul
   play.state = advance(play.state, play.desired, o, 1);
   expect(plan(o, play.desired, play.state, 1).act?.steps[0]).toMatchObject({
     kind: 'reconfig',
-    change: expect.stringContaining('orders-4 leaves'),
+    change: expect.stringContaining('remove orders-4 from the replica set'),
   });
   play.states = ['PRIMARY', 'SECONDARY', null, 'RECOVERING', null];
   const p = plan(play.reading(), play.desired, play.state, 1);
@@ -152,7 +152,7 @@ test('S3 A6.4 a primary that leaves is not asked to hand over to another that le
   play.desired = desired();
   // Who stays is first given what makes it a successor.
   expect([play.pass(), play.pass()]).toEqual([
-    'settings of orders-0, orders-1, orders-2',
+    'update the settings of orders-0, orders-1, orders-2',
     'stepDown orders-4',
   ]);
   expect(play.states.indexOf('PRIMARY')).toBeLessThan(3);
@@ -179,7 +179,7 @@ test('S3 A6.4 a hand-over whose scale-down has to wait is not asked for: one ele
   play.crash(1);
   play.desired = desired();
   // Four voters need three that are well; only orders-2 and orders-3 would be.
-  for (let pass = 0; pass < 3; pass++) expect(play.pass()).not.toMatch(/stepDown|leaves/);
+  for (let pass = 0; pass < 3; pass++) expect(play.pass()).not.toMatch(/stepDown|from the replica set/);
   expect(play.primary()?.name).toBe('orders-4');
   play.crash(0, false);
   play.crash(1, false);
@@ -195,9 +195,9 @@ test('S3 S5 who may be primary is changed from one to another: the new one first
   expect(play.toTheEnd()).toEqual(['converged']);
   play.desired = desired({ members: [none(a), b, none(c)], generation: 2 });
   expect(play.toTheEnd()).toEqual([
-    'settings of orders-1',
+    'update the settings of orders-1',
     'stepDown orders-0',
-    'settings of orders-0',
+    'update the settings of orders-0',
     'converged',
   ]);
 });
@@ -217,7 +217,7 @@ test('A6.3 two readings in a row: one that is behind in between begins anew', ()
     play.states[3] = state;
     expect(play.pass(), state).toBe(line);
   }
-  expect(play.pass()).toContain('orders-3 gets its vote');
+  expect(play.pass()).toContain('make orders-3 a voting member');
 });
 
 test('STK-09 a new member gets an _id of its own where a person has used its index', () => {
@@ -264,8 +264,8 @@ test('CFG-01 S5 memberConfig: zero and absent differ; several votes change one a
   play.desired = { ...play.desired, members };
   const lines = withoutWaits(play.toTheEnd());
   expect(lines).toEqual([
-    'settings of orders-1, orders-3: votes 5 → 4, majority 3 → 3',
-    'settings of orders-4: votes 4 → 3, majority 3 → 2',
+    'update the settings of orders-1, orders-3: votes 5 → 4, majority 3 → 3',
+    'update the settings of orders-4: votes 4 → 3, majority 3 → 2',
     'converged',
   ]);
   expect(play.config.members[1]).toMatchObject({ priority: 2, tags: { rack: 'a' } });
@@ -291,7 +291,7 @@ test('A6.7 surplus members that never ran are taken down without a reconfigurati
   play.pass();
   play.desired = desired();
   const lines = withoutWaits(play.toTheEnd());
-  expect(lines.filter((l) => l.includes('leaves'))).toEqual([]);
+  expect(lines.filter((l) => l.includes('from the replica set'))).toEqual([]);
   expect(lines.at(-1)).toBe('converged');
   expect(play.state.members.map((m) => m.name)).toEqual(['orders-0', 'orders-1', 'orders-2']);
 });
@@ -317,12 +317,12 @@ test('A6.4 golden: the plan of 5 → 3 with a primary that leaves', () => {
     converges,
   ]).toMatchInlineSnapshot(`
     [
-      "stepDown orders-4 · orders-4 hands over; writes pause for an election · writes pause for an election",
-      "reconfig orders · orders-4 leaves: votes 5 → 4, majority 3 → 3 · nothing goes down",
-      "reconfig orders · orders-3 leaves: votes 4 → 3, majority 3 → 2 · nothing goes down",
-      "deleteRuntime orders-3 · take orders-3 down · these members go down",
+      "stepDown orders-4 · step down orders-4; writes pause for an election · writes pause for an election",
+      "reconfig orders · remove orders-4 from the replica set: votes 5 → 4, majority 3 → 3 · nothing goes down",
+      "reconfig orders · remove orders-3 from the replica set: votes 4 → 3, majority 3 → 2 · nothing goes down",
+      "deleteRuntime orders-3 · stop and remove orders-3 · these members go down",
       "deleteVolume orders-3 · delete volume v-orders-3 with its data · cannot be undone",
-      "deleteRuntime orders-4 · take orders-4 down · these members go down",
+      "deleteRuntime orders-4 · stop and remove orders-4 · these members go down",
       "deleteVolume orders-4 · delete volume v-orders-4 with its data · cannot be undone",
       true,
     ]
@@ -339,8 +339,8 @@ test('S4 A14.2 resumed with fewer members: all come back on their volumes, then 
     'import orders-0',
     'deploy orders-0',
     'publish orders-0',
-    'orders-2 leaves: votes 3 → 2, majority 2 → 2',
-    'orders-1 leaves: votes 2 → 1, majority 2 → 1',
+    'remove orders-2 from the replica set: votes 3 → 2, majority 2 → 2',
+    'remove orders-1 from the replica set: votes 2 → 1, majority 2 → 1',
     'deleteRuntime orders-1',
     'deleteVolume orders-1',
     'deleteRuntime orders-2',
@@ -377,12 +377,12 @@ test('A6.3 golden: the plan of 3 → 5', () => {
   );
   expect(lines).toMatchInlineSnapshot(`
     [
-      "import orders-3,orders-4 · make runtime and volume: db1 on a free port from 27018 up, db2 on a free port from 27018 up · nothing goes down",
+      "import orders-3,orders-4 · create service and volume: db1 on the first free port from 27018, db2 on the first free port from 27018 · nothing goes down",
       "deploy orders-3,orders-4 · deploy 8.0.32-14 · nothing goes down",
-      "publish orders-3,orders-4 · hand over the configuration; the processes start with it · nothing goes down",
+      "publish orders-3,orders-4 · write the configuration and start the processes · nothing goes down",
       "reconfig orders · orders-3, orders-4 join without vote and priority · nothing goes down",
-      "reconfig orders · orders-3 gets its vote: votes 3 → 4, majority 2 → 3 · nothing goes down",
-      "reconfig orders · orders-4 gets its vote: votes 4 → 5, majority 3 → 3 · nothing goes down",
+      "reconfig orders · make orders-3 a voting member: votes 3 → 4, majority 2 → 3 · nothing goes down",
+      "reconfig orders · make orders-4 a voting member: votes 4 → 5, majority 3 → 3 · nothing goes down",
     ]
   `);
 });

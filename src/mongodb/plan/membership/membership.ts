@@ -153,7 +153,7 @@ function removal(view: MemberView, config: ReplSetConfig, because: Reason): Remo
   return {
     kind: 'reconfig',
     members: rest,
-    change: `${view.member.name} leaves${votes(config, rest)}`,
+    change: `remove ${view.member.name} from the replica set${votes(config, rest)}`,
     because,
   };
 }
@@ -179,13 +179,17 @@ function stepDown(
   const busy = members.find((v) => isUnderWay(scene, v.member) && isHealthy(v, members));
   const who = busy === primary ? 'it' : busy?.member.name;
   if (busy !== undefined)
-    return wait('DisruptionInProgress', soon(scene), `${name} hands over when ${who} is done`);
+    return wait(
+      'DisruptionInProgress',
+      soon(scene),
+      `${name} will step down after the change to ${who} finishes`,
+    );
   const staying = members.filter((v) => v.member.stage !== 'removing' || v === primary);
   if (heirOf(primary, staying) === null)
     return wait(
       'NoElectableSecondary',
       soon(scene),
-      `${name} is primary and ${because === 'MemberConfigChanged' ? 'is to lead no more' : 'leaves'}; no caught-up member could take over`,
+      `${name} is primary and ${because === 'MemberConfigChanged' ? 'must step down' : 'is being removed'}, but no electable secondary is caught up`,
     );
   const held = backingOff(scene, 'stepDown', set.name);
   return (
@@ -193,7 +197,7 @@ function stepDown(
     act(
       because,
       [{ kind: 'stepDown', replicaSet: set.name, member: name }],
-      `${name} hands over; writes pause for an election`,
+      `step down ${name}; writes pause for an election`,
     )
   );
 }
@@ -268,7 +272,7 @@ function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetCon
     : {
         kind: 'reconfig',
         members: rows,
-        change: `settings of ${changed.join(', ')}${votes(config, rows)}`,
+        change: `update the settings of ${changed.join(', ')}${votes(config, rows)}`,
         because: 'MemberConfigChanged',
       };
 }
@@ -321,7 +325,7 @@ function promotion(scene: Scene, view: MemberView, config: ReplSetConfig, becaus
   return {
     kind: 'reconfig',
     members: rows,
-    change: `${view.member.name} gets its vote${votes(config, rows)}`,
+    change: `make ${view.member.name} a voting member${votes(config, rows)}`,
     because,
   };
 }
@@ -330,7 +334,12 @@ function promotion(scene: Scene, view: MemberView, config: ReplSetConfig, becaus
 function syncing(scene: Scene, view: MemberView): Decision {
   const { name, caughtUpSince } = view.member;
   if (holderOf(scene.observed, name) !== null)
-    return wait('InitialSync', soon(scene), `${name} is in maintenance; it votes afterwards`, name);
+    return wait(
+      'InitialSync',
+      soon(scene),
+      `${name} is in maintenance and will become a voting member afterwards`,
+      name,
+    );
   const until = caughtUpSince === null ? soon(scene) : scene.now + SECOND_LOOK;
   return wait('InitialSync', until, syncText(view), name);
 }
@@ -339,7 +348,7 @@ function syncText(view: MemberView): string {
   const percent = view.database?.initialSyncPercent ?? null;
   const how =
     percent === null ? `is ${stateOf(view) ?? 'not reported'}` : `initial sync ${Math.round(percent)} %`;
-  return `${view.member.name} ${how}; it votes once it is at most ${LAG_LIMIT / 1000} s behind in two readings`;
+  return `${view.member.name} ${how}; it becomes a voting member when its replication lag is at most ${LAG_LIMIT / 1000} s in two consecutive checks`;
 }
 
 function replaceMember(
@@ -390,7 +399,7 @@ function majorities(
   return wait(
     'WouldLoseMajority',
     soon(scene),
-    `the set's members are not changed while ${unhealthy.join(', ')} cannot be counted on`,
+    `membership changes are waiting for unavailable members: ${unhealthy.join(', ')}`,
   );
 }
 
@@ -426,13 +435,13 @@ function awaitLastRouter(scene: Scene, member: MemberState): readonly Decision[]
   // A change of config servers will change the routers' config.
   const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
   if (!moving && needOf(scene, last) === null) return null;
-  const detail = `${member.name} leaves when ${last.name} has what it is to be given: a router alone is not restarted`;
+  const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
   return [wait('WaitingForRouter', soon(scene), detail, member.name)];
 }
 
 function takeDown(scene: Scene, member: MemberState, because: Reason): readonly Decision[] {
   if (member.serviceId === null && member.volumeId === null) {
-    const detail = `${member.name} is forgotten when its hosts tell that nothing of it is there`;
+    const detail = `${member.name} will be removed after its hosts confirm that it has no service or volume`;
     return [wait('ObservationStale', soon(scene), detail, member.name)];
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
@@ -445,7 +454,7 @@ function takeDown(scene: Scene, member: MemberState, because: Reason): readonly 
     act(
       because,
       [{ kind, member: member.name }],
-      kind === 'deleteRuntime' ? `take ${member.name} down` : `delete the volume of ${member.name}`,
+      kind === 'deleteRuntime' ? `stop and remove ${member.name}` : `delete the volume of ${member.name}`,
     ),
   ];
 }

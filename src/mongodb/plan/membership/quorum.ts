@@ -54,12 +54,12 @@ export function quorumLost(scene: Scene, set: string, lost: LostQuorum): Decisio
   const write =
     newest === undefined
       ? ''
-      : `; the newest write is in ${freshest?.member.name}, ${formatDuration(roundedAge(scene, newest))} old`;
+      : `; the latest write is on ${freshest?.member.name}, ${formatDuration(roundedAge(scene, newest))} old`;
   return blocked(
     'QuorumLost',
     'person',
     `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
-    `bring one of them back; if they are lost for good, go on without them and without what only they hold: belay force-reconfig ${scene.desired.name} --acknowledge LoseUnreplicatedWrites`,
+    `recover one of the members; if they are permanently lost, remove them and discard their unreplicated writes: belay force-reconfig ${scene.desired.name} --acknowledge LoseUnreplicatedWrites`,
   );
 }
 
@@ -67,7 +67,7 @@ function lostText({ down, silent }: LostQuorum): string {
   const ended = down.filter((name) => !silent.includes(name));
   return [
     ...(ended.length === 0 ? [] : [`${ended.join(', ')} down`]),
-    ...(silent.length === 0 ? [] : [`${silent.join(', ')} not known and reached by nobody`]),
+    ...(silent.length === 0 ? [] : [`${silent.join(', ')} not reporting and unreachable`]),
   ].join(', ');
 }
 
@@ -98,11 +98,20 @@ export const planForcedReconfig: Planner = (scene) => {
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
   if (config === null)
-    return verdict([wait('AgentNotConnected', soon(scene), `nothing is known of ${via}`, via)], true);
+    return verdict([wait('AgentNotConnected', soon(scene), `the state of ${via} is unknown`, via)], true);
   if (isReduced(config, keep))
-    return verdict([wait('WaitingForPrimary', soon(scene), `${replicaSet} elects among those left`)], true);
+    return verdict(
+      [
+        wait(
+          'WaitingForPrimary',
+          soon(scene),
+          `waiting for the remaining members of ${replicaSet} to elect a primary`,
+        ),
+      ],
+      true,
+    );
   const left = survivorsOnly(config, keep);
-  const change = `${replicaSet} goes on with ${left.length} of ${config.members.length} members, forced through ${via}`;
+  const change = `force a reconfiguration of ${replicaSet} to ${left.length} of ${config.members.length} members on ${via}`;
   const step: Step = {
     kind: 'reconfig',
     replicaSet,

@@ -68,11 +68,11 @@ test.each<Partial<DesiredMember>>([
   const set = new Play(desired());
   const before = set.desired;
   set.desired = change(before, 2, by);
-  expect(set.pass()).toContain('settings of orders-2');
+  expect(set.pass()).toContain('update the settings of orders-2');
   expect(set.config.members[2]).toMatchObject(by);
   expect(set.pass()).toBe('converged');
   set.desired = { ...before, generation: 3 };
-  expect(set.pass()).toContain('settings of orders-2');
+  expect(set.pass()).toContain('update the settings of orders-2');
   expect(set.pass()).toBe('converged');
 });
 
@@ -80,8 +80,8 @@ test('CFG-01 S5 the vote of a second member waits for a later change; what other
   const set = new Play(desired({}, 5));
   const mute = { votes: 0 as const, priority: 0 };
   set.desired = change(change(change(set.desired, 2, mute), 3, mute), 4, { tags: { rack: 'a' } });
-  expect(set.pass()).toContain('settings of orders-2, orders-4');
-  expect(set.pass()).toContain('settings of orders-3');
+  expect(set.pass()).toContain('update the settings of orders-2, orders-4');
+  expect(set.pass()).toContain('update the settings of orders-3');
 });
 
 test('L2 the order in which a server gives its tags back is no difference', () => {
@@ -97,7 +97,7 @@ test('S3 CFG-01 a primary that is to be none any more hands over first, though i
   const set = new Play(desired());
   set.desired = change(set.desired, 0, { priority: 0 });
   expect(set.pass()).toBe('stepDown orders-0');
-  expect(set.pass()).toContain('settings of orders-0');
+  expect(set.pass()).toContain('update the settings of orders-0');
   expect(set.toTheEnd().at(-1)).toBe('converged');
 });
 
@@ -122,5 +122,7 @@ test('S1 A6.3 a member that is about to be restarted gets no vote before it', ()
   const busy = startStep(set.state, upgrade, 'u', set.now);
   const decided = (state: typeof busy) => plan(set.reading(), set.desired, state, set.now + 1_000).act?.steps;
   expect(decided(busy)).toBeUndefined();
-  expect(decided(set.state)).toMatchObject([{ change: expect.stringContaining('orders-3 gets its vote') }]);
+  expect(decided(set.state)).toMatchObject([
+    { change: expect.stringContaining('make orders-3 a voting member') },
+  ]);
 });

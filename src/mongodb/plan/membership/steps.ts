@@ -31,7 +31,7 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
         ? (guardPrimary(step, input) ?? guardReconfig(step, input))
         : guardForced(step, input),
     disruptions: (step, cluster) =>
-      removedVoters(step, cluster).map((v) => strongLock(v.member.name, 'leaves the set')),
+      removedVoters(step, cluster).map((v) => strongLock(v.member.name, 'removal from the replica set')),
     onIntent: (state, step, { now }) =>
       step.forcedBy !== undefined && state.operation?.work.kind === 'ForceReconfig'
         ? withWork(state, 'ForceReconfig', () => ({ sentAt: now }))
@@ -68,15 +68,15 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
     config.version + 1 !== step.config.version ||
     predatesReconfig(cluster, step.replicaSet)
   )
-    return refuse('Stale', 'the set has another configuration by now');
+    return refuse('Stale', 'the replica set configuration has changed');
   const [before, after] = [votingHosts(config), votingHosts(step.config)];
   if ([...before, ...after].filter((host) => before.includes(host) !== after.includes(host)).length > 1)
-    return refuse('VotesChanged', 'more than one vote would change at once (S5)');
+    return refuse('VotesChanged', 'a reconfiguration can change only one voting member at a time');
   if (after.length > MAX_VOTERS)
-    return refuse('VotesChanged', `a set has at most ${MAX_VOTERS} voters (A13.3)`);
+    return refuse('VotesChanged', `a replica set can have at most ${MAX_VOTERS} voting members`);
   const primary = primaryOf(members);
   if (primary !== null && !contains(step.config, primary.member))
-    return refuse('NotSecondary', `${primary.member.name} is primary: it hands over first (S3)`);
+    return refuse('NotSecondary', `${primary.member.name} is primary and must step down first`);
   const safe = healthyMajorities(cluster.state, members, config.members, step.config.members);
   return safe ? null : refuse('WouldLoseMajority', 'no healthy majority before or after the change');
 }
@@ -85,18 +85,17 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
 function guardForced(step: Reconfig, cluster: Cluster): Refusal | null {
   const { work, uid } = cluster.state.operation ?? {};
   if (uid !== step.forcedBy || work?.kind !== 'ForceReconfig')
-    return refuse('NotAcknowledged', 'nobody asked for a forced reconfiguration any more');
+    return refuse('NotAcknowledged', 'a forced reconfiguration is no longer requested');
   const members = viewsOfSet(cluster, step.replicaSet);
   const lost = lostQuorum(members);
-  if (lost === null)
-    return refuse('NotAcknowledged', 'the set is not known to be without a majority any more');
+  if (lost === null) return refuse('NotAcknowledged', 'the loss of the majority is no longer confirmed');
   const config = members.find((v) => v.member.name === step.via)?.database?.config ?? null;
   if (config === null || config.version + 1 !== step.config.version)
-    return refuse('Stale', `${step.via} has another configuration by now`);
+    return refuse('Stale', `the replica set configuration on ${step.via} has changed`);
   const dropped = lost.up.find((v) => !contains(step.config, v.member));
   return dropped === undefined
     ? null
-    : refuse('NotAcknowledged', `${dropped.member.name} has come back meanwhile`);
+    : refuse('NotAcknowledged', `${dropped.member.name} is reachable again`);
 }
 
 /**

@@ -34,7 +34,7 @@ test('S13 C5.3 a vote is told as sent from the intent on until it was seen: befo
     [0, true],
     [0, false],
   ]);
-  expect(play.pass()).toBe('orders-1 gets its vote: votes 1 → 2, majority 1 → 2');
+  expect(play.pass()).toBe('make orders-1 a voting member: votes 1 → 2, majority 1 → 2');
   // It is done, and the last reading does not show it.
   expect(told(play, before, play.state)[1]).toEqual([0, true]);
   const seen = play.reading();
@@ -52,7 +52,7 @@ test('C2.5 S1 nobody gets a vote while somebody works on it: it was given away b
   const { act, waits } = plan(both, play.desired, state, play.now);
   expect([act, waits.map((w) => w.detail)]).toEqual([
     null,
-    expect.arrayContaining(['orders-1 is in maintenance; it votes afterwards']),
+    expect.arrayContaining(['orders-1 is in maintenance and will become a voting member afterwards']),
   ]);
-  expect(play.pass()).toMatch(/^orders-1 gets its vote/);
+  expect(play.pass()).toMatch(/^make orders-1 a voting member/);
 });

@@ -7,7 +7,8 @@ import type { OperationRule } from './rule.ts';
 const balancer = (enabled: boolean): OperationRule => ({
   refuse: ({ desired }) => (desired.sharded === null ? 'only a sharded cluster has a balancer' : null),
   // What it was before is about to be brought back; a switch in between would be undone by that (S14).
-  waitFor: ({ state }) => (state.balancer === null ? null : 'the balancer rests while members are worked on'),
+  waitFor: ({ state }) =>
+    state.balancer === null ? null : 'the balancer is stopped during a rolling change',
   begin: ({ state }) => ({
     begun: { members: [], work: { kind: 'SwitchBalancer', enabled, told: false } },
     state,
@@ -15,7 +16,7 @@ const balancer = (enabled: boolean): OperationRule => ({
   progress: (_, { work }) => {
     // A reading may be of before: only its own answer tells.
     const over = work.kind === 'SwitchBalancer' && work.told;
-    const message = enabled ? 'the balancer moves chunks where it has to' : 'the balancer is stopped';
+    const message = enabled ? 'the balancer is enabled' : 'the balancer is stopped';
     return { completed: [], ended: over ? { state: 'Succeeded', message } : null };
   },
   cancel: ({ state }) => state,

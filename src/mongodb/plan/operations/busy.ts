@@ -2,14 +2,14 @@ import type { MemberStage, MemberState } from '../types.ts';
 
 /** What a member is about while others wait for it: a stage's name alone would not say why (`healthy` does not vote yet). */
 const ABOUT: Readonly<Record<MemberStage, string>> = {
-  planned: 'is to be made',
-  imported: 'is being made',
-  deployed: 'is being started',
-  healthy: 'is up and not in its set yet',
-  syncing: 'copies the data and has no vote yet',
-  active: 'is settled',
-  reloading: 'takes another configuration',
-  upgrading: 'takes another binary',
+  planned: 'is waiting to be provisioned',
+  imported: 'is being provisioned',
+  deployed: 'is starting',
+  healthy: 'is running but has not joined the replica set',
+  syncing: 'is in initial sync and does not vote yet',
+  active: 'is active',
+  reloading: 'is restarting with a new configuration',
+  upgrading: 'is being upgraded',
   removing: 'is being removed',
 };
 

@@ -111,11 +111,11 @@ test('QRM-03 A6.4 a member that was leaving anyway does not come back by a force
   set.state = withMember(set.state, 'orders-4', { stage: 'removing' });
   const acknowledge = 'LoseUnreplicatedWrites';
   set.requests = [asked({ type: 'ForceReconfig', ...ref, acknowledge })];
-  expect(set.pass()).toContain('goes on with 2 of 5 members');
+  expect(set.pass()).toContain('to 2 of 5 members');
   set.vote();
   const next = look(set);
   expect(next.ended).toMatchObject([
-    { state: 'Succeeded', message: expect.stringContaining('left out: orders-2, orders-3:') },
+    { state: 'Succeeded', message: expect.stringContaining('excluded: orders-2, orders-3;') },
   ]);
   expect(next.members.find((m) => m.name === 'orders-4')?.stage ?? 'removing').toBe('removing');
 });

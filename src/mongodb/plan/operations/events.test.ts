@@ -47,7 +47,7 @@ test('A7.5 A13.1 an operation that begins, and how it ends, is an event once eac
   const told = new Told();
   told.look();
   told.play.requests = [asked('again')];
-  expect(told.look()).toEqual(['Normal OperationStarted: Restart again (asked for by eve) begins']);
+  expect(told.look()).toEqual(['Normal OperationStarted: Restart again (requested by eve) started']);
   expect(told.before?.operation).toBe('again');
   expect(told.look()).toEqual([]);
   for (let pass = 0; pass < 40; pass++) {
@@ -55,7 +55,7 @@ test('A7.5 A13.1 an operation that begins, and how it ends, is an event once eac
     told.look();
   }
   expect(told.events).toHaveLength(2);
-  expect(told.events[1]).toMatch(/^Normal OperationSucceeded: Restart again \(asked for by eve\): /);
+  expect(told.events[1]).toMatch(/^Normal OperationSucceeded: Restart again \(requested by eve\): /);
   // Its document says so: nothing is left of it in the status, and nothing is told again.
   told.play.requests = [];
   expect([told.look(), told.before?.operations, told.before?.operation]).toEqual([[], undefined, undefined]);
@@ -70,7 +70,7 @@ test('A7.5 A13.1 one that never begins tells only of its end, a failure as a war
     asked('back', { cancelRequested: true }),
   ];
   expect(told.look().toSorted()).toEqual([
-    'Normal OperationCancelled: Restart back (asked for by eve): cancelled before it began',
+    'Normal OperationCancelled: Restart back (requested by eve): cancelled before it began',
     'Warning OperationFailed: StopBalancer no: only a sharded cluster has a balancer',
   ]);
   expect(told.look()).toEqual([]);

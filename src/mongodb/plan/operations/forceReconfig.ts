@@ -17,7 +17,7 @@ type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
 export const FORCE_RECONFIG: OperationRule = {
   refuse: (scene) =>
     lostSet(scene) === null
-      ? 'no set is known to have lost its majority for good: nothing is forced while one has a primary, may elect one, or nobody tells'
+      ? 'no replica set is confirmed to have lost its majority; a reconfiguration cannot be forced while a replica set has a primary, can elect one, or is in an unknown state'
       : null,
   waitFor: () => null,
   begin: (scene) => {
@@ -40,12 +40,12 @@ export const FORCE_RECONFIG: OperationRule = {
     if (!isReduced(config, work.keep)) {
       if (work.sentAt !== null && scene.now - work.sentAt < TOLD_WITHIN)
         return { completed: [], ended: null };
-      const message = `${work.replicaSet} has a primary again without it; nothing was forced`;
+      const message = `${work.replicaSet} has a primary again; no reconfiguration was forced`;
       return { completed: [], ended: { state: 'Failed', message } };
     }
     const out = leftOut(scene.state, work);
     const who = out.map((m) => m.name).join(', ');
-    const message = `${work.replicaSet} goes on with ${members.join(', ')}; left out: ${who}: bring their hosts back, or replace them`;
+    const message = `${work.replicaSet} was reconfigured with ${members.join(', ')}; excluded: ${who}; recover their hosts, or replace them`;
     return {
       completed: members,
       ended: { state: 'Succeeded', message },

@@ -49,9 +49,9 @@ test('A8.5 one that is there already ends at once; going down, skipping and nons
   expect(there.toTheEnd()).toEqual(['converged']);
   expect(there.state.ended).toMatchObject([{ state: 'Succeeded' }]);
   const failing = [
-    ['7.0', 'it is 8.0 and does not go down to 7.0'],
-    ['9.0', 'binaries of 9.0 are needed everywhere, and spec.version is 8.0.32-14: upgrade first'],
-    ['eight', 'eight is no feature compatibility version; write X.Y'],
+    ['7.0', 'the feature compatibility version cannot be lowered from 8.0 to 7.0'],
+    ['9.0', 'all members must run 9.0, but spec.version is 8.0.32-14; upgrade first'],
+    ['eight', 'eight is not a valid feature compatibility version; use X.Y'],
   ];
   for (const [version, message] of failing) {
     const set = play('8.0.32-14', '8.0', version);
@@ -109,7 +109,7 @@ test('S7 the guard refuses when a binary is another or unknown, and when nobody 
   set.states[2] = null;
   expect(guard(step, set.reading(), set.desired, set.state, 0)).toMatchObject({
     reason: 'VersionsDiffer',
-    detail: 'it is not known what orders-2 runs',
+    detail: 'the running version of orders-2 is unknown',
   });
 });
 

@@ -11,18 +11,18 @@ import type { OperationRule, Progress } from './rule.ts';
 export const RAISE_FCV: OperationRule = {
   refuse: (scene, request) => {
     const target = targetOf(scene, request);
-    if (!/^\d+\.\d+$/.test(target)) return `${target} is no feature compatibility version; write X.Y`;
+    if (!/^\d+\.\d+$/.test(target)) return `${target} is not a valid feature compatibility version; use X.Y`;
     const wanted = seriesOf(scene.desired.version) ?? '';
     const known = knownFcv(scene);
     if (known !== null && Number(target) < Number(known))
-      return `it is ${known} and does not go down to ${target}`;
+      return `the feature compatibility version cannot be lowered from ${known} to ${target}`;
     if (target === wanted || deployed(scene).includes(target)) return null;
-    return `binaries of ${target} are needed everywhere, and spec.version is ${scene.desired.version}: upgrade first`;
+    return `all members must run ${target}, but spec.version is ${scene.desired.version}; upgrade first`;
   },
   waitFor: (scene, request) => {
     const target = targetOf(scene, request);
     const differs = notOfSeries(scene.all, target);
-    return differs === null ? null : `${target} needs binaries of ${target} everywhere: ${differs}`;
+    return differs === null ? null : `${target} requires all members to run ${target}: ${differs}`;
   },
   begin: (scene, request) => ({
     begun: { members: [], work: { kind: 'RaiseFCV', version: targetOf(scene, request), told: [] } },

@@ -236,11 +236,12 @@ test('A13.3 A13.6 A13.7 S1 S3 S4 S5 L1 whatever happens meanwhile, a replacement
       const succeeded = outcome?.state === 'Succeeded';
       // A smaller spec may have had no place for it before it began.
       const late =
-        one.change === 'scale down' && /no place|leaves the set|no member/.test(outcome?.message ?? '');
+        one.change === 'scale down' &&
+        /no longer part of the spec|already being removed|does not exist/.test(outcome?.message ?? '');
       expect(succeeded || cancelled || late, outcome?.message).toBe(true);
       if (succeeded) expect(state.members.map((m) => m.name)).not.toContain(old.name);
       expect(state.members.some((m) => m.replacement !== undefined)).toBe(false);
-      if (!goneForGood) expect(state.retired, 'nothing is left anywhere').toBeUndefined();
+      if (!goneForGood) expect(state.retired, 'all resources are removed anywhere').toBeUndefined();
       // A member that was not replaced is down as before.
       if (!succeeded && (goneForGood || (one.victim === 'down' && one.size > 1))) return;
       expect(state.members, 'as many as the spec wants').toHaveLength(set.desired.members.length);

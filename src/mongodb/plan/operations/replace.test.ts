@@ -63,8 +63,8 @@ test('A13.3 S5 a secondary is replaced: new index, no vote while it copies, the 
     'deploy orders-3',
     'publish orders-3',
     'orders-3 join without vote and priority',
-    'orders-1 leaves: votes 3 → 2, majority 2 → 2',
-    'orders-3 gets its vote: votes 2 → 3, majority 2 → 2',
+    'remove orders-1 from the replica set: votes 3 → 2, majority 2 → 2',
+    'make orders-3 a voting member: votes 2 → 3, majority 2 → 2',
     'deleteRuntime orders-1',
     'deleteVolume orders-1',
   ]);
@@ -72,7 +72,7 @@ test('A13.3 S5 a secondary is replaced: new index, no vote while it copies, the 
   expect(set.state.ended).toMatchObject([
     {
       state: 'Succeeded',
-      message: 'orders-3 on host db4 has the place of orders-1',
+      message: 'orders-3 on host db4 replaced orders-1',
       completed: ['orders-1'],
     },
   ]);
@@ -90,7 +90,7 @@ test('A13.3 S3 a primary hands over to a caught-up member before it leaves', () 
   expect(lines.slice(3, 6)).toEqual([
     'orders-3 join without vote and priority',
     'stepDown orders-0',
-    'orders-0 leaves: votes 3 → 2, majority 2 → 2',
+    'remove orders-0 from the replica set: votes 3 → 2, majority 2 → 2',
   ]);
 });
 
@@ -98,9 +98,9 @@ test('A13.3 the only member: its substitute votes first, then takes over, and on
   const set = play(replace('orders-0'), desired({}, 1));
   expect(run(set).slice(3)).toEqual([
     'orders-1 join without vote and priority',
-    'orders-1 gets its vote: votes 1 → 2, majority 1 → 2',
+    'make orders-1 a voting member: votes 1 → 2, majority 1 → 2',
     'stepDown orders-0',
-    'orders-0 leaves: votes 2 → 1, majority 2 → 1',
+    'remove orders-0 from the replica set: votes 2 → 1, majority 2 → 1',
     'deleteRuntime orders-0',
     'deleteVolume orders-0',
   ]);
@@ -123,7 +123,7 @@ test('A13.3 S5 SCL-07 of seven voters one is replaced by an eighth member that d
 test('A13.3 MBR-03 a member that is down for good is replaced while a majority of the others is well', () => {
   const set = play(replace('orders-2'));
   set.crash(2);
-  expect(run(set)).toContain('orders-2 leaves: votes 3 → 2, majority 2 → 2');
+  expect(run(set)).toContain('remove orders-2 from the replica set: votes 3 → 2, majority 2 → 2');
   expect(set.state.ended[0]?.state).toBe('Succeeded');
 });
 
@@ -131,10 +131,10 @@ test('A13.3 A13.7 a member on a host that never comes back is replaced; what it 
   const set = play(replace('orders-2'));
   set.lose('db3');
   const lines = run(set);
-  expect(lines.at(-1)).toBe('orders-3 gets its vote: votes 2 → 3, majority 2 → 2');
+  expect(lines.at(-1)).toBe('make orders-3 a voting member: votes 2 → 3, majority 2 → 2');
   expect(set.pass()).toBe('converged');
   expect(set.state.ended[0]?.message).toBe(
-    'orders-3 on host db4 has the place of orders-2; what is left on host db3 goes when that host is back',
+    'orders-3 on host db4 replaced orders-2; cleanup on host db3 finishes when it reconnects',
   );
   expect(set.state.retired?.map((m) => m.name)).toEqual(['orders-2']);
   set.lose('db3', false);
@@ -159,7 +159,7 @@ test('A13.3 S4 what lies in the place of the old volume without our marker is le
   const left = 'volume v-orders-2 of orders-2 on host db3 has no readable owner marker, so it is not deleted';
   expect(set.state.ended[0]).toMatchObject({
     state: 'Succeeded',
-    message: `orders-3 on host db4 has the place of orders-2; ${left}`,
+    message: `orders-3 on host db4 replaced orders-2; ${left}`,
   });
   expect(set.pass()).toBe('converged');
   const decided = plan(set.reading(), set.desired, set.state, set.now);
@@ -169,7 +169,7 @@ test('A13.3 S4 what lies in the place of the old volume without our marker is le
   });
   expect([shown.phase, shown.warnings.filter((w) => w.includes('v-orders-2'))]).toEqual([
     'Ready',
-    [expect.stringContaining(`${left}; look at it`)],
+    [expect.stringContaining(`${left}; inspect the volume`)],
   ]);
   set.reading = reading;
   expect(run(set, 4)).toEqual(['deleteVolume orders-2']);
@@ -219,7 +219,8 @@ test('A13.3 MBR-03 it does not begin where the others alone would be no majority
   });
   expect(told).toMatchObject({
     state: 'Waiting',
-    message: '1 of the 2 other voters are healthy, and a majority is 2: it would lose the set',
+    message:
+      'the replica set would lose its majority: 1 of the other 2 voting members are healthy, and a majority is 2',
   });
 });
 
@@ -277,7 +278,7 @@ test('A13.6 a change of scale and of settings waits for the end; a changed confi
   expect(set.pass()).toBe('publish orders-3');
   const lines = run(set);
   const [done, next] = [
-    lines.findIndex((l) => l.startsWith('orders-3 gets its vote')),
+    lines.findIndex((l) => l.startsWith('make orders-3 a voting member')),
     lines.indexOf('import orders-4'),
   ];
   expect(done).toBeGreaterThanOrEqual(0);
@@ -321,12 +322,16 @@ test('A13.7 cancelled before the old one left, only the new one goes; afterwards
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
   set.requests = [replace('orders-1', { cancelRequested: true })];
-  expect(run(set)).toEqual(['orders-3 leaves', 'deleteRuntime orders-3', 'deleteVolume orders-3']);
+  expect(run(set)).toEqual([
+    'remove orders-3 from the replica set',
+    'deleteRuntime orders-3',
+    'deleteVolume orders-3',
+  ]);
   expect(set.state.ended).toMatchObject([{ state: 'Cancelled' }]);
   expect(set.state.members.map((m) => m.name)).toEqual(['orders-0', 'orders-1', 'orders-2']);
 
   const late = play(replace('orders-1'));
-  while (!late.pass().startsWith('orders-1 leaves'));
+  while (!late.pass().startsWith('remove orders-1 from the replica set'));
   late.requests = [replace('orders-1', { cancelRequested: true })];
   late.pass();
   const o = late.reading();
@@ -339,7 +344,7 @@ test('A13.7 cancelled before the old one left, only the new one goes; afterwards
   });
   expect(told.cancellable).toBe(false);
   expect(told.message).toMatch(
-    /^not cancelled: orders-1 is out of the set: it goes on until orders-3 has its place/,
+    /^not cancelled: orders-1 is already removed from the replica set, so the operation continues until orders-3 replaces it/,
   );
   run(late);
   expect(late.state.ended).toMatchObject([{ state: 'Succeeded' }]);
@@ -393,19 +398,19 @@ test('A13.3 A3.6 it holds up nobody where the old one cannot be taken down now: 
   refusing.state = applyOutcome(refusing.state, step, 's', failed, refusing.now);
   refusing.pass();
   expect(refusing.state.ended[0]?.message).toMatch(
-    /has the place of orders-1; what is left on host db2 could not be removed yet, which is tried again: it is busy$/,
+    /replaced orders-1; cleanup on host db2 failed and will be retried: it is busy$/,
   );
   const suspended = arrived();
   suspended.desired = { ...suspended.desired, suspend: true };
   suspended.pass();
   expect(suspended.state.ended[0]?.message).toMatch(
-    /what is left on host db2 goes when the cluster is resumed$/,
+    /cleanup on host db2 finishes when the cluster is resumed$/,
   );
   const told = arrived();
   const [o, { state, now }] = [told.reading(), told];
   const scene = { observed: o, desired: told.desired, state, now, all: views(state, o) };
   expect(REPLACE.cancel(scene, state.operation as RunningOperation)).toMatch(
-    /^orders-3 has the place of orders-1, which is being removed$/,
+    /^orders-3 has replaced orders-1, which is being removed$/,
   );
 });
 
@@ -420,19 +425,19 @@ test('A13.7 a move comes to the host that is named, or to none that is to be avo
 
 test('A13.7 a place that is refused for good fails the operation before anything is done to the old member', () => {
   const cases: readonly [OperationRequest, Desired, ObservedHost[], RegExp][] = [
-    [move('orders-1', { host: 'db9' }), desired(), hostsUpTo(4), /there is no host db9/],
-    [move('orders-1', { host: 'db2' }), desired(), hostsUpTo(4), /orders-1 is on host db2 already/],
+    [move('orders-1', { host: 'db9' }), desired(), hostsUpTo(4), /host db9 does not exist/],
+    [move('orders-1', { host: 'db2' }), desired(), hostsUpTo(4), /orders-1 is already on host db2/],
     [
       move('orders-1', { host: 'db4' }),
       desired(),
       [...hostsUpTo(3), host('db4', { schedulable: false })],
-      /host db4 takes no new members/,
+      /host db4 is unschedulable/,
     ],
     [
       move('orders-1'),
       desired({ hosts: ['db2'] }),
       hostsUpTo(4),
-      /no host is left for it \(spec.placement: db2, without db2\)/,
+      /no eligible host \(spec\.placement: db2, excluding db2\)/,
     ],
     [
       move('orders-1', { host: 'db4' }),
@@ -440,7 +445,7 @@ test('A13.7 a place that is refused for good fails the operation before anything
       [...hostsUpTo(3), host('db4', { executables: {} })],
       /no connected host has mongod/,
     ],
-    [replace('orders-9'), desired(), hostsUpTo(4), /there is no member orders-9/],
+    [replace('orders-9'), desired(), hostsUpTo(4), /member orders-9 does not exist/],
   ];
   for (const [request, want, hosts, why] of cases) {
     const set = play(request, want, hosts);
@@ -459,7 +464,7 @@ test('A13.7 a host that says no after it began fails it too: the new one retires
   expect(run(set, 3)).toEqual([]);
   expect(set.state.ended).toMatchObject([{ state: 'Failed' }]);
   expect(set.state.ended[0]?.message).toMatch(
-    /orders-3 cannot be placed: host db4 takes no new members.*; orders-1 was not touched/,
+    /orders-3 cannot be scheduled: host db4 is unschedulable.*; orders-1 is unchanged/,
   );
   expect(set.state.members.map((m) => m.name)).toEqual(['orders-0', 'orders-1', 'orders-2']);
   expect(set.state.nextMemberIndex['orders']).toBe(4);
@@ -497,7 +502,7 @@ test('A13.3 S6 a member whose data folder is lost waits for it under its name fo
 test('A13.3 S5 S4 a configuration that is lost with its primary takes the old member back in: it leaves again, and nothing of it goes before', () => {
   const set = play(replace('orders-1'), desired({}, 7), hostsUpTo(8));
   let before = set.config;
-  while (!set.pass().startsWith('orders-1 leaves')) before = set.config;
+  while (!set.pass().startsWith('remove orders-1 from the replica set')) before = set.config;
   set.pass();
   expect(set.state.retired).toHaveLength(1);
   // The new primary never had it. Its own version is newer all the same.
@@ -510,8 +515,8 @@ test('A13.3 S5 S4 a configuration that is lost with its primary takes the old me
     if (inSet) expect(lines.join()).not.toContain('delete');
   }
   expect(lines.filter((l) => !l.startsWith('wait'))).toEqual([
-    'orders-1 leaves: votes 7 → 6, majority 4 → 4',
-    'orders-7 gets its vote: votes 6 → 7, majority 4 → 4',
+    'remove orders-1 from the replica set: votes 7 → 6, majority 4 → 4',
+    'make orders-7 a voting member: votes 6 → 7, majority 4 → 4',
     'deleteRuntime orders-1',
     'deleteVolume orders-1',
     ...Array(8).fill('converged'),

@@ -49,7 +49,7 @@ export function replacing(
   return {
     refuse: (scene, request) => {
       const intent = intentOf(scene, request);
-      return intent === null ? 'is not understood' : refusal(scene, intent);
+      return intent === null ? 'is not a valid request' : refusal(scene, intent);
     },
     waitFor: (scene, request) => {
       const intent = intentOf(scene, request);
@@ -86,20 +86,19 @@ function refusal(scene: Scene, intent: Intent): string | null {
   const member = state.members.find((m) => m.name === intent.member);
   if (member === undefined)
     return memberOf(state, intent.member) === null
-      ? `there is no member ${intent.member}`
-      : `${intent.member} is out of its set already; what is left of it goes when host ${memberOf(state, intent.member)?.host} is back`;
-  if (member.stage === 'removing') return `${member.name} leaves the set already`;
-  if (wantedMember(state, desired, member) === null)
-    return `the spec has no place for ${member.name} any more`;
+      ? `member ${intent.member} does not exist`
+      : `${intent.member} is already removed from the replica set; cleanup finishes when host ${memberOf(state, intent.member)?.host} reconnects`;
+  if (member.stage === 'removing') return `${member.name} is already being removed`;
+  if (wantedMember(state, desired, member) === null) return `${member.name} is no longer part of the spec`;
   if (intent.host !== null && intent.host === member.host)
-    return `${member.name} is on host ${member.host} already`;
+    return `${member.name} is already on host ${member.host}`;
   const substitute = substituteFor(scene, intent);
   if (substitute === null) return null;
   const config = configOf(membersOf(scene, member));
   const row = config?.members.find((r) => r.host === memberHost(member));
   const voters = config?.members.filter((r) => r.votes === 1).length ?? 0;
   if (config && row && voters >= MAX_VOTERS && isIrreplaceable(config, row))
-    return `${member.name} is the only one of ${voters} voters that could be primary: give another a priority first`;
+    return `${member.name} is the only electable member among ${voters} voting members; give another member a priority above 0 first`;
   const nowhere = placement(scene, substitute);
   return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
 }
@@ -111,12 +110,12 @@ function obstacle(scene: Scene, intent: Intent): string | null {
   if (member === null) return null;
   if (isRouter(member)) return obstacleOfRouter(scene, intent, member);
   const set = state.replicaSets.find((r) => r.name === member.replicaSet);
-  if (set?.stage !== 'ready') return `${member.replicaSet} is not set up yet`;
+  if (set?.stage !== 'ready') return `${member.replicaSet} is not initialized yet`;
   const busy = state.members.find((m) => m !== member && m.replicaSet === set.name && m.stage !== 'active');
   if (busy !== undefined) return busyText(busy);
   const pending = state.members.find((m) => m !== member && pendingOf(state, m.name) !== null);
   if (pending !== undefined)
-    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is under way`;
+    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
   const members = membersOf(scene, member);
   const config = configOf(members);
   if (config === null || primaryOf(members) === null) return `${set.name} has no primary`;
@@ -134,10 +133,10 @@ function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): st
   const busy = others.find((m) => m.replicaSet === router.replicaSet && m.stage !== 'active');
   if (busy !== undefined) return busyText(busy);
   const config = state.replicaSets.find((r) => r.role === 'configServer');
-  if (config?.stage !== 'ready') return `${config?.name} is not set up yet`;
+  if (config?.stage !== 'ready') return `${config?.name} is not initialized yet`;
   const pending = others.find((m) => pendingOf(state, m.name) !== null);
   if (pending !== undefined)
-    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is under way`;
+    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
   const bad = rejected(scene, router);
   if (bad !== null) return bad;
   const substitute = substituteFor(scene, intent);
@@ -159,7 +158,7 @@ function rejected(scene: Scene, member: MemberState): string | null {
   const bad = given.find(({ facts }) => facts !== null && facts.configError !== null);
   return bad === undefined || given.some(runsItsSnapshot)
     ? null
-    : `${bad.member.name} cannot take its configuration, which the new one would get too: correct the spec first`;
+    : `${bad.member.name} rejected its configuration, which the replacement would also use; correct the spec first`;
 }
 
 const membersOf = (scene: Scene, member: MemberState): readonly MemberView[] =>
@@ -178,7 +177,7 @@ function majorityWithout(
   const needed = majority(rest.length);
   return well >= needed
     ? null
-    : `${well} of the ${rest.length} other voters are healthy, and a majority is ${needed}: it would lose the set`;
+    : `the replica set would lose its majority: ${well} of the other ${rest.length} voting members are healthy, and a majority is ${needed}`;
 }
 
 /** The member as it would be planned; null when there is nobody to replace. */
@@ -225,18 +224,21 @@ function progress(scene: Scene, operation: RunningOperation): Progress {
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
   if (substitute === null)
-    return { completed: [], ended: { state: 'Failed', message: `what was to replace ${old} is gone` } };
+    return {
+      completed: [],
+      ended: { state: 'Failed', message: `the replacement for ${old} no longer exists` },
+    };
   const { name, host } = substitute;
   if (substitute.replacement === undefined) {
     const left = whatIsLeft(scene, old);
     if (left === 'goes') return { completed: [], ended: null, current: old, percent: TAKEN };
-    return finish(scene, operation, substitute, `${name} on host ${host} has the place of ${old}${left}`);
+    return finish(scene, operation, substitute, `${name} on host ${host} replaced ${old}${left}`);
   }
   const never = refusedPlace(scene, substitute);
   if (never !== null)
     return {
       completed: [],
-      ended: { state: 'Failed', message: `${name} cannot be placed: ${never}; ${old} was not touched` },
+      ended: { state: 'Failed', message: `${name} cannot be scheduled: ${never}; ${old} is unchanged` },
       left: giveUp(state, substitute),
     };
   return { completed: [], ended: null, current: name, percent: percentOf(scene, substitute, old) };
@@ -266,15 +268,15 @@ const substituteOf = (state: State, { work }: RunningOperation): MemberState | n
 function whatIsLeft({ state, observed, desired }: Scene, old: string): 'goes' | string {
   const left = state.retired?.find((m) => m.name === old);
   if (left === undefined) return '';
-  if (desired.suspend) return `; what is left on host ${left.host} goes when the cluster is resumed`;
+  if (desired.suspend) return `; cleanup on host ${left.host} finishes when the cluster is resumed`;
   if (!observed.hosts.some((h) => h.name === left.host && h.connected))
-    return `; what is left on host ${left.host} goes when that host is back`;
+    return `; cleanup on host ${left.host} finishes when it reconnects`;
   const strange = left.serviceId === null ? strangeVolume({ state, observed }, left) : null;
   if (strange !== null) return `; ${strange}`;
   const refused = retryOf(state, 'deleteRuntime', old) ?? retryOf(state, 'deleteVolume', old);
   return refused === null
     ? 'goes'
-    : `; what is left on host ${left.host} could not be removed yet, which is tried again: ${refused.message}`;
+    : `; cleanup on host ${left.host} failed and will be retried: ${refused.message}`;
 }
 
 function percentOf(scene: Scene, { name, stage }: MemberState, old: string): number {
@@ -323,14 +325,14 @@ function cancel(scene: Scene, operation: RunningOperation): State | string {
   if (substitute === null) return state;
   if (substitute.replacement === undefined)
     return whatIsLeft(scene, old) === 'goes'
-      ? `${substitute.name} has the place of ${old}, which is being removed`
+      ? `${substitute.name} has replaced ${old}, which is being removed`
       : state;
   if (!state.members.some((m) => m.name === old))
-    return `${old} is out of the set: it goes on until ${substitute.name} has its place`;
+    return `${old} is already removed from the replica set, so the operation continues until ${substitute.name} replaces it`;
   if (isRouter(substitute)) return giveUp(state, substitute);
   const members = membersOf(scene, substitute);
   const config = configOf(members);
-  if (config === null) return `${substitute.replicaSet} has no primary: nothing is known of its members`;
+  if (config === null) return `${substitute.replicaSet} has no primary, so its membership is unknown`;
   const row = config.members.find((r) => r.host === memberHost(substitute));
-  return row?.votes === 1 ? `${substitute.name} votes already` : giveUp(state, substitute);
+  return row?.votes === 1 ? `${substitute.name} is already a voting member` : giveUp(state, substitute);
 }

@@ -39,7 +39,7 @@ test('A13.3 STK-04 nobody is replaced while the new one would get what the old o
   set.pass();
   expect(set.state.operation).toBeNull();
   expect(waitOf(set, set.reading())).toBe(
-    'orders-2 cannot take its configuration, which the new one would get too: correct the spec first',
+    'orders-2 rejected its configuration, which the replacement would also use; correct the spec first',
   );
   // The spec is corrected: the member comes back with it, and is replaced then.
   set.desired = desired({ generation: 3 });

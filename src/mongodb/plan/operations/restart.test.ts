@@ -52,7 +52,7 @@ test('A13.2 only the members that were named restart', () => {
 test('A13.1 a restart of a member that is not there fails at once, by name, and touches nothing', () => {
   const set = play(asked({}, ['orders-7']));
   expect(set.toTheEnd()).toEqual(['converged']);
-  expect(set.state.ended).toMatchObject([{ state: 'Failed', message: 'there is no member orders-7' }]);
+  expect(set.state.ended).toMatchObject([{ state: 'Failed', message: 'member orders-7 does not exist' }]);
 });
 
 test('A13.1 cancelled between two members, the rest keeps running as it is; cancelled before it began, nothing happens', () => {
@@ -85,7 +85,7 @@ test('S1 A13.2 a restart touches nobody while another member is not known to be 
 });
 
 const ONLY =
-  'WouldInterrupt: orders-0 is the only member: working on it stops the database; set spec.maintenance.interruption: Allowed, or add members';
+  'WouldInterrupt: orders-0 is the only member, so restarting it causes downtime; set spec.maintenance.interruption: Allowed, or add members';
 
 test('A13.1 A13.6 S1 L1 a restart of the only member is refused where that would interrupt, and holds nothing up', () => {
   const set = new Play(desired({}, 1));
@@ -131,6 +131,6 @@ test('A13.6 L1 a restart that waits for a vote which somebody took away gets it 
   );
   set.config = { ...(set.config as ReplSetConfig), members: members ?? [] };
   const told = set.toTheEnd();
-  expect(told[0]).toBe('settings of orders-1: votes 2 → 3, majority 2 → 2');
+  expect(told[0]).toBe('update the settings of orders-1: votes 2 → 3, majority 2 → 2');
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded', message: '3 members were restarted' }]);
 });

@@ -12,7 +12,7 @@ export const RESTART: OperationRule = {
   // What no waiting mends would hold up those that stand behind it, and once begun the members that are one way out (A13.6).
   refuse: (scene, request) => {
     const unknown = wanted(request).filter((name) => !scene.state.members.some((m) => m.name === name));
-    if (unknown.length > 0) return `there is no member ${unknown.join(', ')}`;
+    if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
     const never = indispensable(scene, wanted(request));
     return never === null ? null : `${never.by}: ${never.detail}; ${never.fix}`;
   },

@@ -145,7 +145,7 @@ test('S1 A9.4 a certificate brings nothing else along: with another configuratio
   const step = { kind: 'rotateCertificate', member: 'orders-2', configVersion: 9 } as const;
   expect(guard(step, set.reading(), set.desired, set.state, set.now)).toMatchObject({
     reason: 'OperationPending',
-    detail: 'orders-2 gets another change first',
+    detail: 'orders-2 has another change pending',
   });
 });
 
@@ -178,16 +178,16 @@ test('A9.4 TLS-05 the condition says how many days are left, who gets a new cert
   given(set, 'A', 40 * DAY);
   set.now = 20.5 * DAY;
   expect(condition(set)).toBe(
-    'False ExpiresSoon: certificate of orders-0 ends in 19 days, on 1970-02-10; orders-2 gets a new one now; orders-0, orders-1 to follow',
+    'False ExpiresSoon: certificate of orders-0 expires in 19 days, on 1970-02-10; renewing the certificate of orders-2; orders-0, orders-1 pending',
   );
   set.pass();
-  expect(condition(set)).toMatch(/orders-0, orders-1 to follow; waits: orders-2 is SECONDARY/);
+  expect(condition(set)).toMatch(/orders-0, orders-1 pending; waiting: orders-2 is SECONDARY/);
   set.toTheEnd();
   expect(condition(set)).toMatch(/^True Valid/);
   set.authority = { trust: 'A', issuer: 'A', notAfter: 40 * DAY, rotating: false };
   given(set, 'A', 40 * DAY);
   expect(condition(set)).toMatch(
-    /^False ExpiresSoon: the certificate authority ends in 19 days, .*belay rotate ca/,
+    /^False ExpiresSoon: the certificate authority expires in 19 days, .*belay rotate ca/,
   );
 });
 
@@ -244,6 +244,6 @@ test('A13.5 L1 a rotation that TLS was switched off under is over, and says so',
   };
   const wanted = { ...set.desired, tlsMode: 'disabled', generation: 2 } as const;
   expect(advance(off, wanted, set.reading(), 2).ended).toMatchObject([
-    { state: 'Succeeded', message: 'TLS was switched off meanwhile: nobody presents a certificate any more' },
+    { state: 'Succeeded', message: 'TLS was disabled during the rotation, so no certificates are in use' },
   ]);
 });

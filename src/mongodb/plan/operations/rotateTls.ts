@@ -38,7 +38,7 @@ export const ROTATE_TLS: OperationRule = {
     const off = state.members.every(needsNone);
     const count = completed.length;
     const many = count === 1 ? '1 member has a new certificate' : `${count} members have new certificates`;
-    const text = off ? 'TLS was switched off meanwhile: nobody presents a certificate any more' : many;
+    const text = off ? 'TLS was disabled during the rotation, so no certificates are in use' : many;
     const over = count === operation.members.length;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },

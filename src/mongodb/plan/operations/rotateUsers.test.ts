@@ -106,7 +106,7 @@ test('A13.4 a password that no agent uses is changed without asking agents', () 
 test('A13.4 A13.1 unknown users are refused by name; it is cancelled safely before the database knows, and not while it changes', () => {
   const wrong = play(['root']);
   expect(wrong.toTheEnd()).toEqual(['converged']);
-  expect(wrong.state.ended).toMatchObject([{ state: 'Failed', message: /no system user root/ }]);
+  expect(wrong.state.ended).toMatchObject([{ state: 'Failed', message: /unknown system user root/ }]);
 
   const set = play();
   while (!set.pass().startsWith('giveLogins'));
@@ -201,7 +201,7 @@ test('A2.4 A13.4 who is being taken away is given no passwords, and nobody’s c
   for (const step of [give, publish])
     expect(guard(step, set.reading(), set.desired, gone, set.now, 'x')).toEqual({
       reason: 'OperationPending',
-      detail: `deleteRuntime of ${member} is under way`,
+      detail: `deleteRuntime of ${member} is in progress`,
     });
   // With all of them on their way no password is changed either: one of them may come back without the new one.
   const all = set.state.members.reduce(

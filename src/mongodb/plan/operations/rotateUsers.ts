@@ -18,7 +18,7 @@ export const ROTATE_USERS: OperationRule = {
     const unknown = wanted(request).filter((name) => !known.includes(name));
     return unknown.length === 0
       ? null
-      : `there is no system user ${unknown.join(', ')}; there are ${known.join(', ')}`;
+      : `unknown system user ${unknown.join(', ')}; accepted: ${known.join(', ')}`;
   },
   waitFor: () => null,
   begin: ({ state }, request) => {
@@ -41,7 +41,7 @@ export const ROTATE_USERS: OperationRule = {
   cancel: ({ state }, operation) => {
     const work = rotationOf(operation);
     return work?.begun && !work.kept
-      ? 'passwords are being changed in the database: it goes on to its end'
+      ? 'the password change has started in the database and must finish'
       : state;
   },
   movesMembers: false,

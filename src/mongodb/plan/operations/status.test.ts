@@ -76,7 +76,7 @@ test('A13.1 a wish to cancel that cannot be followed now is answered with why', 
   expect(told(set)).toMatchObject({
     state: 'Running',
     cancellable: false,
-    message: expect.stringMatching(/^not cancelled: passwords are being changed/),
+    message: expect.stringMatching(/^not cancelled: the password change has started/),
   });
 });
 

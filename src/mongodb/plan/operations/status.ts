@@ -46,7 +46,7 @@ export function operationStatus(
   return {
     ...common,
     state: 'Waiting',
-    message: why ?? 'begins with the next pass',
+    message: why ?? 'starts at the next reconcile',
     completedMembers: [],
     cancellable: true,
   };
@@ -67,7 +67,9 @@ function running(
   const held = plan.act ?? plan.blocks[0] ?? plan.waits[0];
   const share = members.length === 0 ? 0 : Math.round((100 * completed.length) / members.length);
   const resting =
-    state.phase === 'suspended' ? 'the cluster is suspended; it goes on when it is resumed' : undefined;
+    state.phase === 'suspended'
+      ? 'the cluster is suspended; the operation continues when it is resumed'
+      : undefined;
   const doing = held === undefined ? resting : textOf(held);
   const message =
     common.cancelRequested && told.keeps !== null

@@ -26,7 +26,7 @@ test('A13.1 A14.2 suspend sets the spec when its turn has come, and ends when no
   set.requests = [asked('Resume')];
   expect(set.toTheEnd()).toContain('setSuspend false');
   expect(set.state.members.map((m) => m.stage)).toEqual(['active', 'active', 'active']);
-  expect(endedOf(set)).toEqual(['Resume Succeeded: it runs again']);
+  expect(endedOf(set)).toEqual(['Resume Succeeded: resumed']);
 });
 
 test('A13.6 what waits for the end of a suspension does not stand in the way of it', () => {
@@ -59,7 +59,7 @@ test('A13.1 who wants a cluster back waits for no suspension, which may be waiti
   expect(set.toTheEnd()).toContain('setSuspend false');
   expect(endedOf(set)).toEqual([
     'Suspend Cancelled: orders-Resume takes it back',
-    'Resume Succeeded: it runs again',
+    'Resume Succeeded: resumed',
   ]);
   // One that was asked for before is no answer to it, nor one that was cancelled.
   const other = new Play(desired());
@@ -87,7 +87,7 @@ test('A13.1 a suspension that the spec says already is not cancelled; a document
   expect(set.pass()).toBe('setSuspend true');
   set.desired = { ...set.desired, suspend: false, generation: set.desired.generation + 1 };
   set.toTheEnd();
-  expect(endedOf(set)).toEqual(['Suspend Failed: spec.suspend was set to false meanwhile']);
+  expect(endedOf(set)).toEqual(['Suspend Failed: spec.suspend was changed to false during the operation']);
   expect(set.state.members.map((m) => m.stage)).toEqual(['active', 'active', 'active']);
 });
 
@@ -101,5 +101,5 @@ test('L3 a restart in a cluster that the document suspended meanwhile says what 
   const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now, plan };
   const told = operationStatus(asked('Restart'), scene);
   expect(told.state).toBe('Running');
-  expect(told.message).toBe('the cluster is suspended; it goes on when it is resumed');
+  expect(told.message).toBe('the cluster is suspended; the operation continues when it is resumed');
 });

@@ -24,7 +24,7 @@ const rule = (suspend: boolean): OperationRule => ({
   cancel: ({ state }, { work }) =>
     work.kind === 'Suspension' && work.told === null
       ? state
-      : `spec.suspend is ${suspend} already; ${suspend ? 'belay resume' : 'belay suspend'} is the way back`,
+      : `spec.suspend is already ${suspend}; use ${suspend ? 'belay resume' : 'belay suspend'} to revert it`,
   movesMembers: true,
 });
 
@@ -43,14 +43,17 @@ function endOf({ state, desired }: Scene, { work }: RunningOperation, suspend: b
   if (desired.suspend !== suspend) {
     // Only a document newer than ours says so; an older one is a reading from before.
     if (desired.generation <= work.told) return null;
-    return { state: 'Failed' as const, message: `spec.suspend was set to ${desired.suspend} meanwhile` };
+    return {
+      state: 'Failed' as const,
+      message: `spec.suspend was changed to ${desired.suspend} during the operation`,
+    };
   }
   if (suspend)
     return state.suspended
       ? { state: 'Succeeded' as const, message: 'suspended; data and credentials are kept' }
       : null;
   const resumed = state.phase === 'running' && state.resumingSince === undefined;
-  return resumed ? { state: 'Succeeded' as const, message: 'it runs again' } : null;
+  return resumed ? { state: 'Succeeded' as const, message: 'resumed' } : null;
 }
 
 /** Sets `spec.suspend` for an operation whose turn it is. */
@@ -60,7 +63,7 @@ export const planSuspension: Planner = ({ state, desired }) => {
   const { suspend } = work;
   const text = suspend
     ? 'all members stop; data and credentials are kept'
-    : 'members come back on their volumes';
+    : 'members restart with their existing volumes';
   const step = { kind: 'setSuspend', suspend } as const;
   return verdict(
     [act(suspend ? 'Suspending' : 'Resuming', [step], `set spec.suspend: ${suspend}; ${text}`)],

@@ -32,7 +32,7 @@ test('A13.6 what waits for a member says what that member is about; that it is h
     if (state === 'Waiting') seen.add(message ?? '');
   }
   const texts = [...seen].join('\n');
-  expect(texts).toContain('orders-3 copies the data and has no vote yet');
+  expect(texts).toContain('orders-3 is in initial sync and does not vote yet');
   expect(texts).not.toMatch(/is (healthy|planned|imported|deployed|syncing)/);
 });
 
@@ -43,7 +43,7 @@ test('A8.5 raising waits for a member that is down, and says that it is down', (
   set.requests = [requested({ type: 'RaiseFCV', ...ref })];
   set.pass();
   expect(told(set).message).toBe(
-    '8.0 needs binaries of 8.0 everywhere: orders-2 is down; it goes on when it is up again',
+    '8.0 requires all members to run 8.0: orders-2 is down; waiting for it to start',
   );
   set.crash(2, false);
   set.toTheEnd();
@@ -81,14 +81,14 @@ test('STK-04 L3 an operation under way is told once; a refused configuration say
       { ...set.state, pending: [pending] },
       2000,
     ).waits.find((w) => w.on === 'OperationRunning')?.detail;
-  expect(says('deleteRuntime')).toBe('deleteRuntime of orders-2 runs for 2 s');
-  expect(says('stopping')).toBe('deleteRuntime of orders-2 runs for 2 s: stopping');
+  expect(says('deleteRuntime')).toBe('deleteRuntime of orders-2 has been running for 2 s');
+  expect(says('stopping')).toBe('deleteRuntime of orders-2 has been running for 2 s: stopping');
   const members = o.members.map((m, i) =>
     i === 2 && m.facts !== null ? { ...m, facts: { ...m.facts, configError: 'Unrecognized option' } } : m,
   );
   const [rejected] = plan({ ...o, members }, set.desired, set.state, 2000).blocks;
   expect([rejected?.by, rejected?.fix]).toEqual([
     'SnapshotRejected',
-    expect.stringMatching(/^correct what it names in the spec, or put the last change back \(belay apply\)/),
+    expect.stringMatching(/^correct the reported option or revert the last change, then run belay apply/),
   ]);
 });

@@ -74,7 +74,7 @@ test('STK-05 L1 of two replacements behind a restart that waits, the one that ca
     asked({ type: 'Replace', ...ref, member: 'orders-2' }, 2),
     asked({ type: 'Replace', ...ref, member: 'orders-1' }, 3),
   ];
-  expect(waitOf(set, set.requests[1] as OperationRequest)).toBe('orders-1 is to be made');
+  expect(waitOf(set, set.requests[1] as OperationRequest)).toBe('orders-1 is waiting to be provisioned');
   for (let pass = 0; pass < 120; pass++) set.pass();
   expect(set.state.ended.map((e) => [e.uid, e.state])).toEqual([
     ['op-3', 'Succeeded'],
@@ -122,7 +122,7 @@ test('A13.3 A2.4 a replacement waits while the platform works on another member 
   set.requests = [asked({ type: 'Replace', ...ref, member: 'orders-1' })];
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   expect(set.state.operation).toBeNull();
-  expect(waitOf(set, set.requests[0] as OperationRequest)).toBe('growVolume of orders-0 is under way');
+  expect(waitOf(set, set.requests[0] as OperationRequest)).toBe('growVolume of orders-0 is in progress');
 });
 
 test('A13.3 A14.2 a substitute that was placed before a suspension keeps its place, whatever its host says of new members', () => {

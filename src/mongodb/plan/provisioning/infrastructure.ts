@@ -29,7 +29,11 @@ export const planCredentials: Planner = (scene) => {
   return verdict(
     [
       held ??
-        act('Creating', [{ kind: 'ensureCredentials', members }], 'keyfile, system users and certificates'),
+        act(
+          'Creating',
+          [{ kind: 'ensureCredentials', members }],
+          'generate the keyfile, system user passwords and certificates',
+        ),
     ],
     true,
   );
@@ -47,7 +51,7 @@ export const planPending: Planner = (scene) => {
       return wait(
         'OperationRunning',
         soon(scene),
-        `${p.action} of ${p.member} runs for ${since}${detail}`,
+        `${p.action} of ${p.member} has been running for ${since}${detail}`,
         p.member,
       );
     });
@@ -129,7 +133,7 @@ export const planOtherPort: Planner = (scene) => {
     );
   if (steps.length === 0) return null;
   const ports = unlucky.map(({ member }) => `${member.name} ${member.port}`).join(', ');
-  return verdict([act('PortTaken', steps, `somebody else has the port: ${ports}`)], true);
+  return verdict([act('PortTaken', steps, `port already in use: ${ports}`)], true);
 };
 
 /** Deploys every imported member at once (A4.8), and newcomers whose version was changed meanwhile. */
@@ -157,8 +161,8 @@ export function olderThanData(scene: Scene, { name, newestRun }: MemberState): D
   return blocked(
     'VersionStep',
     'spec',
-    `${name} is to run ${version}, and ${newestRun} has run on its data`,
-    `set spec.version to one of ${newestRun}`,
+    `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
+    `set spec.version to a ${newestRun} release`,
   );
 }
 
@@ -196,7 +200,7 @@ function servesAlone(scene: Scene, { name }: MemberState, batch: readonly Member
   const inBatch = serving.filter((v) => batch.some((m) => m.name === v.member.name));
   if (routers.length < 2 || inBatch.at(-1)?.member.name !== name) return null;
   if (serving.some((v) => !inBatch.includes(v) && !restartsSoon(v))) return null;
-  const detail = `${name} is the only router that serves: it is given its configuration when another one does`;
+  const detail = `${name} is the only available router; it will be reconfigured when another one is available`;
   return wait('WaitingForRouter', soon(scene), detail, name);
 }
 
@@ -244,7 +248,7 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
   if (serviceId === null || activated === null) return null;
   if (facts === null) {
     const where = host === null ? '' : ` on host ${host}`;
-    const detail = `nothing is known of ${name}: no agent${where} reports it`;
+    const detail = `the state of ${name} is unknown: no agent${where} reports it`;
     return wait('AgentNotConnected', soon(scene), detail, name);
   }
   const { configError, process, database } = facts;
@@ -252,8 +256,8 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
     return blocked(
       'SnapshotRejected',
       'spec',
-      `${name} cannot take its configuration: ${configError}`,
-      'correct what it names in the spec, or put the last change back (belay apply): this member gets the new one at once, and no other is touched before it runs',
+      `${name} rejected its configuration: ${configError}`,
+      'correct the reported option or revert the last change, then run belay apply; this member is updated first, and the others only after it starts',
     );
   if (process.kind === 'exited') return exited(scene, member, process);
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
@@ -262,7 +266,7 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
     return wait('ProcessStarting', soon(scene), `${name} ${what}${what === STOPPING ? '' : why}`, name);
   }
   if (facts.configVersion >= activated.configVersion) return null;
-  const detail = `${name} takes over configuration ${activated.configVersion}`;
+  const detail = `${name} is applying configuration ${activated.configVersion}`;
   return wait('SnapshotNotAcknowledged', soon(scene), detail, name);
 }
 
@@ -270,7 +274,7 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
 function silence(process: ProcessFacts, now: Millis): string {
   if (process.kind !== 'running') return 'is starting';
   if (process.stopping === true) return STOPPING;
-  return now - process.since > STARTS_WITHIN ? 'runs and does not answer' : 'is starting';
+  return now - process.since > STARTS_WITHIN ? 'is running but not responding' : 'is starting';
 }
 const STOPPING = 'is being stopped';
 /** A process that has run for so long is not starting any more, as far as anybody can tell. */
@@ -290,15 +294,15 @@ function exited(
       'PortTaken',
       'person',
       `${name} on host ${host} cannot start: ${process.message}`,
-      'stop what has the port; the member then starts by itself within half a minute',
+      'stop the process that uses the port; the member then starts automatically within 30 s',
     );
   // Nothing ran that could have last words: its agent says why.
-  const refused = `${name} on host ${host} is not started: ${process.message}`;
+  const refused = `${name} on host ${host} was not started: ${process.message}`;
   const help = process.code === undefined ? null : helpFor(scene, process.code, name, refused);
   if (help !== null) return help;
-  const detail = `${name} has ended: ${process.message}`;
+  const detail = `${name} stopped: ${process.message}`;
   if (process.failures >= STARTS_BEFORE_BLOCKED || process.nextStartAt === null) {
-    const fix = `correct what its last words name, or put the change back; all of them: services/${serviceId}/mongod.log below the data folder of the agent on host ${host}`;
+    const fix = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
     return /no space|disk/i.test(process.message)
       ? blocked('DiskFull', 'person', detail, fixOf('DiskFull'))
       : blocked('ProcessFailing', 'person', detail, fix);
@@ -306,7 +310,7 @@ function exited(
   return wait(
     'ProcessStarting',
     process.nextStartAt > scene.now ? process.nextStartAt : soon(scene),
-    `${detail}; it is started again`,
+    `${detail}; restarting`,
     name,
   );
 }

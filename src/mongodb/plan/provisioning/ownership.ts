@@ -19,7 +19,7 @@ export const planOwnership: Planner = (scene) => {
   if (services === null) {
     // It is what an event of the change says first: what is going on, rather than what a reading lacks.
     const who = unplaced.map((m) => m.name).join(', ');
-    const detail = `what the platform has already is looked up before making ${who}`;
+    const detail = `checking for existing services before creating ${who}`;
     return verdict([wait('ObservationStale', soon(scene), detail)], true);
   }
   const conflicts = unplaced.map((m) => conflict(scene, m, services)).filter((d) => d !== null);
@@ -27,7 +27,7 @@ export const planOwnership: Planner = (scene) => {
   const steps = unplaced.map((m) => adoption(scene, m, services)).filter((s): s is Step => s !== null);
   return steps.length === 0
     ? null
-    : verdict([act('Adopting', steps, 'services made by an earlier pass are ours: taking them over')], true);
+    : verdict([act('Adopting', steps, 'adopt the services created by an earlier reconcile')], true);
 };
 
 /** What of somebody else's has this member's name on the platform. */
@@ -44,7 +44,7 @@ export function conflict(
         'OwnershipUnreadable',
         'person',
         `service ${hostname} exists, but its owner cannot be read`,
-        'delete that service so that it is made anew, or run one pass with a platform token that may read secrets',
+        'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
       );
     }
     if (
@@ -57,8 +57,8 @@ export function conflict(
       return blocked(
         'OwnershipConflict',
         'person',
-        `${service.kind} ${service.id} is called ${hostname} and ${owner}`,
-        'move it away or choose another name; Belay takes nothing over by its name',
+        `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
+        'move it elsewhere or choose another name; Belay does not adopt resources by name',
       );
     }
   }
@@ -77,14 +77,13 @@ export function isOurs(
 export function strangeVolume(scene: Pick<Scene, 'state' | 'observed'>, member: MemberState): string | null {
   const listed = scene.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
   if (member.volumeId === null || listed === undefined || isOurs(scene, member, listed.owner)) return null;
-  const whose =
-    listed.owner === null ? 'has no readable owner marker' : 'carries the marker of somebody else';
+  const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
   return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
 }
 
 /** What a person does about such a volume. */
 export const REMOVE_BY_HAND =
-  'look at it, and move its folder out of volumes below the data folder of the agent on that host';
+  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host";
 
 function adoption(scene: Scene, member: MemberState, services: readonly ServiceFacts[]): Step | null {
   const ours = services.filter((s) => isOurs(scene, member, s.owner));

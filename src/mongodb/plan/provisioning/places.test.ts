@@ -122,11 +122,11 @@ test('C3.2 A15.1 L3 a host that a person works on gets no new member: another as
       .map(({ member, detail }) => `${member}: ${detail}`);
   };
   expect(waits(hosts, desired({}, 3))).toEqual([
-    'orders-2: orders-2 is placed when host db1 is free again: task disks of eve until 2026-11-30T12:00:00Z',
+    'orders-2: orders-2 will be scheduled when maintenance of host db1 ends: task disks (owner eve) until 2026-11-30T12:00:00Z',
   ]);
   const open = [host('db1', { maintenance: { ...maintenance, until: null } }), host('db2')];
   expect(waits(open, desired({ hosts: ['db1'] }, 1))).toEqual([
-    'orders-0: orders-0 is placed when host db1 is free again: task disks of eve',
+    'orders-0: orders-0 will be scheduled when maintenance of host db1 ends: task disks (owner eve)',
   ]);
   const pinned = desired({ hosts: ['db1'] }, 1);
   const seen = preview(observed({ hosts: open }), pinned, initialState(pinned), 0);
@@ -166,7 +166,7 @@ test('A4.3 no port above the last one is given: the block says which host has no
   expect(placements).toEqual([65_534, 65_535]);
   const beyond = decided({ hosts }, desired({ port: 65_535 }, 2)).blocks;
   expect(beyond).toMatchObject(
-    [{ by: 'PortTaken', detail: 'no port from 65535 to 65535 is left on host db1', fix: /lower/ }].map(
+    [{ by: 'PortTaken', detail: 'no free port from 65535 to 65535 on host db1', fix: /lower/ }].map(
       (block) => ({ ...block, fix: expect.stringMatching(block.fix) }),
     ),
   );
@@ -195,12 +195,12 @@ test('A4.3 L3 a host that takes no new members is named as what stands in the wa
   expect(blocks).toMatchObject([
     {
       by: 'NoHosts',
-      detail: 'new members are not to be placed on db1',
+      detail: 'scheduling is disabled on db1',
       fix: expect.stringContaining('set spec.unschedulable of db1 to false'),
     },
   ]);
   const elsewhere = decided({ hosts: closed }, desired({ hosts: ['db9'] }, 2)).blocks;
-  expect(elsewhere).toMatchObject([{ by: 'NoHosts', detail: 'no host fits spec.placement (db9)' }]);
+  expect(elsewhere).toMatchObject([{ by: 'NoHosts', detail: 'no host matches spec.placement (db9)' }]);
 });
 
 test('A4.6 S4 a member of whose forgotten import only the volume is left is made where that lies', () => {

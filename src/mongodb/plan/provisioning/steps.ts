@@ -57,7 +57,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predict: predictProvisioned,
     describe: (_, __, batch) => ({
       impact: NO_IMPACT,
-      detail: `make runtime and volume: ${batch.map((step) => (step.placement === null ? step.member : placementText(step.placement))).join(', ')}`,
+      detail: `create service and volume: ${batch.map((step) => (step.placement === null ? step.member : placementText(step.placement))).join(', ')}`,
     }),
   },
   adopt: {
@@ -91,7 +91,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predict: (model, step) => withStarted(model, step.member),
     describe: () => ({
       impact: NO_IMPACT,
-      detail: 'hand over the configuration; the processes start with it',
+      detail: 'write the configuration and start the processes',
     }),
   },
   growVolume: {
@@ -109,9 +109,9 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
 function guardAdopt({ member, serviceId }: StepOf<'adopt'>, { observed, state }: Cluster): Refusal | null {
   if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
   const listed = observed.services.find((s) => s.kind === 'runtime' && s.id === serviceId);
-  if (listed === undefined) return refuse('Stale', `service ${serviceId} of ${member} is gone`);
+  if (listed === undefined) return refuse('Stale', `service ${serviceId} of ${member} no longer exists`);
   const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
-  return owned ? null : refuse('NotOwned', `service ${serviceId} does not carry our marker`);
+  return owned ? null : refuse('NotOwned', `service ${serviceId} does not have this cluster's owner marker`);
 }
 
 /** A changed config restarts the process, so a member that may vote gets it through a rollout. */
@@ -123,7 +123,7 @@ function guardPublish({ member }: StepOf<'publish'>, { observed, state }: Cluste
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
   const mayVote = set !== undefined && !untouched(set) && !isNewcomer(view, all);
   return mayVote
-    ? refuse('OperationPending', `${member} may vote by now: it is changed like the others`)
+    ? refuse('OperationPending', `${member} may now be a voting member and requires a rolling change`)
     : null;
 }
 
@@ -182,5 +182,5 @@ function placementText({ host, address, port, portFixed }: Placement): string {
   const where = host === address ? '' : ` (host ${host})`;
   return portFixed
     ? `${hostPort(address, port)}${where}`
-    : `${address} on a free port from ${port} up${where}`;
+    : `${address} on the first free port from ${port}${where}`;
 }

@@ -43,7 +43,7 @@ test('A6.6 A3.2 no room is a case for a person, with the agent’s own words, an
   const set = play();
   set.desired = desired({ volumeBytes: 20 * GIB, generation: 2 });
   const step = { kind: 'growVolume', member: 'orders-1', sizeBytes: 20 * GIB } as const;
-  const message = 'its disk has 1 GiB free: no room for 20 GiB';
+  const message = 'its disk has 1 GiB free: not enough space for 20 GiB';
   set.state = applyOutcome(
     set.state,
     step,
@@ -96,13 +96,13 @@ test('A6.6 STO-01 more than a whole disk is refused by the plan, and no volume g
     {
       by: 'DiskFull',
       detail:
-        'the volume of orders-1 cannot be 60 GiB: the whole disk is 50 GiB on host db2; no volume grows meanwhile',
-      fix: expect.stringContaining('set spec.storage.size back'),
+        'the volume of orders-1 cannot be expanded to 60 GiB: the disk is only 50 GiB on host db2; no volume is expanded until this is fixed',
+      fix: expect.stringContaining('revert spec.storage.size'),
     },
   ]);
   const both = onDisks([50, 45], [50, 45], [100, 90]);
   expect(preview(both.reading(), both.desired, both.state, 0).refusals.map((r) => r.detail)).toEqual([
-    'volumes of orders-0, orders-1 cannot be 60 GiB: the whole disks are 50 GiB on host db1, 50 GiB on host db2; no volume grows meanwhile',
+    'volumes of orders-0, orders-1 cannot be expanded to 60 GiB: the disks are only 50 GiB on host db1, 50 GiB on host db2; no volume is expanded until this is fixed',
   ]);
   expect(set.toTheEnd()).toEqual(['blocked DiskFull']);
   expect(sizes(set)).toEqual([10, 10, 10]);
@@ -116,7 +116,7 @@ test('A6.6 where only the host can count, its volume is tried before others grow
   expect(first).toMatchObject({
     targets: ['orders-1'],
     detail:
-      'volumes of orders-1 grow to 60 GiB, if their hosts find the room (free on the disk of orders-1 45 GiB)',
+      'expand the volumes of orders-1 to 60 GiB, if their hosts have enough space (free on the disk of orders-1 45 GiB)',
   });
   expect(second?.targets).toEqual(['orders-0', 'orders-2']);
   const step = { kind: 'growVolume', member: 'orders-1', sizeBytes: 60 * GIB } as const;
@@ -143,7 +143,7 @@ test('STO-06 a promise that the disk cannot keep is said in the status', () => {
     before: null,
   });
   expect(told.warnings).toEqual([
-    'the volume of orders-1 is to hold 60 GiB, and its disk on host db2 is 50 GiB in all',
+    'the volume of orders-1 requests 60 GiB, but its disk on host db2 has a capacity of 50 GiB',
   ]);
   expect(told.members.map((m) => m.volumeBytes)).toEqual([10 * GIB, 60 * GIB, 10 * GIB]);
 });

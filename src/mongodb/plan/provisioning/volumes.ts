@@ -34,7 +34,7 @@ function grow(scene: Scene, members: readonly MemberState[]): readonly (Decision
     (m): Step => ({ kind: 'growVolume', member: m.name, sizeBytes: sizeFor(scene, m) ?? 0 }),
   );
   const size = formatBytes(Math.max(...ready.map((m) => sizeFor(scene, m) ?? 0)));
-  const detail = `volumes of ${ready.map((m) => m.name).join(', ')} grow to ${size}${doubts(scene, ready)}`;
+  const detail = `expand the volumes of ${ready.map((m) => m.name).join(', ')} to ${size}${doubts(scene, ready)}`;
   const go = steps.length === 0 ? null : act('VolumeGrowth', steps, detail);
   return [go, ...held, ...help];
 }
@@ -78,13 +78,15 @@ function tooSmall(scene: Scene, members: readonly MemberState[]): Decision {
   return blocked(
     'DiskFull',
     'capacity',
-    `${volumes} of ${who} cannot be ${wanted}: the whole ${disks} ${hosts.join(', ')}; no volume grows meanwhile`,
-    'give the hosts larger disks, or set spec.storage.size back to what the volumes have now',
+    `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
+    "expand the hosts' disks, or revert spec.storage.size to the current volume size",
   );
 }
 
 function doubts(scene: Scene, members: readonly MemberState[]): string {
   const unsure = members.filter((m) => roomFor(scene, m) === 'unsure');
   const free = unsure.map((m) => `${m.name} ${formatBytes(diskOf(scene, m)?.freeBytes ?? 0)}`);
-  return free.length === 0 ? '' : `, if their hosts find the room (free on the disk of ${free.join(', ')})`;
+  return free.length === 0
+    ? ''
+    : `, if their hosts have enough space (free on the disk of ${free.join(', ')})`;
 }

@@ -28,9 +28,12 @@ export const planDeletion: Planner = (scene) => {
     if (volumes !== null) return exclusive(volumes);
   }
   if (!deleting.keepVolumes && !scene.state.secretsDeleted) {
-    return verdict([act('Deleting', [{ kind: 'deleteSecrets' }], 'credentials and certificates')], true);
+    return verdict(
+      [act('Deleting', [{ kind: 'deleteSecrets' }], 'delete credentials and certificates')],
+      true,
+    );
   }
-  return verdict([act('Deleting', [{ kind: 'forget' }], 'nothing is left')], true);
+  return verdict([act('Deleting', [{ kind: 'forget' }], 'all resources are removed')], true);
 };
 
 /** Suspension deletes runtimes and keeps volumes and credentials. */
@@ -47,7 +50,8 @@ function removeRuntimes(scene: Scene, because: Reason): readonly Decision[] | nu
   if (services === null)
     return [wait('ObservationStale', soon(scene), 'the platform has not listed its services yet')];
   const strays = adoptions(scene, services);
-  if (strays.length > 0) return [act('Adopting', strays, 'services of ours that an interrupted pass made')];
+  if (strays.length > 0)
+    return [act('Adopting', strays, 'adopt the services created by an interrupted reconcile')];
   const there = everyMember(scene.state).filter((m) => m.serviceId !== null);
   const left = firstToGo(there.filter((m) => !isSkippable(scene, m)));
   const importing = scene.state.pending.filter((p) => p.action === 'import' || p.action === 'deploy');
@@ -142,6 +146,6 @@ export const waitingToBeRemoved = (scene: Scene, { name, host }: MemberState): D
   wait(
     'AgentNotConnected',
     soon(scene),
-    `host ${host} is not connected; ${name} there is removed when it is back`,
+    `host ${host} is not connected; ${name} will be removed when it reconnects`,
     name,
   );

@@ -30,7 +30,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   setSuspend: {
     target: clusterTarget,
     guard: (_, { desired }) =>
-      desired.deleting === null ? null : refuse('Stale', 'deletion was asked for meanwhile'),
+      desired.deleting === null ? null : refuse('Stale', 'deletion has been requested'),
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, _, { generation = 0 }) => withWork(state, 'Suspension', () => ({ told: generation })),
@@ -99,28 +99,28 @@ function guardDeleteRuntime({ member }: DeleteRuntime, cluster: Cluster): Refusa
   if (desired.deleting !== null || desired.suspend || hasLeft(member, cluster)) return null;
   const view = findView(cluster, member);
   if (view !== undefined && lostItsPort(view, views(state, observed), state, desired)) return null;
-  return refuse('NotDeleting', 'neither deletion nor suspension is asked for any more');
+  return refuse('NotDeleting', 'deletion or suspension is no longer requested');
 }
 
 /** The platform checks the owner marker again on the volume itself. */
 function guardDeleteVolume({ member }: StepOf<'deleteVolume'>, cluster: Cluster): Refusal | null {
   const { desired, state, observed } = cluster;
   if ((desired.deleting === null || desired.deleting.keepVolumes) && !hasLeft(member, cluster))
-    return refuse('NotDeleting', 'deletion of volumes was not asked for');
+    return refuse('NotDeleting', 'volume deletion was not requested');
   const record = memberOf(state, member);
   if (record === null || record.serviceId !== null)
-    return refuse('NotOwned', `${member} still has a runtime`);
+    return refuse('NotOwned', `the service of ${member} has not been removed yet`);
   if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
   const listed = observed.services.find((s) => s.kind === 'volume' && s.id === record.volumeId);
   if (listed === undefined) return null; // Deleting it again is a no-op.
   const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
-  return owned ? null : refuse('NotOwned', `volume ${listed.id} does not carry our marker`);
+  return owned ? null : refuse('NotOwned', `volume ${listed.id} does not have this cluster's owner marker`);
 }
 
 function guardRuntimesDeleted(_: RemovalStep, { desired, state }: Cluster): Refusal | null {
-  if (desired.deleting === null) return refuse('NotDeleting', 'deletion is not asked for');
+  if (desired.deleting === null) return refuse('NotDeleting', 'deletion was not requested');
   return everyMember(state).some((m) => m.serviceId !== null)
-    ? refuse('NotDeleting', 'runtimes are left')
+    ? refuse('NotDeleting', 'some services have not been removed yet')
     : null;
 }
 
@@ -131,12 +131,12 @@ function runtimeLocks({ member }: DeleteRuntime, { state, desired }: Cluster): r
     // Lock all members at once, so that a suspension cannot stall halfway.
     const all = servingMembers(state);
     return all.includes(member)
-      ? all.map((name) => ({ member: name, why: 'is suspended', mode: 'force' }))
+      ? all.map((name) => ({ member: name, why: 'suspension', mode: 'force' }))
       : [];
   }
   const record = state.members.find((m) => m.name === member);
   const serves = record?.role === 'router' && record.stage === 'removing' && record.activated !== null;
-  return serves ? [strongLock(member, 'leaves')] : [];
+  return serves ? [strongLock(member, 'removal')] : [];
 }
 
 const servingMembers = (state: State): readonly string[] =>
@@ -173,7 +173,7 @@ function runtimeImpact(state: State, batch: readonly DeleteRuntime[]): string {
   const routers = state.members.filter(isRouter);
   const lost = routers.filter((m) => deleted.has(m.name)).flatMap((m) => memberHost(m) ?? []);
   return lost.length > 0 && routers.some((m) => !deleted.has(m.name) && m.stage !== 'removing')
-    ? `these members go down; clients that list ${lost.join(', ')} need the new list`
+    ? `these members go down; update connection strings that list ${lost.join(', ')}`
     : 'these members go down';
 }
 

@@ -21,7 +21,7 @@ const admitted = (spec: Readonly<Record<string, unknown>>): MongoDBSpec => {
 };
 
 test('SCL-07 A6.1 eight voters are refused with the reason, more members without a vote are not; fifty is the end', () => {
-  expect(problems({ members: 8 })[0]).toContain('a replica set has 1, 3, 5 or 7 voting members');
+  expect(problems({ members: 8 })[0]).toContain('a replica set must have 1, 3, 5 or 7 voting members');
   const silent = { votes: 0 };
   const two = Array.from({ length: 9 }, (_, i) => (i < 7 ? {} : silent));
   expect(problems({ members: 9, memberConfig: two })).toEqual([]);

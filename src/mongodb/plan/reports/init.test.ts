@@ -69,7 +69,7 @@ test('INI-04 an initiation that a member’s name holds up says which, leaves no
   const refused = {
     kind: 'failed',
     code: 'NodeNotFound',
-    message: 'db3:27017 cannot be reached from here: no such name',
+    message: 'db3:27017 cannot be reached from this host: no such name',
     retry: 'later',
   } as const;
   let now = 0;

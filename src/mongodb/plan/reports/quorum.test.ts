@@ -66,17 +66,18 @@ const steps = (play: Play, passes: number): readonly string[] =>
 
 test('QRM-01 QRM-03 a lost majority is said with who is missing, who is left and the newest write, and nothing is forced', () => {
   const play = siteLost();
-  for (const line of steps(play, 60)) expect(line).not.toMatch(/goes on with|leaves|settings/);
+  for (const line of steps(play, 60))
+    expect(line).not.toMatch(/force a reconfiguration|from the replica set|settings/);
   const is = play.status();
   expect(is.phase).toBe('Degraded');
   const message = is.conditions.find((c) => c.type === 'Blocked')?.message ?? '';
   expect(is.conditions.find((c) => c.type === 'Blocked')?.reason).toBe('QuorumLost');
   const lost =
-    'orders has lost its majority: orders-2, orders-3, orders-4 not known and reached by nobody, 3 of 5 voters';
+    'orders has lost its majority: orders-2, orders-3, orders-4 not reporting and unreachable, 3 of 5 voters';
   expect(message).toContain(lost);
   // The other condition says no more of them than this one.
   expect(is.conditions.find((c) => c.type === 'Ready')?.message).toContain('3 not known');
-  expect(message).toContain('up: orders-1, orders-0; the newest write is in orders-1');
+  expect(message).toContain('up: orders-1, orders-0; the latest write is on orders-1');
   expect(message).toContain('belay force-reconfig orders --acknowledge LoseUnreplicatedWrites');
   expect(play.config.members).toHaveLength(5);
 });
@@ -87,7 +88,7 @@ test('QRM-01 L3 of those that are lost, who is down and who is only not heard of
   play.crash(4);
   play.pass();
   expect(play.status().conditions.find((c) => c.type === 'Blocked')?.message).toContain(
-    'orders-4 down, orders-2, orders-3 not known and reached by nobody, 3 of 5 voters',
+    'orders-4 down, orders-2, orders-3 not reporting and unreachable, 3 of 5 voters',
   );
 });
 
@@ -95,8 +96,8 @@ test('QRM-03 S5 the acknowledged operation keeps the survivors, goes through the
   const play = siteLost();
   play.requests = [REQUEST];
   const shown = preview(play.reading(), play.desired, play.state, play.now).steps.map((s) => s.detail);
-  expect(shown[0]).toBe('orders goes on with 2 of 5 members, forced through orders-1');
-  expect(play.pass()).toBe('orders goes on with 2 of 5 members, forced through orders-1');
+  expect(shown[0]).toBe('force a reconfiguration of orders to 2 of 5 members on orders-1');
+  expect(play.pass()).toBe('force a reconfiguration of orders to 2 of 5 members on orders-1');
   expect(play.config.members.map((row) => [row.host, row.votes, row.priority])).toEqual([
     ['db1:27017', 1, 1],
     ['db2:27017', 1, 1],
@@ -108,7 +109,7 @@ test('QRM-03 S5 the acknowledged operation keeps the survivors, goes through the
     {
       uid: 'force',
       state: 'Succeeded',
-      message: expect.stringContaining('left out: orders-2, orders-3, orders-4'),
+      message: expect.stringContaining('excluded: orders-2, orders-3, orders-4'),
     },
   ]);
   expect(play.status().conditions.find((c) => c.type === 'Blocked')?.reason).not.toBe('QuorumLost');
@@ -137,7 +138,7 @@ test('QRM-03 a set that came back by itself before anything was sent is left as 
   for (const host of ['db3', 'db4', 'db5']) play.lose(host, false);
   play.pass();
   expect(play.state.ended).toMatchObject([
-    { state: 'Failed', message: expect.stringContaining('nothing was forced') },
+    { state: 'Failed', message: expect.stringContaining('no reconfiguration was forced') },
   ]);
   expect(play.config.members).toHaveLength(5);
 });
@@ -165,7 +166,7 @@ test('QRM-03 S5 it is refused while there is a primary, a majority, or a loss th
   whole.requests = [REQUEST];
   whole.pass();
   expect(whole.state.ended).toMatchObject([
-    { state: 'Failed', message: expect.stringContaining('nothing is forced') },
+    { state: 'Failed', message: expect.stringContaining('cannot be forced') },
   ]);
   const enough = new TwoSites();
   enough.lose('db4');
@@ -220,8 +221,8 @@ test('QRM-01 S5 what shrinks by a document goes one by one and never below a maj
   play.lose('db5');
   play.lose('db4');
   const lines = play.toTheEnd(60);
-  expect(lines.filter((l) => l.includes('leaves'))).toEqual([
-    'orders-4 leaves: votes 5 → 4, majority 3 → 3',
-    'orders-3 leaves: votes 4 → 3, majority 3 → 2',
+  expect(lines.filter((l) => l.includes('from the replica set'))).toEqual([
+    'remove orders-4 from the replica set: votes 5 → 4, majority 3 → 3',
+    'remove orders-3 from the replica set: votes 4 → 3, majority 3 → 2',
   ]);
 });

@@ -84,7 +84,7 @@ test('ROL-02 a start that takes long (indexes, recovery) is not over while the d
   const play = new Rolling();
   play.pass();
   const o = play.reading();
-  const message = 'port 27017 does not answer yet: index build in progress';
+  const message = 'port 27017 is not accepting connections yet: index build in progress';
   const members = o.members.map((m, i) =>
     i === 2 && m.facts
       ? { ...m, facts: { ...m.facts, database: { kind: 'unreachable', message } as const } }
@@ -129,7 +129,9 @@ test('ROL-07 S1 the next member waits until every healthy peer sees the restarte
     row.host === play.hostOf(2) && seenBy === 1 ? { ...row, healthy: false } : row;
   play.wait(40);
   const { waits } = plan(play.reading(), play.desired, play.state, play.now);
-  expect(waits.map((w) => w.detail).join()).toContain('orders-2 is back, but orders-1 does not see it yet');
+  expect(waits.map((w) => w.detail).join()).toContain(
+    'orders-2 has restarted but is not yet reachable from orders-1',
+  );
   expect(play.stopped).toEqual([2]);
   play.rows = null;
   expect(play.pass()).toBe('reload orders-1');
@@ -146,13 +148,13 @@ test('ROL-07 L3 who is waited for is said with what it lacks', () => {
       .join('\n');
   };
   expect(waits()).toContain(
-    'restart of orders-2 waits for orders-1 (orders-0 does not see it yet): healthy voters 2 of 3, majority 2',
+    'restart of orders-2 is waiting for orders-1 (not yet reachable from orders-0): healthy voters 2 of 3, majority 2',
   );
   play.rows = null;
   play.states[1] = 'RECOVERING';
-  expect(waits()).toContain('waits for orders-1 (RECOVERING): healthy voters 2 of 3');
+  expect(waits()).toContain('waiting for orders-1 (RECOVERING): healthy voters 2 of 3');
   play.states[1] = null;
-  expect(waits()).toContain('waits for orders-1 (not reported): healthy voters 2 of 3');
+  expect(waits()).toContain('waiting for orders-1 (not reported): healthy voters 2 of 3');
 });
 
 test('ROL-07 S1 a peer’s doubt that comes up after the plan stops the guard too', () => {

@@ -88,7 +88,7 @@ test('SCL-01 A6.4 a primary that leaves steps down before it is taken out of the
   const lines = server.toTheEnd();
   const [handOver, leaves] = [
     lines.findIndex((l) => l.startsWith('stepDown orders-4')),
-    lines.findIndex((l) => l.startsWith('orders-4 leaves')),
+    lines.findIndex((l) => l.startsWith('remove orders-4 from the replica set')),
   ];
   expect(handOver).toBeGreaterThanOrEqual(0);
   expect(leaves).toBeGreaterThan(handOver);

@@ -47,7 +47,7 @@ test('STO-06 a volume is reported before it is full, by name and percent, with w
   expect(tight.conditions.find((c) => c.type === 'DiskSpace')).toMatchObject({
     status: 'False',
     reason: 'Low',
-    message: expect.stringMatching(/^the volume of orders-2 is 93 % full \(of 100 GiB\); make room/),
+    message: expect.stringMatching(/^the volume of orders-2 is 93 % full \(of 100 GiB\); free or add/),
   });
   const reasons = (before: typeof tight) => eventsFor(before, tight, 0).map((e) => e.reason);
   expect([reasons(roomy), reasons(tight)]).toEqual([['DiskSpaceLow'], []]);
@@ -107,5 +107,5 @@ test('STO-01 A6.3 a member that comes anew joins without vote and priority and g
   const lines = play.toTheEnd();
   const at = (text: string): number => lines.findIndex((l) => l.includes(text));
   expect(at('join without vote and priority')).toBeGreaterThanOrEqual(0);
-  expect(at('orders-3 gets its vote')).toBeGreaterThan(at('join without vote and priority'));
+  expect(at('make orders-3 a voting member')).toBeGreaterThan(at('join without vote and priority'));
 });

@@ -52,9 +52,7 @@ test('STK-04 a configuration that cannot work is taken back: only the member tha
   play.crashing.add(2);
   for (let i = 0; i < 10; i++) expect(play.pass()).toBe('blocked ProcessFailing');
   const [block] = plan(play.reading(), play.desired, play.state, play.now).blocks;
-  expect(block?.fix).toMatch(
-    /services\/s-orders-2\/mongod\.log below the data folder of the agent on host db3$/,
-  );
+  expect(block?.fix).toMatch(/services\/s-orders-2\/mongod\.log in the agent's data directory on host db3$/);
   play.desired = desired();
   expect(play.pass()).toBe('reload orders-2');
   play.crashing.clear();
@@ -107,7 +105,7 @@ test('STK-05 S6 a running member that ends without its data is said to have lost
     const seen = reading.call(play);
     const ended = {
       ...({ kind: 'exited', since: 0, exitCode: null, signal: null, failures: 1, nextStartAt: 9 } as const),
-      ...{ code: 'VolumeNotFound', message: 'the volume v-orders-2 is gone or has no readable owner' },
+      ...{ code: 'VolumeNotFound', message: 'volume v-orders-2 is missing or has no readable owner marker' },
     } as const;
     const without = (m: ObservedMember): ObservedMember =>
       m.name === 'orders-2' && m.facts !== null
@@ -121,8 +119,8 @@ test('STK-05 S6 a running member that ends without its data is said to have lost
     [
       [
         'VolumeLost',
-        'orders-2 on host db3 is not started: the volume v-orders-2 is gone or has no readable owner',
-        'bring the volume back to its host, or replace the member: belay replace orders orders-2',
+        'orders-2 on host db3 was not started: volume v-orders-2 is missing or has no readable owner marker',
+        'restore the volume on its host, or replace the member: belay replace orders orders-2',
       ],
     ],
   ]);

@@ -25,7 +25,7 @@ test('S1 L1 of two voters neither is restarted: the plan says so at once, with t
   const set = new Play(desired({}, 2));
   set.desired = desired(slow(1), 2);
   expect(refusals(set)).toEqual([
-    'WouldInterrupt: orders-1 is one of 2 voters: without it nobody is elected; set spec.maintenance.interruption: Allowed, or add a voting member',
+    'WouldInterrupt: orders-1 is one of 2 voting members, and no primary can be elected without it; set spec.maintenance.interruption: Allowed, or add a voting member',
   ]);
   expect(set.toTheEnd()).toEqual(['blocked WouldInterrupt']);
   set.desired = { ...set.desired, interruption: true };
@@ -50,7 +50,8 @@ test('S1 a set of two voters that is to have three is not asked for an interrupt
   const one = scene.all[1] as MemberView;
   expect(mayGoDown(scene, one, scene.all)).toMatchObject({
     kind: 'wait',
-    detail: 'restart of orders-1 waits until the set has 3 voters: it has 2 and can spare none',
+    detail:
+      'restart of orders-1 is waiting until the replica set has 3 voting members; with 2 it would lose its majority',
   });
   const two = desired({ members: [first, second, { ...third, votes: 0, priority: 0 }] });
   expect(mayGoDown({ ...scene, desired: two }, one, scene.all)).toMatchObject({
@@ -74,7 +75,7 @@ test('S3 L1 who alone could be primary is not waited for: others have to be able
   set.desired = desired({ ...slow(1), members, interruption: true });
   expect(set.toTheEnd()).toEqual(['reload orders-2', 'reload orders-1', 'blocked WouldInterrupt']);
   expect(refusals(set)).toEqual([
-    'WouldInterrupt: orders-0 is the only member that could be primary: nobody can take over while it restarts; give another member a vote and a priority above 0 in spec.memberConfig',
+    'WouldInterrupt: orders-0 is the only electable member, so there would be no primary while it restarts; give another member a vote and a priority above 0 in spec.memberConfig',
   ]);
   set.desired = desired(slow(1, 3));
   expect(set.toTheEnd().at(-1)).toBe('converged');
@@ -86,7 +87,7 @@ test('S1 S3 the one voter among others without a vote restarts where it stands, 
   const set = new Play(desired({ members }));
   set.desired = desired({ ...slow(1), members });
   expect(set.toTheEnd()).toEqual(['reload orders-2', 'reload orders-1', 'blocked WouldInterrupt']);
-  expect(refusals(set)[0]).toMatch(/^WouldInterrupt: orders-0 is the only member with a vote/);
+  expect(refusals(set)[0]).toMatch(/^WouldInterrupt: orders-0 is the only voting member/);
   const step = { kind: 'reload', member: 'orders-0', configVersion: 2 } as const;
   expect(guard(step, set.reading(), set.desired, set.state, set.now)?.reason).toBe('WouldInterrupt');
   set.desired = { ...set.desired, interruption: true };
@@ -117,10 +118,10 @@ test('A13.6 L1 a restart that can never be done is refused, so that it holds not
   });
   const [first, ...others] = desired().members as [DesiredMember, ...DesiredMember[]];
   const cases = [
-    [desired({}, 2), /^WouldInterrupt: orders-0 is one of 2 voters/],
+    [desired({}, 2), /^WouldInterrupt: orders-0 is one of 2 voting members/],
     [
       desired({ members: [first, ...others.map((m) => ({ ...m, priority: 0 }))] }),
-      /^WouldInterrupt: orders-0 is the only member that could be primary/,
+      /^WouldInterrupt: orders-0 is the only electable member/,
     ],
   ] as const;
   for (const [want, why] of cases) {
@@ -152,7 +153,7 @@ test('S1 C2.5 a router is not restarted while another one does not work, many as
   expect(may([])).toBeNull();
   expect(may(['events-mongos-2'])).toMatchObject({
     kind: 'wait',
-    detail: expect.stringContaining('waits for events-mongos-2 (not reported)'),
+    detail: expect.stringContaining('waiting for events-mongos-2 (not reported)'),
   });
 });
 

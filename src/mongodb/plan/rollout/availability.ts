@@ -54,10 +54,10 @@ function healthProblem(view: MemberView, members: readonly MemberView[]): string
   if (view.facts === null) return 'not reported';
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
-  if (view.database === null) return 'not answering';
+  if (view.database === null) return 'not responding';
   const doubter = doubterOf(view, members);
-  if (doubter !== null) return `${doubter.member.name} does not see it yet`;
-  if (isRouter(view.member)) return 'does not reach the config servers';
+  if (doubter !== null) return `not yet reachable from ${doubter.member.name}`;
+  if (isRouter(view.member)) return 'cannot reach the config servers';
   return stateOf(view) === 'SECONDARY' ? 'not caught up' : (stateOf(view) ?? 'state unknown');
 }
 
@@ -71,7 +71,9 @@ export function mayGoDown(scene: Scene, view: MemberView, members: readonly Memb
   if (unhealthy.length === 0 && enough) return null;
   const who = lacking(unhealthy, members);
   const why =
-    who === '' ? `restart of ${name} would leave ${left} of them` : `restart of ${name} waits for ${who}`;
+    who === ''
+      ? `restart of ${name} would reduce the healthy voters to ${left}`
+      : `restart of ${name} is waiting for ${who}`;
   return wait(
     'WouldLoseMajority',
     soon(scene),
@@ -93,25 +95,28 @@ function interruption(scene: Scene, view: MemberView, members: readonly MemberVi
   const wanted = wantedOf(scene, view).filter((m) => m.votes === 1).length;
   const needed = isRouter(view.member) ? 1 : majority(wanted);
   if (wanted > voters && wanted - 1 >= needed) {
-    const detail = `restart of ${name} waits until the set has ${wanted} voters: it has ${voters} and can spare none`;
+    const detail = `restart of ${name} is waiting until the replica set has ${wanted} voting members; with ${voters} it would lose its majority`;
     return wait('WouldLoseMajority', soon(scene), detail, name);
   }
   const [what, remedy] =
     members.length === 1
       ? [
-          `${name} is the only ${isRouter(view.member) ? 'router' : 'member'}: working on it stops the database`,
+          `${name} is the only ${isRouter(view.member) ? 'router' : 'member'}, so restarting it causes downtime`,
           MORE[view.member.role],
         ]
       : voters === 1
-        ? [`${name} is the only member with a vote: working on it stops the database`, 'add voting members']
-        : [`${name} is one of ${voters} voters: without it nobody is elected`, 'add a voting member'];
+        ? [`${name} is the only voting member, so restarting it causes downtime`, 'add voting members']
+        : [
+            `${name} is one of ${voters} voting members, and no primary can be elected without it`,
+            'add a voting member',
+          ];
   return blocked('WouldInterrupt', 'spec', what, `set spec.maintenance.interruption: Allowed, or ${remedy}`);
 }
 
 /** Waits for an electable secondary, or blocks if the spec provides for none. */
 export function withoutHeir(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
   const { name } = view.member;
-  const detail = `${name} is primary and no caught-up secondary could take over`;
+  const detail = `${name} is primary and no electable secondary is caught up`;
   return noSuccessor(scene, view, members) ?? wait('NoElectableSecondary', soon(scene), detail);
 }
 
@@ -121,7 +126,7 @@ function noSuccessor(scene: Scene, view: MemberView, members: readonly MemberVie
   return blocked(
     'WouldInterrupt',
     'spec',
-    `${view.member.name} is the only member that could be primary: nobody can take over while it restarts`,
+    `${view.member.name} is the only electable member, so there would be no primary while it restarts`,
     'give another member a vote and a priority above 0 in spec.memberConfig',
   );
 }

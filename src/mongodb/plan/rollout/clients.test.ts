@@ -39,7 +39,7 @@ test('A8.2 S3 a primary hands over when clients know again of who could take ove
       on: 'ClientsLookAgain',
       until: 105_000,
       member: 'orders-0',
-      detail: expect.stringContaining('orders-1 again'),
+      detail: expect.stringContaining('rediscover orders-1'),
     },
   ]);
   expect(planned(play, read, 104_999).act).toBeNull();

@@ -24,7 +24,7 @@ export function clientsMiss(
   return wait(
     'ClientsLookAgain',
     Math.max(...back.map(({ known }) => known)),
-    `${primary.member.name} hands over when clients know ${names} again: they look for a member that was away every ${formatDuration(CLIENTS_LOOK)}`,
+    `${primary.member.name} will step down after clients rediscover ${names}; drivers recheck unavailable members every ${formatDuration(CLIENTS_LOOK)}`,
     primary.member.name,
   );
 }

@@ -24,10 +24,10 @@ export function notOfSeries(all: readonly MemberView[], series: string): string 
   for (const { member, facts, database } of all) {
     const { name, deployedVersion } = member;
     if (seriesOf(deployedVersion ?? '') !== series)
-      return `${name} is deployed as ${deployedVersion ?? 'nothing yet'}`;
+      return `the deployed version of ${name} is ${deployedVersion ?? 'none'}`;
     const isDown = facts?.process.kind === 'exited' || facts?.process.kind === 'absent';
-    if (database === null && isDown) return `${name} is down; it goes on when it is up again`;
-    if (database === null) return `it is not known what ${name} runs`;
+    if (database === null && isDown) return `${name} is down; waiting for it to start`;
+    if (database === null) return `the running version of ${name} is unknown`;
     if (seriesOf(database.binaryVersion) !== series) return `${name} runs ${database.binaryVersion}`;
   }
   return null;
@@ -50,7 +50,16 @@ export const planFcv: Planner = (scene) => {
   if (lacking.length === 0) return null;
   const differs = notOfSeries(scene.all, version);
   if (differs !== null)
-    return verdict([wait('WaitingForMembers', soon(scene), `${version} waits: ${differs}`)], false);
+    return verdict(
+      [
+        wait(
+          'WaitingForMembers',
+          soon(scene),
+          `waiting to set feature compatibility version ${version}: ${differs}`,
+        ),
+      ],
+      false,
+    );
   const decisions =
     scene.desired.sharded === null
       ? lacking.map((set) => raise(scene, operation, set, primaryOf(membersOf(scene, set))))
@@ -70,22 +79,30 @@ function raise(
   if (work.kind !== 'RaiseFCV') return null;
   if (through === null) {
     return scene.desired.sharded === null
-      ? wait('WaitingForPrimary', soon(scene), `${set.name} has no primary to be raised through`)
+      ? wait(
+          'WaitingForPrimary',
+          soon(scene),
+          `${set.name} has no primary on which to set the feature compatibility version`,
+        )
       : wait(
           'WaitingForRouter',
           soon(scene),
-          `${set.name} is raised when a router reaches the config servers`,
+          `waiting for a router to reach the config servers before raising the feature compatibility version of ${set.name}`,
         );
   }
   if (awaitsReport(work, scene.now))
-    return wait('ObservationStale', soon(scene), `${set.name} was raised; its next report will say so`);
+    return wait(
+      'ObservationStale',
+      soon(scene),
+      `waiting for ${set.name} to report the new feature compatibility version`,
+    );
   const from = fcvOf(scene.all, set.name) ?? 'unknown';
   return (
     backingOff(scene, 'setFcv', set.name) ??
     act(
       'FcvRequested',
       [{ kind: 'setFcv', replicaSet: set.name, via: through.member.name, version: work.version }],
-      `feature compatibility version ${from} → ${work.version}, which does not go back`,
+      `raise feature compatibility version ${from} → ${work.version} (irreversible)`,
     )
   );
 }

@@ -192,7 +192,7 @@ test('S7 A8.4 one that is just starting may answer yet: it is waited for; the gu
   const early = plan(starting, play.desired, play.state, play.now + 1);
   expect([early.act, early.blocks]).toEqual([null, []]);
   expect(early.waits.map((w) => w.detail)).toContain(
-    'orders is put back to 7.0.43-23 once it is known that 8.0.32-14 does not run; once it has, there is no way back',
+    'orders will be reverted to 7.0.43-23 after confirming that 8.0.32-14 never started; if it did, the upgrade cannot be reverted',
   );
   const told = preview(starting, play.desired, play.state, play.now + 1);
   expect(told.waits.map((w) => w.on)).toContain('ProcessStarting');
@@ -205,7 +205,7 @@ test('S7 A8.4 one that is just starting may answer yet: it is waited for; the gu
   for (const one of [step, { ...step, kind: 'deploy' } as Step])
     expect(guard(one, play.reading(), play.desired, play.state, play.now + 1)).toEqual({
       reason: 'VersionsDiffer',
-      detail: '8.0 has run on the data of orders-2',
+      detail: 'the data files of orders-2 have been opened by 8.0',
     });
 });
 
@@ -218,10 +218,10 @@ test('S7 A8.4 a runtime that is made anew on a volume is no way round it', () =>
   const { act, blocks } = plan(play.reading(), play.desired, play.state, play.now);
   expect(act).toBeNull();
   expect(blocks.map((b) => b.fix)).toContain(
-    'set spec.version to 8.0.32-14 again: no older binary opens data that 8.0 has run on',
+    'set spec.version back to 8.0.32-14: older binaries cannot use data files opened by 8.0',
   );
   expect(blocks.map((b) => `${b.by}: ${b.detail}`)).toContain(
-    'VersionStep: orders-2 is to run 7.0.43-23, and 8.0 has run on its data',
+    'VersionStep: orders-2 cannot run 7.0.43-23 because its data files have been opened by 8.0',
   );
 });
 
@@ -230,12 +230,12 @@ test('S7 skipping a major and going down across majors are refused', () => {
   skip.desired = desired({ version: '8.0.32-14' });
   expect(skip.pass()).toBe('blocked VersionStep');
   const fixes = (set: Play) => plan(set.reading(), set.desired, set.state, set.now).blocks.map((b) => b.fix);
-  expect(fixes(skip)).toContain('go one major at a time, upwards; put spec.version back meanwhile');
+  expect(fixes(skip)).toContain('revert spec.version, then upgrade one major version at a time');
   const down = new Play(desired({ version: '8.0.32-14' }));
   down.desired = desired({ version: '7.0.43-23' });
   expect(down.pass()).toBe('blocked VersionStep');
   expect(fixes(down)).toContain(
-    'set spec.version to 8.0.32-14 again: no older binary opens data that 8.0 has run on',
+    'set spec.version back to 8.0.32-14: older binaries cannot use data files opened by 8.0',
   );
   const patch = new Play(desired({ version: '8.0.32-14' }));
   patch.desired = desired({ version: '8.0.29-13' });
@@ -397,7 +397,7 @@ test('A9.3 golden: the plan of a TLS change names every restart and hand-over be
     [
       "reload orders-2 · orders-2 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
       "reload orders-1 · orders-1 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
-      "stepDown orders-0 · orders-0 hands over; writes pause for an election · writes pause for an election",
+      "stepDown orders-0 · step down orders-0; writes pause for an election · writes pause for an election",
       "reload orders-0 · orders-0 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
     ]
   `);

@@ -102,7 +102,7 @@ function awaitReplacement(scene: Scene, group: Group): Decision | null {
       m.deployedVersion !== scene.desired.version,
   );
   if (old === undefined) return null;
-  const detail = `others get ${scene.desired.version} when the place of ${old.name} is taken`;
+  const detail = `the other members will be upgraded to ${scene.desired.version} after ${old.name} is replaced`;
   return wait('OperationInProgress', soon(scene), detail, old.name);
 }
 
@@ -154,7 +154,7 @@ function roll(scene: Scene, set: Group): readonly (Decision | null)[] {
     known.find(isDown) ?? known.find(isUnresponsiveRouter) ?? highestSecondary(known) ?? primaryAmong(known);
   if (next !== undefined) return [stepFor(scene, set, next, members)];
   return outdated.map(({ member: { name } }) =>
-    wait('AgentNotConnected', soon(scene), `${name} gets its change when its agent reports it`, name),
+    wait('AgentNotConnected', soon(scene), `${name} will be updated when its agent reports it`, name),
   );
 }
 
@@ -254,12 +254,12 @@ const isRevertedUpgrade = ({ desired }: Scene, view: MemberView): boolean =>
 
 function awaitRecovery(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
   const { name, deployedVersion } = view.member;
-  const others = 'no other member is touched meanwhile';
+  const others = 'changes to other members are on hold';
   if (view.facts === null)
     return wait(
       'AgentNotConnected',
       soon(scene),
-      `${name} was given its change and is not reported; ${others}`,
+      `${name} has not reported since it was updated; ${others}`,
       name,
     );
   const running = view.database?.binaryVersion;
@@ -272,19 +272,19 @@ function awaitRecovery(scene: Scene, view: MemberView, members: readonly MemberV
     );
   }
   if (!runsItsSnapshot(view) || isStopping(view))
-    return wait('DisruptionInProgress', soon(scene), `${name} restarts; ${others}`, name);
+    return wait('DisruptionInProgress', soon(scene), `${name} is restarting; ${others}`, name);
   if (!presentsItsCertificate(view))
-    return wait('DisruptionInProgress', soon(scene), `${name} presents another certificate; ${others}`, name);
+    return wait('DisruptionInProgress', soon(scene), `${name} is reloading its certificate; ${others}`, name);
   const doubter = doubterOf(view, members);
   if (doubter !== null) {
-    const detail = `${name} is back, but ${doubter.member.name} does not see it yet; ${others}`;
+    const detail = `${name} has restarted but is not yet reachable from ${doubter.member.name}; ${others}`;
     return wait('DisruptionInProgress', soon(scene), detail, name);
   }
   const lag = lagOf(view, members);
   const behind =
     lag !== null && lag > LAG_LIMIT
-      ? `is ${formatDuration(lag)} behind`
-      : `is ${stateOf(view) ?? 'not answering'}`;
+      ? `is ${formatDuration(lag)} behind the primary`
+      : `is ${stateOf(view) ?? 'not responding'}`;
   return wait('DisruptionInProgress', soon(scene), `${name} ${behind}; ${others}`, name);
 }
 
@@ -297,14 +297,14 @@ function stepFor(scene: Scene, set: Group, view: MemberView, members: readonly M
     return wait(
       'InitialSync',
       soon(scene),
-      `${view.member.name} is ${busy}: a restart now would only start that over`,
+      `${view.member.name} is ${busy}, and a restart would discard its progress`,
       view.member.name,
     );
   }
   const later = outsideWindow(scene, view);
   if (later !== null) return later;
   if (mayLeadByNow(view, members)) {
-    const detail = `${view.member.name} may be elected: its restart waits until the set has a primary`;
+    const detail = `${view.member.name} may be elected, so its restart is waiting until the replica set has a primary`;
     return wait('WaitingForPrimary', soon(scene), detail, view.member.name);
   }
   const safe = mayGoDown(scene, view, members);
@@ -332,7 +332,7 @@ function stepDownOrRestart(
     act(
       because,
       [{ kind: 'stepDown', replicaSet: set.name, member: view.member.name }],
-      `${view.member.name} hands over; writes pause for an election`,
+      `step down ${view.member.name}; writes pause for an election`,
     )
   );
 }
@@ -342,7 +342,7 @@ function outsideWindow(scene: Scene, { member }: MemberView): Decision | null {
   const closed = closedWindow(scene.desired, scene.state, scene.now);
   if (closed === null) return null;
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
-  const detail = `${member.name} waits for the maintenance window (${closed.text}), which opens at ${at} UTC`;
+  const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
   return wait('MaintenanceWindow', closed.opensAt, detail, member.name);
 }
 
@@ -371,7 +371,7 @@ function restart(scene: Scene, view: MemberView, lacks = needOf(scene, view.memb
   const alone = scene.all.every((v) => v === view || v.member.replicaSet !== member.replicaSet);
   const leader = alone ? 'the only member' : 'the primary';
   const inSet =
-    stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'down already' : 'a secondary';
+    stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'already down' : 'a secondary';
   const role = member.role === 'router' && !isDown(view) ? 'a router' : inSet;
   const what =
     need === 'upgrade'
@@ -406,7 +406,7 @@ function rotateOnline(scene: Scene, view: MemberView, members: readonly MemberVi
   const held = backingOff(scene, 'rotateCertificate', member.name);
   const configVersion = nextVersion(scene.state, member);
   const step: Step = { kind: 'rotateCertificate', member: member.name, configVersion };
-  const what = `${member.name}: another certificate, without a restart`;
+  const what = `${member.name}: rotate the certificate without a restart`;
   return safe ?? held ?? act(certificateReason(scene, member), [step], what);
 }
 
@@ -415,7 +415,7 @@ function amongHealthy(scene: Scene, view: MemberView, members: readonly MemberVi
   const unhealthy = unwellBeside(view, members);
   if (unhealthy.length === 0) return null;
   const { name } = view.member;
-  const detail = `another certificate for ${name} waits for ${lacking(unhealthy, members)}`;
+  const detail = `certificate rotation of ${name} is waiting for ${lacking(unhealthy, members)}`;
   return wait('WouldLoseMajority', soon(scene), detail, name);
 }
 
@@ -479,28 +479,28 @@ function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[
   const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
   if (back === 'yes') return null;
   if (back === 'unsure') {
-    const detail = `${set.name} is put back to ${desired.version} once it is known that ${from} does not run; once it has, there is no way back`;
+    const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
     return wait('ProcessStarting', soon(scene), detail);
   }
   if (step !== 'next') {
     const detail =
       step === 'down'
-        ? `${from} → ${desired.version} goes down across majors`
-        : `${from} → ${desired.version} skips a major`;
+        ? `${from} → ${desired.version} is a major version downgrade`
+        : `${from} → ${desired.version} skips a major version`;
     return blocked(
       'VersionStep',
       'spec',
       detail,
       step === 'down'
-        ? `set spec.version to ${from} again: no older binary opens data that ${seriesOf(from)} has run on`
-        : 'go one major at a time, upwards; put spec.version back meanwhile',
+        ? `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`
+        : 'revert spec.version, then upgrade one major version at a time',
     );
   }
   if (primary === null && fcv === null)
     return wait(
       'WaitingForPrimary',
       soon(scene),
-      `${set.name} has no primary to read its compatibility version from`,
+      `${set.name} has no primary to read its feature compatibility version from`,
     );
   const series = seriesOf(from) ?? '';
   if (fcv === series) return null;
@@ -509,12 +509,12 @@ function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[
     return wait(
       'WaitingForMembers',
       soon(scene),
-      `${set.name} still shows compatibility version ${fcv}, and its cluster ${series}; if it stays so: belay raise-fcv ${desired.name}`,
+      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: belay raise-fcv ${desired.name}`,
     );
   return blocked(
     'FcvTooOld',
     'person',
-    `${desired.version} needs feature compatibility version ${series}, the set has ${fcv ?? 'an unknown one'}`,
+    `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
     `raise it first: belay raise-fcv ${desired.name}`,
   );
 }

@@ -31,7 +31,7 @@ test('C6.1 S3 a primary hands over for a person’s task, as urgent as that task
   expect(decided.act?.because).toBe('HostMaintenance');
   expect(decided.act?.steps).toEqual([{ kind: 'stepDown', replicaSet: 'orders', member: 'orders-0' }]);
   expect(disruptions).toEqual([
-    { member: 'orders-0', why: 'hands over for task m-1 of eve', mode: 'weak', priority: 5 },
+    { member: 'orders-0', why: 'step-down for task m-1 (owner eve)', mode: 'weak', priority: 5 },
   ]);
 });
 
@@ -45,7 +45,7 @@ test('C6.1 S3 L3 without a caught-up secondary the primary stays, and it is said
   const { plan: decided } = planned(['PRIMARY', 'RECOVERING', 'RECOVERING'], 'orders-0');
   expect(decided.act).toBeNull();
   expect(decided.waits.find((w) => w.on === 'NoElectableSecondary')?.detail).toBe(
-    'task m-1 of eve waits for orders-0 to hand over, and no caught-up secondary could take over',
+    'task m-1 (owner eve) is waiting for orders-0 to step down, but no electable secondary is caught up',
   );
 });
 
@@ -57,6 +57,6 @@ test('C6.1 S2 nobody hands over while a member is down because of us', () => {
   const decided = plan(observed, want, { ...record, members }, 0);
   expect(decided.act).toBeNull();
   expect(decided.waits.map(({ detail }) => detail)).toContain(
-    'orders-0 hands over for task m-1 of eve when orders-2 is back',
+    'orders-0 will step down for task m-1 (owner eve) when orders-2 is available',
   );
 });

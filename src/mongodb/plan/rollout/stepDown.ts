@@ -19,11 +19,11 @@ function stepDown(scene: Scene, { member, task, owner }: HandOverRequest): Decis
   const { replicaSet } = view.member;
   const busy = members.find((v) => isUnderWay(scene, v.member));
   if (busy !== undefined) {
-    const detail = `${member} hands over for task ${task} of ${owner} when ${busy.member.name} is back`;
+    const detail = `${member} will step down for task ${task} (owner ${owner}) when ${busy.member.name} is available`;
     return wait('DisruptionInProgress', soon(scene), detail, member);
   }
   if (heirOf(view, members) === null) {
-    const detail = `task ${task} of ${owner} waits for ${member} to hand over, and no caught-up secondary could take over`;
+    const detail = `task ${task} (owner ${owner}) is waiting for ${member} to step down, but no electable secondary is caught up`;
     return wait('NoElectableSecondary', soon(scene), detail, member);
   }
   return (
@@ -31,7 +31,7 @@ function stepDown(scene: Scene, { member, task, owner }: HandOverRequest): Decis
     act(
       'HostMaintenance',
       [{ kind: 'stepDown', replicaSet, member }],
-      `${member} hands over for task ${task} of ${owner}; writes pause for an election`,
+      `step down ${member} for task ${task} (owner ${owner}); writes pause for an election`,
     )
   );
 }

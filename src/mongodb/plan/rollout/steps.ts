@@ -138,18 +138,18 @@ function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
   const { desired, state } = cluster;
   const { member } = step;
   const view = findView(cluster, member);
-  if (view === undefined) return refuse('NotPlaced', `there is no member ${member}`);
+  if (view === undefined) return refuse('NotPlaced', `member ${member} does not exist`);
   const other = guardNoOtherDisruption(step, cluster);
   if (other !== null) return other;
   if (predatesReconfig(cluster, view.member.replicaSet))
-    return refuse('Stale', 'the set has another configuration by now');
-  if (view.facts === null) return refuse('Stale', `nothing is known of ${member}`);
+    return refuse('Stale', 'the replica set configuration has changed');
+  if (view.facts === null) return refuse('Stale', `the state of ${member} is unknown`);
   const members = viewsOfSet(cluster, view.member.replicaSet);
   if (view.member.stage === 'active' && mayLeadByNow(view, members))
-    return refuse('NotSecondary', `nobody is known to be primary, so ${member} may be by now (S3)`);
+    return refuse('NotSecondary', `the primary is unknown, so ${member} may have been elected`);
   const migratesChunks = desired.sharded !== null && view.member.role !== 'router';
   if (migratesChunks && !isDown(view) && state.balancer?.confirmed !== true)
-    return refuse('BalancerRuns', 'the balancer was not stopped yet');
+    return refuse('BalancerRuns', 'the balancer has not been stopped yet');
   // A member that only some peers cannot reach may still serve, so it gets the checks of a healthy one.
   if (!isHealthy(view, members) && doubterOf(view, members) === null) return guardUnhealthy(view, members);
   if (isIndispensable(view, members)) return guardInterruption(view, members, desired);
@@ -159,7 +159,7 @@ function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
 }
 
 const mustStepDown = ({ member }: MemberView): Refusal =>
-  refuse('NotSecondary', `${member.name} is primary: it hands over first (S3)`);
+  refuse('NotSecondary', `${member.name} is primary and must step down first`);
 
 const noMajority = (healthy: number, voters: number, needed: number): Refusal =>
   refuse('WouldLoseMajority', `healthy voters ${healthy} of ${voters}, majority ${needed}`);
@@ -181,25 +181,25 @@ function guardInterruption(
   desired: Desired,
 ): Refusal | null {
   if (!desired.interruption)
-    return refuse('WouldInterrupt', `the set takes no writes without ${view.member.name}`);
+    return refuse('WouldInterrupt', `the replica set cannot accept writes without ${view.member.name}`);
   const [unhealthy] = unwellBeside(view, members);
-  if (unhealthy !== undefined) return refuse('WouldLoseMajority', `${unhealthy.member.name} is not well`);
+  if (unhealthy !== undefined) return refuse('WouldLoseMajority', `${unhealthy.member.name} is unhealthy`);
   const canStepDown = members.length > 1 && view.database?.writablePrimary && !leadsAlone(view, members);
   return canStepDown ? mustStepDown(view) : null;
 }
 
 function guardStepDown({ member }: StepOf<'stepDown'>, cluster: Cluster): Refusal | null {
   const view = findView(cluster, member);
-  if (!view?.database?.writablePrimary) return refuse('NotPrimary', `${member} is not the primary any more`);
+  if (!view?.database?.writablePrimary) return refuse('NotPrimary', `${member} is no longer primary`);
   return heirOf(view, viewsOfSet(cluster, view.member.replicaSet)) === null
-    ? refuse('NoHeir', `no caught-up electable member could take over from ${member}`)
+    ? refuse('NoHeir', `no electable secondary is caught up with ${member}`)
     : null;
 }
 
 function guardFcv({ version }: StepOf<'setFcv'>, { state, observed }: Cluster): Refusal | null {
   const work = state.operation?.work;
   if (work?.kind !== 'RaiseFCV' || work.version !== version)
-    return refuse('Stale', 'no operation asks for it any more');
+    return refuse('Stale', 'no operation requires this step any longer');
   const mismatch = notOfSeries(views(state, observed), version);
   return mismatch === null ? null : refuse('VersionsDiffer', mismatch);
 }
@@ -207,12 +207,12 @@ function guardFcv({ version }: StepOf<'setFcv'>, { state, observed }: Cluster): 
 /** A step-down for a maintenance task inherits the task's priority; otherwise each would wait for the other. */
 function stepDownLock(member: string, { handOvers = [] }: Observed): Disruption {
   const request = handOvers.find((r) => r.member === member);
-  if (request === undefined) return strongLock(member, 'hands over; writes pause for an election');
+  if (request === undefined) return strongLock(member, 'step-down (writes pause for an election)');
   // Even a forced task gains nothing from a step-down if no member can be elected.
   const mode = request.mode === 'force' ? 'weak' : request.mode;
   return {
     member,
-    why: `hands over for task ${request.task} of ${request.owner}`,
+    why: `step-down for task ${request.task} (owner ${request.owner})`,
     mode,
     priority: request.priority,
   };
@@ -221,7 +221,10 @@ function stepDownLock(member: string, { handOvers = [] }: Observed): Disruption 
 function describeRestart({ member }: Restart, cluster: Cluster): Description {
   const view = findView(cluster, member);
   const down = view !== undefined && view.facts !== null && view.database === null;
-  return { stops: member, impact: down ? 'nothing else goes down: it is down already' : '1 member restarts' };
+  return {
+    stops: member,
+    impact: down ? 'no additional downtime: the member is already down' : '1 member restarts',
+  };
 }
 
 /** A member that also needs a new config gets it while it starts, so it is down only once. */

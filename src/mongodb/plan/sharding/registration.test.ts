@@ -49,12 +49,12 @@ test('S7 A5.3 a set whose binaries are older than the cluster’s compatibility 
     // An accepted deployment proves nothing: what runs may still be the binary before.
     [withMember(bare, second.name, { stage: 'upgrading' }), unlisted, `${second.name} runs 8.0`],
     [bare, runsOld, `${second.name} runs 8.0`],
-    [{ ...bare, retired: [retired] }, unlisted, 'events-s0-9, which has left it, is gone'],
+    [{ ...bare, retired: [retired] }, unlisted, 'its former member events-s0-9 is removed'],
   ] as const;
   for (const [late, reading, why] of cases) {
     const decided = plan(reading, want, late, 1_000);
     expect(decided.act?.steps.map((s) => s.kind) ?? []).not.toContain('addShard');
-    expect(decided.waits.map((w) => w.detail).join()).toContain(`becomes a shard when ${why}`);
+    expect(decided.waits.map((w) => w.detail).join()).toContain(`will be added as a shard when ${why}`);
   }
 });
 

@@ -163,7 +163,7 @@ test('A6.6 A9.1 C3.2 a router more is a service, a snapshot and a member more; o
   expect(lines(two)).toEqual(['deleteRuntime events-mongos-2', 'deleteVolume events-mongos-2']);
   const left = routers.find((m) => m.name === 'events-mongos-2');
   expect(two.steps[0]?.impact).toBe(
-    `these members go down; clients that list ${left?.address}:${left?.port} need the new list`,
+    `these members go down; update connection strings that list ${left?.address}:${left?.port}`,
   );
 });
 
@@ -208,7 +208,7 @@ test('A8.3 S14 SHD-09 a balancer that a person switched off is off afterwards to
   };
   const plan = changed(off, sharded({ version: '8.0.32-14' }));
   expect(lines(plan).at(-1)).toBe('startBalancer cluster');
-  expect(plan.steps.at(-1)?.detail).toBe('the balancer stays off, as it was');
+  expect(plan.steps.at(-1)?.detail).toBe('leave the balancer stopped, as it was before');
   const modes = plan.observed.members.flatMap((m) =>
     m.facts?.database?.kind === 'reachable' ? (m.facts.database.router?.balancer ?? []) : [],
   );
@@ -229,7 +229,7 @@ test('A13.1 S14 a person switches the balancer off; an upgrade later leaves it o
   expect(lines(off)).toEqual(['switchBalancer cluster']);
   expect(off.state.ended).toMatchObject([{ state: 'Succeeded', message: 'the balancer is stopped' }]);
   const upgraded = changed(off, sharded({ version: '8.0.32-14' }));
-  expect(upgraded.steps.at(-1)?.detail).toBe('the balancer stays off, as it was');
+  expect(upgraded.steps.at(-1)?.detail).toBe('leave the balancer stopped, as it was before');
 });
 
 test('A9.1 A6.2 settings of one role reload its members only; those of the whole cluster go config servers, shards, routers', () => {
@@ -277,7 +277,7 @@ test('A13.1 A13.6 S1 a restart of the only router is refused at once where that 
   };
   const one = sharded({}, { routers: 1 });
   const only =
-    'WouldInterrupt: events-mongos-0 is the only router: working on it stops the database; set spec.maintenance.interruption: Allowed, or raise spec.mongosCount';
+    'WouldInterrupt: events-mongos-0 is the only router, so restarting it causes downtime; set spec.maintenance.interruption: Allowed, or raise spec.mongosCount';
   expect(refusal(one, [])).toBe(only);
   expect(refusal(one, ['events-mongos-0'])).toBe(only);
   expect(refusal(one, ['events-s0-0'])).toBeNull();
@@ -342,7 +342,7 @@ test('A8.4 S7 A14.1 a shard that still shows the compatibility version from befo
   const plan = foresee(shows('6.0', 'events-s1'), want, state, 1_000_000);
   expect(plan.refusals).toEqual([]);
   expect(plan.waits.map(({ detail }) => detail.split(';')[0])).toEqual([
-    'events-s1 still shows compatibility version 6.0, and its cluster 7.0',
+    'events-s1 still reports feature compatibility version 6.0, but the cluster has 7.0',
   ]);
   expect(plan.converges).toBe(true);
   // Where the whole cluster has an older one, that is in the way.
@@ -417,7 +417,7 @@ test('A13.3 A13.7 a router is replaced like any member: the new one serves befor
     'publish events-mongos-2',
   ]);
   expect(lost.state.ended).toMatchObject([
-    { state: 'Succeeded', message: expect.stringContaining('goes when that host is back') },
+    { state: 'Succeeded', message: expect.stringContaining('finishes when it reconnects') },
   ]);
   expect(lost.state.members.map((m) => m.name)).not.toContain('events-mongos-0');
 });

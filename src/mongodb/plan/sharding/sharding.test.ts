@@ -43,7 +43,7 @@ test('S1 L3 what a cluster has one of is said with the count that gives another'
     const { state, observed: seen } = made(sharded(OLDER, counts));
     const { refusals } = preview(seen, sharded(newer, counts), state, 1_000_000);
     expect(refusals.map((r) => `${r.by}: ${r.detail}; ${r.fix}`)).toContain(
-      `WouldInterrupt: ${who}: working on it stops the database; set spec.maintenance.interruption: Allowed, or raise ${field}`,
+      `WouldInterrupt: ${who}, so restarting it causes downtime; set spec.maintenance.interruption: Allowed, or raise ${field}`,
     );
   }
 });
@@ -324,7 +324,7 @@ test('A8.3 A13.1 nobody is worked on while a person’s switch of the balancer w
   const decided = plan(silent, want, record, 1_000);
   expect([decided.act, decided.waits.map((w) => w.detail)]).toEqual([
     null,
-    ['the balancer is switched through a router'],
+    ['waiting for a router to change the balancer state'],
   ]);
 });
 
@@ -419,7 +419,7 @@ test('A8.2 shards do not get a binary before a config server that is being repla
   };
   const decided = plan(seen, want, rests, 1_000);
   expect(decided.act).toBeNull();
-  expect(decided.waits.map((w) => w.detail).join()).toContain('when the place of events-cfg-0 is taken');
+  expect(decided.waits.map((w) => w.detail).join()).toContain('after events-cfg-0 is replaced');
 });
 
 test('A8.3 L3 a balancer that rests and still moves a chunk is waited for', () => {

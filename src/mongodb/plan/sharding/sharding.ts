@@ -27,7 +27,7 @@ export const planShards: Planner = (scene) => {
   const router = workingRouter(scene.all);
   if (router === null) {
     const names = todo.map((r) => r.name).join(', ');
-    const detail = `${names} becomes a shard when a router reaches the config servers`;
+    const detail = `${names} will be added as a shard when a router reaches the config servers`;
     return verdict([wait('WaitingForRouter', soon(scene), detail)], false);
   }
   return verdict(
@@ -39,17 +39,21 @@ export const planShards: Planner = (scene) => {
 function register(scene: Scene, set: ReplicaSetState, router: MemberView): Decision {
   const members = scene.all.filter((v) => v.member.replicaSet === set.name);
   if (primaryOf(members) === null || !members.some((v) => v.member.stage === 'active'))
-    return wait('WaitingForPrimary', soon(scene), `${set.name} becomes a shard when it has a primary`);
+    return wait(
+      'WaitingForPrimary',
+      soon(scene),
+      `${set.name} will be added as a shard when it has a primary`,
+    );
   const behind = behindCluster(scene, set.name, members);
   if (behind !== null)
-    return wait('WaitingForMembers', soon(scene), `${set.name} becomes a shard when ${behind}`);
+    return wait('WaitingForMembers', soon(scene), `${set.name} will be added as a shard when ${behind}`);
   const shard = shardAddress(scene.state, set.name);
   return (
     backingOff(scene, 'addShard', set.name) ??
     act(
       'ShardMissing',
       [{ kind: 'addShard', replicaSet: set.name, via: router.member.name, shard }],
-      `register ${set.name} as a shard through ${router.member.name}`,
+      `add ${set.name} as a shard through ${router.member.name}`,
     )
   );
 }
@@ -74,7 +78,7 @@ function behindCluster(scene: Scene, set: string, members: readonly MemberView[]
       isOld(m.deployedVersion ?? '') &&
       observed.hosts.some((h) => h.name === m.host && h.connected),
   );
-  return left === undefined ? null : `${left.name}, which has left it, is gone`;
+  return left === undefined ? null : `its former member ${left.name} is removed`;
 }
 
 /**
@@ -94,8 +98,8 @@ export const planBalancer: Planner = (scene) => {
   const mode = router?.database?.router?.balancer ?? null;
   if (router === null || mode === null) {
     const detail = !work
-      ? 'the balancer is brought back when a router reaches the config servers'
-      : 'members are worked on when a router can tell and stop the balancer';
+      ? 'the balancer state will be restored when a router reaches the config servers'
+      : 'waiting for a router to stop the balancer before changing members';
     // No restart begins until the stop is confirmed.
     return verdict([wait('WaitingForRouter', soon(scene), detail)], begins && stopped?.confirmed !== true);
   }
@@ -137,11 +141,11 @@ function switched(scene: Scene): readonly Decision[] | null {
   if (work?.kind !== 'SwitchBalancer' || work.told) return null;
   const router = workingRouter(scene.all);
   if (router === null)
-    return [wait('WaitingForRouter', soon(scene), 'the balancer is switched through a router')];
+    return [wait('WaitingForRouter', soon(scene), 'waiting for a router to change the balancer state')];
   const step = act(
     'BalancerSwitched',
     [{ kind: 'switchBalancer', via: router.member.name, enabled: work.enabled }],
-    `the balancer is switched ${work.enabled ? 'on' : 'off'} as asked`,
+    `turn the balancer ${work.enabled ? 'on' : 'off'} as requested`,
   );
   return [backingOff(scene, 'switchBalancer', 'balancer') ?? step];
 }
@@ -157,7 +161,7 @@ function keepStopped(
   if (stopped?.confirmed === true && wasRestarted(scene, stopped, mode)) {
     // Starting the balancer also started the AutoMerger; keep its earlier setting.
     const autoMerge = stopped.wasEnabled ? stopped.autoMerge : undefined;
-    const text = 'somebody switched the balancer on; it stops until members were worked on';
+    const text = 'the balancer was started outside Belay; stop it until the rolling change finishes';
     return stop(scene, { via, wasEnabled: true, autoMerge, before }, text);
   }
   if (stopped?.confirmed !== true) {
@@ -165,15 +169,12 @@ function keepStopped(
     const wasEnabled = stopped?.wasEnabled ?? set?.on ?? mode === 'full';
     const autoMerge = set?.autoMerge ?? router.database?.router?.autoMerge;
     const text = wasEnabled
-      ? 'the balancer stops while members are worked on'
-      : 'the balancer is off and stays so';
+      ? 'stop the balancer during the rolling change'
+      : 'the balancer is already stopped';
     return stop(scene, { via, wasEnabled, autoMerge, before }, text);
   }
   if (router.database?.router?.balancing !== true) return null;
-  return verdict(
-    [wait('BalancerFinishing', soon(scene), 'a migration of the balancer is still under way')],
-    true,
-  );
+  return verdict([wait('BalancerFinishing', soon(scene), 'a chunk migration is still in progress')], true);
 }
 
 interface Stop {
@@ -210,7 +211,7 @@ function restore(scene: Scene, router: MemberView): ReturnType<Planner> {
   const step = act(
     'BalancerResumes',
     [{ kind: 'startBalancer', via: router.member.name, enable, ...apart }],
-    enable ? 'the balancer runs again' : 'the balancer stays off, as it was',
+    enable ? 'restart the balancer' : 'leave the balancer stopped, as it was before',
   );
   return verdict([backingOff(scene, 'startBalancer', 'balancer') ?? step], false);
 }

@@ -35,13 +35,13 @@ export function certificateCondition(scene: Scene, all: readonly MemberView[]): 
   const rotate = `belay rotate ca ${desired.name}${desired.namespace === 'default' ? '' : ` -n ${desired.namespace}`}`;
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= CERTIFICATE_RENEWAL && authority - leaf.at < DAY) {
-    const fix = `no certificate can outlive it: replace it with ${rotate}`;
+    const fix = `certificates cannot outlive their CA; rotate it with ${rotate}`;
     return ending('the certificate authority', authority, now, work ?? fix);
   }
   if (leaf.at - now <= CERTIFICATE_RENEWAL) return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
   const advice = observed.authority?.shared
-    ? `; shares the control-plane CA, get its own with ${rotate}`
+    ? `; uses the control-plane CA, create a dedicated CA with ${rotate}`
     : '';
   return work === null
     ? draft('True', 'Valid', until + advice)
@@ -58,7 +58,7 @@ function endings(all: readonly MemberView[]): readonly { readonly name: string; 
 
 function ending(what: string, at: Millis, now: Millis, more: string | null): Draft {
   const days = Math.floor((at - now) / DAY);
-  const left = at <= now ? 'ended' : `ends in ${formatCount(days, 'day')},`;
+  const left = at <= now ? 'expired' : `expires in ${formatCount(days, 'day')},`;
   const message = `${what} ${left} on ${dateOf(at)}${more === null ? '' : `; ${more}`}`;
   return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', message);
 }
@@ -77,9 +77,9 @@ function underWay({ state, observed, plan, now }: Scene, all: readonly MemberVie
   const wait = plan.waits.find((w) => w.on !== 'OperationRunning');
   const held = plan.act === null ? (wait?.detail ?? plan.blocks[0]?.detail) : undefined;
   return [
-    doing === null ? '' : `${doing} gets a new one now`,
-    waiting === '' ? '' : `${waiting} to follow`,
-    held === undefined ? '' : `waits: ${held}`,
+    doing === null ? '' : `renewing the certificate of ${doing}`,
+    waiting === '' ? '' : `${waiting} pending`,
+    held === undefined ? '' : `waiting: ${held}`,
   ]
     .filter((part) => part !== '')
     .join('; ');

@@ -43,7 +43,8 @@ export const TLS_STEPS: StepTable<TlsStep> = {
 /** The peers must be healthy, unless the certificate has expired and they already reject the member. */
 function guardRotation(step: StepOf<'rotateCertificate'>, input: GuardInput): Refusal | null {
   const view = findView(input, step.member);
-  if (view?.facts?.process.kind !== 'running') return refuse('MemberNotReady', `${step.member} does not run`);
+  if (view?.facts?.process.kind !== 'running')
+    return refuse('MemberNotReady', `${step.member} is not running`);
   const other = guardNoOtherDisruption(step, input);
   if (other !== null || hasExpired(view.member, input.now)) return other;
   const members = viewsOfSet(input, view.member.replicaSet);

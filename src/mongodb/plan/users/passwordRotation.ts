@@ -28,13 +28,13 @@ export const planLogins: Planner = (scene) => {
   const work = rotationUnderWay(state);
   if (work === null || desired.deleting !== null || desired.suspend) return null;
   const { users } = work;
-  if (!work.staged) return clusterStep(scene, { kind: 'stageLogins', users }, 'new passwords are made');
+  if (!work.staged) return clusterStep(scene, { kind: 'stageLogins', users }, 'generate new passwords');
   const given = updateNextAgent(scene);
   if (given !== null) return verdict([given], false);
   const set = state.replicaSets.find((r) => !work.sets.includes(r.name));
   if (set !== undefined) return verdict([change(scene, set, users)], false);
   if (!work.kept)
-    return clusterStep(scene, { kind: 'keepLogins', users }, 'the new passwords become the cluster’s');
+    return clusterStep(scene, { kind: 'keepLogins', users }, 'store the new passwords as current');
   return null;
 };
 
@@ -55,7 +55,7 @@ function updateNextAgent(scene: Scene): Decision | null {
     return wait(
       'SnapshotNotAcknowledged',
       soon(scene),
-      `${name} was given passwords and has not said so`,
+      `${name} has not acknowledged the updated credentials`,
       name,
     );
   }
@@ -66,14 +66,16 @@ function updateNextAgent(scene: Scene): Decision | null {
   const next = lacking.find(isFree);
   if (next === undefined) {
     const who = lacking.map((v) => v.member.name).join(', ');
-    return lacking.length === 0 ? null : wait('WaitingForMembers', soon(scene), `${who} gets a change first`);
+    return lacking.length === 0
+      ? null
+      : wait('WaitingForMembers', soon(scene), `${who} has another change pending`);
   }
   const { name } = next.member;
   if (next.facts === null)
     return wait(
       'AgentNotConnected',
       soon(scene),
-      `${name} is to be given passwords and is not reported`,
+      `waiting for ${name} to report before updating its credentials`,
       name,
     );
   const step: Step = {
@@ -81,16 +83,16 @@ function updateNextAgent(scene: Scene): Decision | null {
     member: name,
     configVersion: nextVersion(scene.state, next.member),
   };
-  const what = logins.both ? 'the new password besides the old one' : 'the new password alone';
+  const what = logins.both ? 'both the old and the new password' : 'only the new password';
   const held = awaitPropagation(scene, next.member) ?? backingOff(scene, 'giveLogins', name);
-  return held ?? act('PasswordRotation', [step], `${name} is given ${what}`);
+  return held ?? act('PasswordRotation', [step], `send ${what} to ${name}`);
 }
 
 function awaitPropagation({ state, now }: Scene, { name, role }: MemberState): Decision | null {
   const retry = retryOf(state, 'giveLogins', name);
   if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
-  const why = role === 'router' ? 'routers keep users for a while' : 'it reaches secondaries a little later';
-  const detail = `${name} does not take the new password yet, since ${why}; it is asked again: ${saidOf(retry)}`;
+  const why = role === 'router' ? 'routers cache users' : 'it has not replicated yet';
+  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${saidOf(retry)}`;
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
 const NEEDS_RESTART: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload']);
@@ -104,10 +106,12 @@ function change(scene: Scene, set: ReplicaSetState, users: readonly string[]): D
       'CredentialRepairRequired',
       'person',
       retry.message,
-      `neither the old nor the new password of userAdmin works in ${set.name}: set one of them back`,
+      `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
     );
   if (primary === null) return noPrimary(scene, set, members);
   const step: Step = { kind: 'rotateUsers', replicaSet: set.name, via: primary.member.name, users };
   const held = backingOff(scene, 'rotateUsers', set.name);
-  return held ?? act('PasswordRotation', [step], `passwords of ${set.name} on ${primary.member.name}`);
+  return (
+    held ?? act('PasswordRotation', [step], `change the passwords of ${set.name} on ${primary.member.name}`)
+  );
 }

@@ -32,7 +32,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     predict: withUsersCreated,
     describe: () => ({
       impact: NO_IMPACT,
-      detail: 'clusterAdmin, clusterMonitor, backup, databaseAdmin and roles',
+      detail: 'create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles',
     }),
   },
   applyUser: {

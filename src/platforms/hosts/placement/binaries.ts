@@ -37,8 +37,8 @@ export function noBinaries(
   return blocked(
     'NoExecutables',
     'person',
-    `no connected host has ${product} ${needed.join(' and ')} (found: ${list(installed)}) or can install it (on offer: ${list(installable)})`,
-    `change spec.version, run belay install ${needed[0]} on a host, or start the agent with --bin-dir DIR that holds VERSION/bin/${product}`,
+    `no connected host has ${product} ${needed.join(' and ')} (found: ${list(installed)}) or can install it (installable: ${list(installable)})`,
+    `change spec.version, run belay install ${needed[0]} on a host, or start the agent with --bin-dir DIR that contains VERSION/bin/${product}`,
   );
 }
 

@@ -127,7 +127,7 @@ function chooseHost(
     const unreachable = allowed.filter((h) => !h.connected).map((h) => h.name);
     if (replacement !== null && unreachable.length > 0)
       return err(
-        wait('NoHostAvailable', input.now, `no agent is connected that could (${unreachable.join(', ')})`),
+        wait('NoHostAvailable', input.now, `no eligible host is connected (${unreachable.join(', ')})`),
       );
     return err(noBinaries(input, connected, product, needed));
   }
@@ -144,7 +144,7 @@ function inMaintenance(
   held: NonNullable<Machine['maintenance']>,
   { name }: MemberState,
 ): PlacementError {
-  const detail = `${name} is placed when host ${host} is free again: ${taskText(held)}`;
+  const detail = `${name} will be scheduled when maintenance of host ${host} ends: ${taskText(held)}`;
   return wait('MaintenanceGrant', input.now, detail, name);
 }
 
@@ -178,7 +178,7 @@ function explainNoHost(
   own: Used,
   replacement: Replacement | null,
 ): readonly [string, string] {
-  const join = 'name hosts that have joined: belay get hosts';
+  const join = 'specify hosts that have joined: belay get hosts';
   const wanted = input.desired.hosts?.join(', ') ?? 'any';
   const hosts = machinesOf(input.observed);
   const unschedulable = hosts.filter(
@@ -186,25 +186,26 @@ function explainNoHost(
   );
   if (replacement === null && unschedulable.length > 0) {
     const who = unschedulable.map((h) => h.name).join(', ');
-    const fix = `set spec.unschedulable of ${who} to false, or let another host join: belay host token NAME`;
-    return [`new members are not to be placed on ${who}`, fix];
+    const fix = `set spec.unschedulable of ${who} to false, or add a host: belay host token NAME`;
+    return [`scheduling is disabled on ${who}`, fix];
   }
-  if (replacement === null) return [`no host fits spec.placement (${wanted})`, join];
+  if (replacement === null) return [`no host matches spec.placement (${wanted})`, join];
   const localOn = localHost(input, own);
   if (localOn !== null)
     return [
-      `members are reached by localhost on ${localOn}, where others can never reach them`,
-      'make the database anew on hosts with an address: belay agent --address NAME',
+      `the members on ${localOn} advertise localhost, which other hosts cannot reach`,
+      'recreate the database on hosts with a routable address: belay agent --address NAME',
     ];
   const target = machinesOf(input.observed).find((h) => h.name === replacement.host);
   if (replacement.host !== null && target === undefined)
-    return [`there is no host ${replacement.host}`, join];
+    return [`host ${replacement.host} does not exist`, join];
   if (target !== undefined && !target.schedulable)
-    return [`host ${target.name} takes no new members`, 'set spec.unschedulable of the host to false'];
-  const avoided = replacement.avoidHosts.length === 0 ? '' : `, without ${replacement.avoidHosts.join(', ')}`;
+    return [`host ${target.name} is unschedulable`, 'set spec.unschedulable of the host to false'];
+  const avoided =
+    replacement.avoidHosts.length === 0 ? '' : `, excluding ${replacement.avoidHosts.join(', ')}`;
   return [
-    `no host is left for it (spec.placement: ${wanted}${avoided})`,
-    'let another host join, or name more hosts in spec.placement.hosts',
+    `no eligible host (spec.placement: ${wanted}${avoided})`,
+    'add a host, or list more hosts in spec.placement.hosts',
   ];
 }
 
@@ -261,31 +262,29 @@ function choosePort(
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
     const free = firstFree(from, taken, own);
-    const fix = `set spec.firstPort of host ${host.name} lower, or name more hosts`;
+    const fix = `lower spec.firstPort of host ${host.name}, or add hosts`;
     return free === null ? err(noPortLeft(host, from, fix)) : ok(free);
   }
   // Reuses the ports of removed members.
   const port = firstFree(input.desired.port, new Map(), own);
   if (port === null)
-    return err(
-      noPortLeft(host, input.desired.port, 'set spec.port lower, or leave it out, or name more hosts'),
-    );
+    return err(noPortLeft(host, input.desired.port, 'lower or remove spec.port, or add hosts'));
   const by = taken.get(port);
   if (by === undefined) return ok(port);
   const free = firstFree(input.desired.port, taken, own);
-  const example = free === null ? '' : `, ${free} for example`;
+  const example = free === null ? '' : ` such as ${free}`;
   return err(
     blocked(
       'PortTaken',
       'spec',
-      `port ${port} on host ${host.name} is taken by ${by}`,
-      `set spec.port to a free one${example}, or leave it out`,
+      `port ${port} on host ${host.name} is in use by ${by}`,
+      `set spec.port to a free port${example}, or remove it`,
     ),
   );
 }
 
 const noPortLeft = (host: Machine, from: number, fix: string): PlacementError =>
-  blocked('PortTaken', 'spec', `no port from ${from} to ${LAST_PORT} is left on host ${host.name}`, fix);
+  blocked('PortTaken', 'spec', `no free port from ${from} to ${LAST_PORT} on host ${host.name}`, fix);
 
 function firstFree(
   from: number,
