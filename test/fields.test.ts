@@ -16,14 +16,17 @@ import {
   type MongoDBSpec,
   type Topology,
 } from '../src/model/index.ts';
+import type { Restore } from '../src/model/kinds/backup.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
 import { databaseKeyOf } from '../src/mongodb/effects/backup/objects.ts';
 import { folderOf, keySecretsOf } from '../src/mongodb/effects/backup/storages.ts';
+import { cloneSpec, restoreRequest } from '../src/mongodb/effects/restore/objects.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { admit } from '../src/server/admission/admission.ts';
+import { restoreTarget } from '../src/server/admission/restores.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
@@ -55,6 +58,7 @@ const SAMPLES: Loose = {
   memory: '4Gi',
   oplogSpan: '1m',
   expireAfter: '1d',
+  pointInTime: '2020-01-01T00:00:00Z',
   size: '500Gi',
   spread: 'none',
   start: '04:00',
@@ -135,7 +139,8 @@ function databaseEffect({ metadata, spec }: StoredObject): unknown {
     cpus: null,
     volumeBytes: null,
   };
-  return { ...desired, ...perMember, groups: groupsOf(desired) };
+  const restore = restoreRequest(metadata, cloneSpec(metadata.name, (spec as MongoDBSpec).dataSource!), null);
+  return { ...desired, ...perMember, groups: groupsOf(desired), restore };
 }
 
 /** Where the members of a new replica set go. */
@@ -179,6 +184,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   kind: 'MongoDB',
   spec: {
     ...spec,
+    dataSource: { backup: 'nightly' },
     backup: { storage: 'main', schedules: [{ name: 'nightly', cron: '0 2 * * *' }] },
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
     security: {
@@ -197,7 +203,6 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
   refused: [
     'dataAccess',
-    'dataSource',
     'exposure',
     'featureCompatibilityVersion',
     'placement.hostSelector',
@@ -258,6 +263,15 @@ const SUBJECTS: readonly Subject[] = [
     spec: { mongodbResourceRef: { name: 'orders' } },
     effect: (backup) => [databaseKeyOf(backup), backupEffect(backup.spec)],
     refused: ['mongodbResourceRef.namespace'],
+  },
+  {
+    title: 'Restore',
+    kind: 'Restore',
+    spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
+    effect: ({ metadata, spec }) => [
+      restoreTarget(metadata.namespace, spec as Restore['spec']),
+      restoreRequest(metadata, spec as Restore['spec'], null),
+    ],
   },
   { title: 'Host', kind: 'Host', spec: {}, effect: hostEffect },
   {

@@ -152,20 +152,20 @@ export const revealSnapshot = (value: MemberSnapshot): Readonly<Record<string, u
 /** Reads a member config from the agent's cache. */
 export const hideSnapshot = (value: unknown): MemberSnapshot => decode(snapshot, value, 'snapshot');
 
+const role = object({
+  role: text,
+  db: text,
+  privileges: list(z.unknown()),
+  roles: roleRefs,
+  authenticationRestrictions: list(z.unknown()).exactOptional(),
+});
+
 const command = union<MemberCommand>('kind', {
   initiate: object({ config }),
   createFirstUser: object({ user }),
   reconcileUsers: object({
     as: login,
-    roles: list(
-      object({
-        role: text,
-        db: text,
-        privileges: list(z.unknown()),
-        roles: roleRefs,
-        authenticationRestrictions: list(z.unknown()).exactOptional(),
-      }),
-    ),
+    roles: list(role),
     users: list(user),
     dropRoles: roleRefs.exactOptional(),
     invalidateCache: flag.exactOptional(),
@@ -184,6 +184,10 @@ const command = union<MemberCommand>('kind', {
     maxTimeMillis: number,
     autoMerge: flag.exactOptional(),
   }),
+  suspendUsers: object({ except: list(text) }),
+  dropData: object({ namespaces: list(text) }),
+  resetUsers: object({ roles: list(role), users: list(user), drop: list(object({ user: text, db: text })) }),
+  clearPbmConfig: object({}),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),
   stepDown: object({ as: login, forSeconds: number, catchUpSeconds: number }),

@@ -4,6 +4,7 @@ import type { Clock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
+import type { Agents } from '../../src/channel/agents.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { Batch } from '../../src/engine/store.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../src/maintenance/service/index.ts';
@@ -29,6 +30,7 @@ export interface Installation {
 }
 
 export interface ControlPlaneOptions {
+  readonly wrapAgents: (channel: Channel) => Agents;
   readonly name: string;
   readonly timeline: Timeline;
   readonly fabric: Fabric;
@@ -92,7 +94,7 @@ export class ControlPlane {
       committed: (batch) => this.#options.committed(this.name, batch),
     });
     const rng = this.#options.rng.fork(`life ${this.lives}`);
-    const agents = new Channel({
+    this.channel = new Channel({
       name: this.name,
       timeline,
       fabric,
@@ -104,7 +106,7 @@ export class ControlPlane {
       reached: () => this.#reached(),
       hangs: this.#options.hangs,
     });
-    this.channel = agents;
+    const agents = this.#options.wrapAgents(this.channel);
     const secrets = new WorldSecrets(store, installation.makes);
     const holder = `${this.name}/${this.lives}`;
     const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS])];

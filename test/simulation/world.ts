@@ -3,6 +3,7 @@
 import type { Output } from '../../simulator/src/member/index.ts';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
+import type { Agents } from '../../src/channel/agents.ts';
 import type { Batch, Store } from '../../src/engine/store.ts';
 import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { openMemoryStore } from '../../src/store/memory.ts';
@@ -75,6 +76,8 @@ export class World {
   hanging: string | null = null;
   /** What was found in this second's look; null: none is under way. */
   looked: Looked | null = null;
+  /** Adds behaviour to the agents of control planes that start from now on. */
+  wrapAgents = (agents: Agents): Agents => agents;
   #sets = 0;
 
   constructor(options: WorldOptions) {
@@ -196,6 +199,7 @@ export class World {
 
   #plane(name: string): ControlPlane {
     return new ControlPlane({
+      wrapAgents: (channel) => this.wrapAgents(channel),
       name,
       timeline: this.timeline,
       fabric: this.fabric,

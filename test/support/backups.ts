@@ -48,7 +48,7 @@ export async function applyS3Storage(
   );
 }
 
-async function untilStatus<T>(
+export async function untilStatus<T>(
   stack: Stack,
   plural: string,
   name: string,

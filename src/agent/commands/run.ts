@@ -9,6 +9,7 @@ import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
 import { resizeOplog } from './oplog.ts';
+import { clearPbmConfig, dropData, resetUsers, suspendUsers } from './restore.ts';
 import { addShard, setBalancer } from './sharding.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
@@ -79,6 +80,14 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return rotateCertificates(context, command);
     case 'resizeOplog':
       return resizeOplog(context, command);
+    case 'suspendUsers':
+      return suspendUsers(context, command);
+    case 'dropData':
+      return dropData(context, command);
+    case 'resetUsers':
+      return resetUsers(context, command);
+    case 'clearPbmConfig':
+      return clearPbmConfig(context);
     case 'setFcv':
       return setFcv(context, command);
     case 'stepDown':

@@ -166,6 +166,7 @@ const restoreStatus = z.strictObject({
     .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Unknown'])
     .optional()
     .describe('How it stands. Unknown: the outcome could not be observed, the data needs a look.'),
+  stage: z.string().optional().describe('The current stage while it is running, as listed by belay plan.'),
   pbmName: z.string().optional().describe('Its name in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('When it started.'),
   finishedAt: timestampText().optional().describe('When it ended.'),

@@ -76,6 +76,11 @@ export class Credentials {
     ]);
   }
 
+  /** The password in this sealed secret, generated on first use. */
+  ensurePassword(name: string): Promise<Secret<string>> {
+    return this.#secrets.ensure(name, newPassword);
+  }
+
   keyFile(uid: string): Promise<Secret<string>> {
     return this.#existing(keyFileSecret(uid));
   }

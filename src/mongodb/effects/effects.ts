@@ -7,6 +7,7 @@ import { type Desired, isInfrastructure, type State, type Step } from '../plan/i
 import { BACKUP_EFFECTS } from './backup/steps.ts';
 import type { Effect } from './effect.ts';
 import type { Reading } from './observe.ts';
+import { RESTORE_EFFECTS } from './restore/effects.ts';
 import { BOOTSTRAP_EFFECTS } from './steps/bootstrap.ts';
 import { MEMBERSHIP_EFFECTS } from './steps/membership.ts';
 import { PROVISIONING_EFFECTS } from './steps/provisioning.ts';
@@ -27,6 +28,7 @@ const EFFECTS: EffectTable<Step> = {
   ...USER_EFFECTS,
   ...TLS_EFFECTS,
   ...SHARDING_EFFECTS,
+  ...RESTORE_EFFECTS,
   ...REMOVAL_EFFECTS,
 };
 

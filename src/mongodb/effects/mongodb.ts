@@ -42,6 +42,7 @@ import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTA
 import { basis, expecting, type ObserveDeps, observe, type Reading } from './observe.ts';
 import type { Pending } from './observePlatform.ts';
 import { askedBy, requestOf } from './operationObjects.ts';
+import { restoreStatuses } from './restore/objects.ts';
 import type { EffectDeps } from './steps/work.ts';
 import type { UserObject } from './userObjects.ts';
 import { userStatus, userWarnings } from './userStatus.ts';
@@ -66,14 +67,17 @@ type Cluster = Subject<Desired, State>;
 
 /** Makes the provider. `seen` is told what each pass knows, so that events can be led to clusters. */
 export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => void): MongoDBProvider {
-  const askOf: MongoDBProvider['askOf'] = ({ uid, namespace, name }, { member, why, mode, priority }) => ({
+  const askOf: MongoDBProvider['askOf'] = (
+    { uid, namespace, name },
+    { member, why, mode, priority, duration },
+  ) => ({
     id: `${uid}/${member}`,
     node: memberKey(namespace, member),
     holder: `MongoDB ${namespace}/${name}`,
     why,
     priority: urgency(priority, deps.maintenancePriority ?? ENGINE_PRIORITY),
     mode,
-    duration: HOLD,
+    duration: duration ?? HOLD,
   });
   return {
     kind: 'MongoDB',
@@ -159,6 +163,7 @@ function report(
     status: is,
     events,
     others: [
+      ...restoreStatuses(object, reading.restoreObjects, input),
       ...backupStatuses(scene, planned).map(({ uid, name, status: value }) => ({
         key: { kind: 'Backup', namespace: desired.namespace, name },
         uid,

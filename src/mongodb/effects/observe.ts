@@ -25,6 +25,7 @@ import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.t
 import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';
+import { observeRestores } from './restore/objects.ts';
 import type { Returning } from './returning.ts';
 import {
   plannedUser,
@@ -83,6 +84,7 @@ export async function observe(
     userObjects: users,
     operationObjects: wanted,
     requests: wanted.map(requestOf),
+    ...observeRestores(deps.informer, object, deps.backupIndex.restoresOf(object)),
     handOvers: handOversOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),
     authority:

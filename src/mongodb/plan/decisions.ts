@@ -6,6 +6,7 @@ import type { BootstrapStep } from './bootstrap/types.ts';
 import type { MembershipStep } from './membership/types.ts';
 import type { ProvisioningStep } from './provisioning/types.ts';
 import type { RemovalStep } from './removal/types.ts';
+import type { ActiveRestore, RestoreStep } from './restore/types.ts';
 import type { RolloutStep } from './rollout/types.ts';
 import type { ShardingStep } from './sharding/types.ts';
 import type { TlsStep } from './tls/types.ts';
@@ -22,6 +23,7 @@ export type Step =
   | UserStep
   | TlsStep
   | ShardingStep
+  | RestoreStep
   | RemovalStep;
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
@@ -59,6 +61,7 @@ export type Reason =
   | 'Moving'
   | 'TlsChanged'
   | 'VersionChanged'
+  | 'Restoring'
   | 'Resuming'
   | 'Suspending'
   | 'Deleting';
@@ -74,6 +77,8 @@ export type WaitReason =
   | 'WaitingForMembers'
   | 'WaitingForRouter'
   | 'BalancerFinishing'
+  | 'RestoreQueued'
+  | 'RestoreInProgress'
   | 'SnapshotNotAcknowledged'
   | 'ObservationStale'
   | 'NoHostAvailable'
@@ -112,6 +117,9 @@ export type BlockReason =
   | 'DiskFull'
   | 'WouldInterrupt'
   | 'FcvTooOld'
+  | 'RestoreFailed'
+  | 'RestoreOutcomeUnknown'
+  | 'LegacyRestoreUnproven'
   /** The database or an agent rejected a step permanently. */
   | 'Refused'
   | 'VersionStep';
@@ -169,6 +177,7 @@ export interface StepResult {
   readonly operationId?: string;
   readonly snapshot?: ActivatedSnapshot;
   readonly usersHash?: string;
+  readonly restore?: Pick<ActiveRestore, 'location' | 'balancer'>;
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;

@@ -46,6 +46,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     namespace: metadata.namespace,
     name: metadata.name,
     generation: metadata.generation,
+    ...(spec.dataSource === undefined ? {} : { clone: true }),
     type: spec.type,
     platform: spec.platform,
     version: spec.version,
@@ -167,7 +168,6 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       message: `platform ${platform} is not part of this version of Belay; use hosts`,
     });
   if (isOn('exposure')) not('spec.exposure', 'public exposure on the platform hosts');
-  if (spec['dataSource'] !== undefined) not('spec.dataSource', 'filling a new cluster from a backup');
   if (isOn('dataAccess')) not('spec.dataAccess', 'access of assistants');
   const [tls, placement] = [mapAt(spec, 'security', 'tls'), mapAt(spec, 'placement')];
   if (tls['certsSecretPrefix'] !== undefined)

@@ -20,6 +20,8 @@ import { learnReplacements } from './membership/replacements.ts';
 import { holdsMembership, learnOperations } from './operations/index.ts';
 import { learnRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
+import { trackRestores } from './restore/progress.ts';
+import { exclusiveRestore } from './restore/state.ts';
 import { adoptRunningConfigs } from './restoredState.ts';
 import { trackResume } from './resume.ts';
 import { goalOf } from './snapshotInputs.ts';
@@ -80,6 +82,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = trackResume(next, desired, observed, now);
   next = learnScramSha1(next, desired);
   next = updatePhase(next, desired, observed);
+  next = trackRestores(next, desired, observed, now);
   next = learnOperations(next, desired, observed, now);
   next = learnRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
@@ -205,6 +208,7 @@ function updateJoining(
 
 /** Adds members and shards with new indexes, and marks surplus members from the last position down. */
 function updateScale(state: State, desired: Desired, observed: Observed): State {
+  if (exclusiveRestore(state) !== null) return state;
   if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
   if (desired.deleting !== null) return state;
   // Scaling waits for a replacement to finish.

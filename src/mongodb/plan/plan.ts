@@ -24,6 +24,7 @@ import {
 import { planOwnership } from './provisioning/ownership.ts';
 import { planVolumes } from './provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './removal/removal.ts';
+import { planActiveRestore, planQueuedRestore } from './restore/planner.ts';
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
@@ -38,6 +39,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['pending', planPending],
   ['backup cleanup', planBackupCleanup],
   ['deletion', planDeletion],
+  ['restore', planActiveRestore],
   ['suspension', planSuspension],
   ['suspend', planSuspend],
   ['credentials', planCredentials],
@@ -62,6 +64,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['retirement', planRetirement],
   ['hand-over for maintenance', planHandOver],
   ['fcv', planFcv],
+  ['queued restore', planQueuedRestore],
   ['balancer', planBalancer],
   ['rollout', planRollout],
   ['health', planHealth],

@@ -86,6 +86,18 @@ export type DatabaseCommand =
       /** Ends with `invalidateUserCache`, and reports `cacheInvalidated`. */
       readonly invalidateCache?: boolean;
     }
+  /** Revokes the roles of all users except the named ones in `admin`. */
+  | { readonly kind: 'suspendUsers'; readonly except: readonly string[] }
+  /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
+  | { readonly kind: 'dropData'; readonly namespaces: readonly string[] }
+  /** Like `reconcileUsers`, but logs in with the keyfile. */
+  | {
+      readonly kind: 'resetUsers';
+      readonly roles: readonly ManagedRole[];
+      readonly users: readonly ManagedUser[];
+      readonly drop: readonly { readonly user: string; readonly db: string }[];
+    }
+  | { readonly kind: 'clearPbmConfig' }
   | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
   /** The running process takes the certificates of this snapshot; done when it was seen to present them. */

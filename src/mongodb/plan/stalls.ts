@@ -51,6 +51,8 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   ),
   OperationInProgress: indirect(15 * MINUTE, 'see belay operations; remove the cause, or use belay cancel'),
   BackupRunning: direct(24 * HOUR, 'check the progress of the backup, or cancel it'),
+  RestoreQueued: 'scheduled',
+  RestoreInProgress: 'scheduled',
   Backoff: 'retried',
   RepairRetrying: 'retried',
   ClientsLookAgain: 'scheduled',

@@ -12,6 +12,9 @@ import { holderOf, maintenanceText } from './maintained.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { operationsTold } from './operations/told.ts';
 import { saidOf, withoutClock } from './planner.ts';
+import { holdOf } from './restore/planner.ts';
+import { awaitsClone } from './restore/state.ts';
+import { restorePhase } from './restore/status.ts';
 import { isPlannedOutage } from './resume.ts';
 import { workingRouter } from './sharding/routers.ts';
 import { promisedTooMuch, spaceOf } from './space.ts';
@@ -66,7 +69,8 @@ export function status(input: StatusInput): MongoDBStatus {
   const balancer = workingRouter(all)?.database?.router?.balancer ?? null;
   const nowDoing = doing(plan);
   return {
-    observedGeneration: desired.generation,
+    // A clone's spec is not in effect until its data is there. A failure must still be visible to clients that wait.
+    observedGeneration: awaitsClone(state) && plan.blocks.length === 0 ? 0 : desired.generation,
     phase,
     message: messageOf(input, phase, all),
     conditions: conditions(input, phase, all),
@@ -132,6 +136,8 @@ function phaseOf(input: StatusInput, all: readonly MemberView[]): Phase {
   const { desired, state, plan } = input;
   if (desired.deleting !== null) return 'Deleting';
   if (state.suspended && desired.suspend) return 'Suspended';
+  const restoring = restorePhase(input);
+  if (restoring !== null) return restoring;
   if (plan.converged && !desired.suspend) return 'Ready';
   // Who is on the way to a place that is still taken changes nothing of how the set is.
   const own = all.filter((v) => !isSubstitute(state, v.member));
@@ -198,7 +204,7 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
  */
 export function causedByUs(input: StatusInput): ReadonlySet<string> {
   const all = views(input.state, input.observed);
-  const planned = isPlannedOutage(input.state, input.desired);
+  const planned = isPlannedOutage(input.state, input.desired) || input.state.restore?.active !== undefined;
   const ours = all.filter((v) => planned || RESTARTED.has(v.member.stage) || isElecting(input, v, all));
   return new Set(ours.map((v) => v.member.name));
 }
@@ -208,7 +214,7 @@ function messageOf(input: StatusInput, phase: Phase, all: readonly MemberView[])
   const { plan, state, desired } = input;
   if (phase === 'Ready') return `${all.length} of ${wantedMembers(desired)} members healthy`;
   if (phase === 'Suspended') return 'runtimes removed, volumes and credentials kept; apply again to resume';
-  if (phase === 'Degraded') return degraded(all, state);
+  if (phase === 'Degraded' && holdOf(input) === undefined) return degraded(all, state);
   const block = plan.blocks[0];
   if (block) return `${block.detail}; ${block.fix}`;
   return onlyMaintenance(input, all) ?? doing(plan) ?? 'waiting';
@@ -312,7 +318,7 @@ function ready(input: StatusInput, phase: Phase, all: readonly MemberView[]): Dr
   const unreachable = all.some((v) => v.member.activated !== null && v.facts === null);
   const maintained = phase === 'Reconciling' && onlyMaintenance(input, all) !== null;
   const bad = phase === 'Degraded' && unreachable ? 'MemberUnreachable' : phase;
-  const reason = maintained ? 'InMaintenance' : bad;
+  const reason = holdOf(input)?.reason ?? (maintained ? 'InMaintenance' : bad);
   return { type: 'Ready', status: 'False', reason, message: messageOf(input, phase, all) };
 }
 

@@ -68,6 +68,8 @@ export interface Disruption {
   readonly mode: HandOverRequest['mode'];
   /** Default: the control plane's own priority. */
   readonly priority?: number;
+  /** When the lock expires. The default suits a restart. */
+  readonly duration?: Millis;
 }
 
 /** A step as `belay plan` shows it. */

@@ -9,6 +9,7 @@ import { MEMBERSHIP_STEPS } from './membership/steps.ts';
 import type { Model } from './preview/model.ts';
 import { PROVISIONING_STEPS } from './provisioning/steps.ts';
 import { REMOVAL_STEPS, suspendingMembers } from './removal/steps.ts';
+import { RESTORE_STEPS, restoringMembers } from './restore/steps.ts';
 import { ROLLOUT_STEPS, restartingMembers } from './rollout/steps.ts';
 import { SHARDING_STEPS } from './sharding/steps.ts';
 import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './state.ts';
@@ -26,6 +27,7 @@ export const STEPS: StepTable<Step> = {
   ...USER_STEPS,
   ...TLS_STEPS,
   ...SHARDING_STEPS,
+  ...RESTORE_STEPS,
   ...REMOVAL_STEPS,
 };
 
@@ -63,6 +65,7 @@ export const disruptionsOf = (
 /** Members with a disruption in progress; their locks stay held. */
 export const underWay = (state: State, desired: Desired): readonly string[] => [
   ...restartingMembers(state),
+  ...restoringMembers(state),
   ...suspendingMembers(state, desired),
 ];
 

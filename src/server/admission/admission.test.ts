@@ -19,7 +19,6 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     members: 'three',
     platform: 'zerops',
     exposure: { cidrs: ['1.2.3.4'] },
-    dataSource: { backup: 'b' },
     dataAccess: {},
     placement: { spread: 'required' },
   };
@@ -28,7 +27,6 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     'spec.exposure.cidrs[0]',
     'spec.platform',
     'spec.exposure',
-    'spec.dataSource',
     'spec.dataAccess',
     'spec.placement.spread',
   ];

@@ -41,9 +41,6 @@ const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
   MongoDBUser: [USER_FINALIZER],
 };
 
-/** Kinds that are in the API schema but not implemented. */
-const NOT_YET: ReadonlySet<string> = new Set(['Restore']);
-
 /** Defaults the document's namespace to the request's. */
 export function withNamespace(document: unknown, namespace: string): unknown {
   if (typeof document !== 'object' || document === null || Array.isArray(document)) return document;
@@ -137,7 +134,6 @@ function admitted(
 
 function unsupported(read: Loose): readonly Problem[] {
   const kind = textAt(read, 'kind') ?? '';
-  if (NOT_YET.has(kind)) return [{ path: 'kind', message: `${kind} is not part of this version of Belay` }];
   return kind === 'MongoDB' ? unsupportedFeatures(mapAt(read, 'spec')) : [];
 }
 

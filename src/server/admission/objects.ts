@@ -25,6 +25,7 @@ import { refuseInUse } from './inUse.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { deletionOf } from './operationDocuments.ts';
+import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
@@ -148,6 +149,7 @@ async function applyOver(
     return { outcome, object: null, name: { kind: 'Secret', namespace, name }, warnings: [] };
   }
   checkConditions(admitted, current, conditions);
+  await checkRestore(deps, admitted, document, current);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
   // Check before storing, or the task would conflict with its own name.
   const ungrantable =
@@ -189,6 +191,16 @@ async function newTask(
 async function nameClashes({ store }: ApiDeps, document: unknown): Promise<readonly Problem[]> {
   const key = keyOf(document, DEFAULT_NAMESPACE);
   return key?.kind === 'MongoDB' ? clashesWithStored(store, { ...key, spec: mapAt(document, 'spec') }) : [];
+}
+
+async function checkRestore(
+  deps: ApiDeps,
+  { key, spec }: AdmittedObject,
+  document: unknown,
+  current: StoredObject | null,
+): Promise<void> {
+  const problems = current === null ? await newRestoreProblems(deps, key, spec) : [];
+  if (problems.length > 0) throw invalid(document, problems);
 }
 
 type AdmittedObject = Extract<Admitted, { kind: 'object' }>;
@@ -357,6 +369,7 @@ export async function deleteObject(
           ...(await backupDeletion(deps, object, options.keepBackups === true)),
         };
     await refuseInUse(deps, key);
+    refuseRunningRestore(object);
     if (await droppedTask(deps, object, options.by)) return null;
     return replaced(deps, object, change);
   });

@@ -7,6 +7,7 @@ import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments
 import type { ApiDeps } from '../deps.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
+import { planRestore } from './restore.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -40,6 +41,8 @@ export async function planDocument(
     warnings: applied.warnings,
   };
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
+  if (object?.kind === 'Restore' && current === null)
+    return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
   if (object === null || name.kind !== 'MongoDB') {
     const step = {
       number: 1,

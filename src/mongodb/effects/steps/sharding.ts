@@ -15,7 +15,12 @@ export const SHARDING_EFFECTS: EffectTable<ShardingStep> = {
 /** How long one attempt waits for a chunk migration to finish. */
 const BALANCER_LIMIT = 10_000;
 
-async function setBalancer(work: Work, via: string, enabled: boolean, autoMerge?: boolean): Promise<Effect> {
+export async function setBalancer(
+  work: Work,
+  via: string,
+  enabled: boolean,
+  autoMerge?: boolean,
+): Promise<Effect> {
   const options = {
     enabled,
     maxTimeMillis: BALANCER_LIMIT,

@@ -16,6 +16,7 @@ import { done, member, notPlaced, ref, type Work } from './work.ts';
 
 interface PublishOptions {
   readonly certificatesOnline?: boolean;
+  readonly run?: MemberSnapshot['run'];
   readonly proviso?: Precondition;
 }
 
@@ -23,7 +24,7 @@ export async function publish(
   work: Work,
   name: string,
   configVersion: number,
-  { certificatesOnline = false, proviso = {} }: PublishOptions = {},
+  { certificatesOnline = false, run = 'running', proviso = {} }: PublishOptions = {},
 ): Promise<Effect> {
   const { desired, state, agents, credentials, clock } = work;
   const target = member(work, name);
@@ -36,6 +37,7 @@ export async function publish(
   const snapshot: MemberSnapshot = {
     ...snapshotInputs(state, desired, target, configVersion),
     certificatesOnline,
+    run,
     caPem: certificate.caPem,
     certificatePem: certificate.pem,
     keyFile,

@@ -2,10 +2,12 @@
  * Operations (A13): which of those asked for runs, how far it is, and how it ended. One at a time for each cluster, in
  * the order in which they were asked for (A13.6).
  */
+
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { isHealthy, views } from '../interpret.ts';
 import type { Scene } from '../planner.ts';
+import { exclusiveRestore } from '../restore/state.ts';
 import { neverSpared } from '../rollout/availability.ts';
 import { needOf } from '../rollout/rollout.ts';
 import { groupsOf } from '../topology.ts';
@@ -324,6 +326,8 @@ function obstacleOf(scene: Scene, request: OperationRequest): string | null {
   const { state, desired } = scene;
   const { operation } = state;
   if (operation !== null) return operation.uid === request.uid ? null : behind(operation, request);
+  const restore = exclusiveRestore(state);
+  if (restore !== null) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
     return `the cluster is suspended; it begins when that is resumed: belay resume ${desired.name}`;

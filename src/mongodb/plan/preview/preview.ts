@@ -61,6 +61,13 @@ export function foresee(observed: Observed, desired: Desired, state: State, now:
   const result = (refusals: Preview['refusals'], converges: boolean): Foreseen => {
     return { observed: model.observed, state: model.state, disruptions, steps, refusals, waits, converges };
   };
+  const restore = state.restore?.active;
+  if (restore !== undefined && desired.deleting === null) {
+    waits = [
+      { on: 'RestoreInProgress', detail: `changes are planned when restore ${restore.name} has ended` },
+    ];
+    return result([], false);
+  }
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const previous = model.state;
     model = { ...model, state: advance(previous, model.desired, model.observed, at) };

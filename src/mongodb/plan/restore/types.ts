@@ -13,7 +13,6 @@ export interface RestoreSource {
   readonly database: string;
   readonly replicaSets: readonly {
     readonly name: string;
-    readonly configServer: boolean;
     readonly shardIndex: number | null;
   }[];
   readonly version: string;
@@ -69,7 +68,7 @@ export interface ActiveRestore extends RestoreRequest {
   readonly stage: RestoreStage;
   /** The replica sets or members on which this stage is complete. */
   readonly completed: readonly string[];
-  /** When this stage's time limit began. Null while it does not run: PBM is working, or the database is paused. */
+  /** Since when this stage has been waiting or failing. Its time limit counts from then. */
   readonly waitingSince: Millis | null;
   /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
   readonly job: { readonly member: string; readonly serviceId: string; readonly accepted: boolean } | null;
@@ -116,3 +115,21 @@ export interface RestoreState {
   /** For `spec.dataSource`: `queued` once its Restore exists, `proven` once a full restore has succeeded. */
   readonly initialRestore?: 'pending' | 'queued' | 'proven';
 }
+
+/** The other stages only wait. */
+export type StageStepKind = Exclude<RestoreStage, 'startPbmAgents' | 'releaseRecoveryUser' | 'reapplyUsers'>;
+
+/** One stage's work on `target`, a replica set or a router. `restore` is the uid of the Restore. */
+export type StageStep = {
+  readonly [K in StageStepKind]: {
+    readonly kind: K;
+    readonly restore: string;
+    readonly target: string;
+    readonly via: string;
+  };
+}[StageStepKind];
+
+export type RestoreStep =
+  | { readonly kind: 'queueClone' }
+  | { readonly kind: 'beginRestore'; readonly request: RestoreRequest & { readonly source: RestoreSource } }
+  | StageStep;

@@ -5,6 +5,7 @@ import { primaryOf } from '../interpret.ts';
 import { UNCONFIRMED } from '../limits.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import { act, blocked, isDue, type Planner, type Scene, soon, together, verdict, wait } from '../planner.ts';
+import { awaitsClone } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { stable } from '../snapshotInputs.ts';
 import { isUserAction, retryOf } from '../state.ts';
@@ -89,6 +90,8 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
 
 /** Applies and drops MongoDBUsers; undeclared users are not touched. A failure shows only in that user's status. */
 export const planUsers: Planner = (scene) => {
+  // Writes to a clone would be lost until its restore has succeeded.
+  if (awaitsClone(scene.state) && scene.state.restore?.active?.outcome?.state !== 'Succeeded') return null;
   if (
     scene.desired.deleting !== null ||
     scene.desired.suspend ||

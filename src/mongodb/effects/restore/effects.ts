@@ -1,0 +1,184 @@
+import { asBelayError, BelayError, check } from '../../../base/error.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { type PbmJob, type PbmStorage, storageLocation } from '../../plan/backup/pbm.ts';
+import type { StepOf } from '../../plan/decisions.ts';
+import { type MemberCommand, oldestVersion } from '../../plan/index.ts';
+import { replicaSetMapping, selects } from '../../plan/restore/checks.ts';
+import { jobId } from '../../plan/restore/stages.ts';
+import { recoverySecret, recoveryUserOf } from '../../plan/restore/state.ts';
+import type { ActiveRestore, BalancerSetting, RestoreStep, StageStep } from '../../plan/restore/types.ts';
+import type { Effect } from '../effect.ts';
+import { command } from '../steps/commands.ts';
+import { setBalancer } from '../steps/sharding.ts';
+import { publish } from '../steps/snapshots.ts';
+import { invalidateRouterCaches } from '../steps/userCaches.ts';
+import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../steps/work.ts';
+import { managedRoles, systemUser } from '../users.ts';
+import { cloneSpec, isRestoreOpen } from './objects.ts';
+
+type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
+
+const NOT_RESTORABLE = 'BackupNotRestorable';
+
+/** Every stage is idempotent, so errors and lost replies alike are retried until its time limit. */
+const stage =
+  (effect: StageEffect): StepEffect<StageStep> =>
+  async (work, { via }) => {
+    const restore = work.state.restore?.active;
+    check(restore !== undefined, 'restore', 'a restore step needs an active restore');
+    const failed = (code: string, message: string): Effect => ({
+      outcome: { kind: 'failed', code, message, retry: code === NOT_RESTORABLE ? 'never' : 'later' },
+    });
+    try {
+      const result = await effect(work, via, restore);
+      const { outcome } = result;
+      return outcome.kind === 'done'
+        ? result
+        : failed(outcome.kind === 'failed' ? outcome.code : 'NoAnswer', outcome.message);
+    } catch (failure) {
+      const { code, message } = asBelayError(failure);
+      return failed(code, message);
+    }
+  };
+
+const job = (
+  build: (work: Work, restore: ActiveRestore) => PbmJob | Promise<PbmJob>,
+): StepEffect<StageStep> =>
+  stage(async (work, via, restore) =>
+    command(work, via, { kind: 'pbmStart', requestId: jobId(restore), job: await build(work, restore) }),
+  );
+
+const dropData = stage((work, via, { namespaces }) => command(work, via, { kind: 'dropData', namespaces }));
+
+export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
+  queueClone,
+  beginRestore,
+  verifyBackup: stage(verifyBackup),
+  createRecoveryUser: stage(async (work, via, restore) => {
+    const user = recoveryUserOf(restore);
+    const password = await work.credentials.ensurePassword(recoverySecret(work.state, user));
+    const backup = systemUser('backup', oldestVersion(work.state, work.desired), password);
+    return setUsers(work, via, { users: [{ ...backup, user }] });
+  }),
+  stopPitr: job(() => ({ kind: 'setPitr', enabled: false })),
+  // PBM reads the oplog only from its main storage, so a profile would not do.
+  attachStorage: job(async (work, restore) => ({
+    kind: 'configure',
+    storage: await storageOf(work, restore),
+    pitr: { enabled: false },
+    resync: true,
+  })),
+  suspendUsers: stage(async (work, via, restore) => {
+    const effect = await command(work, via, {
+      kind: 'suspendUsers',
+      except: [...SYSTEM_USERNAMES, recoveryUserOf(restore)],
+    });
+    await invalidateRouterCaches(work, via);
+    return effect;
+  }),
+  dropData,
+  stopRouters: stage((work, via) => publish(work, via, work.state.configVersion, { run: 'stopped' })),
+  dropShardData: dropData,
+  restoreData: job(async (work, restore) => {
+    const { source, time, namespaces } = restore;
+    const remap = replicaSetMapping(source, work.desired);
+    return {
+      kind: 'restore',
+      backup: source.pbmName,
+      ...(time === null ? {} : { time }),
+      ...(namespaces.length === 0 ? {} : { namespaces }),
+      ...(Object.keys(remap).length === 0 ? {} : { remap }),
+      ...(source.physical ? { physical: await storageOf(work, restore) } : {}),
+    };
+  }),
+  resetUsers: stage(async (work, via) => {
+    const { state, desired, credentials } = work;
+    const users = await Promise.all(
+      SYSTEM_USERNAMES.map(async (name) =>
+        systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
+      ),
+    );
+    const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
+    // The users are set even if a declared role is invalid, which the user planner reports.
+    return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
+  }),
+  detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),
+  resumeBalancer: stage((work, via, { balancer }) =>
+    setBalancer(work, via, balancer?.enabled ?? true, balancer?.autoMerge),
+  ),
+  dropRecoveryUser: stage(async (work, via, restore) => {
+    const user = recoveryUserOf(restore);
+    const effect = await setUsers(work, via, { drop: [{ user, db: 'admin' }] });
+    return { ...effect, also: { secretPrefixesToDelete: [recoverySecret(work.state, user)] } };
+  }),
+};
+
+const setUsers = (
+  work: Work,
+  via: string,
+  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
+): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+
+const storageOf = (work: Work, { source }: ActiveRestore): Promise<PbmStorage> =>
+  work.storages.resolve(source.namespace, source.storage, source.prefix);
+
+/** The name is derived from the uid, so a repeated step finds the same Restore. */
+async function queueClone({ object, store, informer }: Work): Promise<Effect> {
+  const { namespace, name, uid } = object.metadata;
+  const { dataSource } = object.spec as MongoDBSpec;
+  check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
+  const key = { kind: 'Restore', namespace, name: `${name}-clone-${uid.slice(0, 8)}` };
+  informer.upsert(
+    (await store.get(key)) ?? (await store.create({ ...key, spec: cloneSpec(name, dataSource) })),
+  );
+  return done({});
+}
+
+/** The cached object may be stale, and a Restore that was deleted or has ended must not run. */
+async function beginRestore({ reading, store }: Work, { request }: StepOf<'beginRestore'>): Promise<Effect> {
+  const cached = reading.restoreObjects?.find(({ metadata }) => metadata.uid === request.uid);
+  const latest = cached === undefined ? null : await store.get(keyOf(cached));
+  if (latest?.metadata.uid === request.uid && isRestoreOpen(latest)) return done({});
+  throw new BelayError('NotFound', `restore ${request.name} is no longer waiting`, { retry: 'later' });
+}
+
+/** Reads the storage itself: PBM still lists the backups of an emptied bucket. */
+async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
+  const { source, time, namespaces } = restore;
+  const hosts = work.state.members.map((m) => ref(m).host);
+  const unsupported = hosts.find((host) => {
+    const report = work.agents.host(host);
+    return report !== null && report.facts.backups !== 'supported';
+  });
+  if (unsupported !== undefined)
+    throw new BelayError(
+      NOT_RESTORABLE,
+      `host ${unsupported} cannot restore backups: it runs the simulator or an older Belay`,
+    );
+  const storage = await storageOf(work, restore);
+  const result = await work.storages.run(
+    { kind: 'verify', storage, backup: source.pbmName, ...(time === null ? {} : { time }) },
+    hosts,
+  );
+  if (!result.ok)
+    throw new BelayError(result.code === 'StorageUnavailable' ? result.code : NOT_RESTORABLE, result.message);
+  const absent = namespaces.filter(
+    (selected) => !result.namespaces?.some((name) => selects([selected], name)),
+  );
+  if (absent.length > 0)
+    throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
+  const location = storageLocation(storage);
+  if (work.desired.sharded === null) return done({ restore: { location } });
+  return done({
+    restore: { location, balancer: work.state.restore?.hold?.balancer ?? (await readBalancer(work, via)) },
+  });
+}
+
+/** PBM turns the balancer off and then overwrites its settings with the backup's. */
+async function readBalancer(work: Work, via: string): Promise<BalancerSetting> {
+  const { database } = await work.agents.observe(ref(member(work, via)));
+  const { balancer, autoMerge } = (database?.kind === 'reachable' ? database.router : undefined) ?? {};
+  if (balancer == null) throw new BelayError('NoAnswer', `${via} does not report the state of the balancer`);
+  return { enabled: balancer === 'full', ...(autoMerge === undefined ? {} : { autoMerge }) };
+}

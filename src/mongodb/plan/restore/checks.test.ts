@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest';
+import { admitted } from '../../../../test/support/effects/rig.ts';
+import type { MongoDBSpec } from '../../../model/index.ts';
+import { type Desired, desiredFrom, initialState } from '../index.ts';
+import { replicaSetMapping, restoreProblems } from './checks.ts';
+import type { RestoreSource } from './types.ts';
+
+const target = (spec: object): Desired =>
+  desiredFrom({
+    metadata: { uid: 'u', namespace: 'default', name: 'copy', generation: 1, deletionTimestamp: null },
+    spec: admitted('MongoDB', 'copy', { version: '8.0.32-14', ...spec }) as MongoDBSpec,
+  });
+const SET = target({ type: 'ReplicaSet', members: 1 });
+const sharded = (shardCount: number): Desired =>
+  target({
+    type: 'ShardedCluster',
+    shardCount,
+    mongodsPerShardCount: 1,
+    configServerCount: 3,
+    mongosCount: 1,
+  });
+
+const SOURCE: RestoreSource = {
+  namespace: 'default',
+  name: 'nightly',
+  pbmName: 'n',
+  physical: false,
+  storage: 's3',
+  prefix: 'p',
+  database: 'orders',
+  replicaSets: [{ name: 'orders', shardIndex: null }],
+  version: '8.0.32-14',
+  fcv: '8.0',
+  restoreTo: 10_000,
+  restorableUntil: 20_000,
+};
+const TWO_SHARDS = {
+  replicaSets: [
+    { name: 'orders-s1', shardIndex: 1 },
+    { name: 'orders-cfg', shardIndex: null },
+    { name: 'orders-s0', shardIndex: 0 },
+  ],
+};
+
+const problems = (
+  source: Partial<RestoreSource>,
+  desired: Desired,
+  request: object = {},
+): readonly string[] =>
+  restoreProblems(
+    { source: { ...SOURCE, ...source }, time: null, namespaces: [], ...request },
+    desired,
+    initialState(desired),
+  ).map(({ message }) => message);
+
+test.each([
+  ['feature compatibility version 7.0', { fcv: '7.0' }, SET, {}],
+  ['copy has 7.0', {}, { ...SET, version: '7.0.34' }, {}],
+  ['needs Percona Server', { physical: true }, { ...SET, version: '8.0.23' }, {}],
+  ['is not sharded', TWO_SHARDS, SET, {}],
+  ['is of a replica set', {}, sharded(2), {}],
+  ['with shardCount 2', TWO_SHARDS, sharded(1), {}],
+  ['copy has 3', { ...TWO_SHARDS, physical: true }, sharded(3), {}],
+  ['00:00:10Z is outside', {}, SET, { time: 10_000 }],
+  ['00:00:11Z to 1970-01-01T00:00:20Z', {}, SET, { time: 21_000 }],
+  ['no oplog', { restorableUntil: null }, SET, { time: 11_000 }],
+  ['only be restored in full', { physical: true }, SET, { namespaces: ['a.b'] }],
+  ['cannot be combined', TWO_SHARDS, sharded(2), { namespaces: ['a.b'], time: 11_000 }],
+  ['already part of a.*', {}, SET, { namespaces: ['a.b', 'a.*'] }],
+])('a restore is refused with "%s"', (text, source, desired, request) => {
+  expect(problems(source, desired, request)).toEqual([expect.stringContaining(text)]);
+});
+
+test.each(['shop', '*.*', 'shop.', 'shop.a*', 'shop.a,shop.b', 'shop.a ', 'admin.*', 'shop.system.views'])(
+  'the namespace "%s" is refused',
+  (name) => {
+    expect(problems({}, SET, { namespaces: [name] })).toEqual([expect.stringContaining(name)]);
+  },
+);
+
+test('both ends of the range, dotted collection names and additional shards are accepted', () => {
+  for (const time of [11_000, 20_000])
+    expect(problems({}, SET, { time, namespaces: ['shop.fs.files', 'logs.*'] })).toEqual([]);
+  expect(problems(TWO_SHARDS, sharded(3))).toEqual([]);
+});
+
+test('replica sets are mapped by role and shard index', () => {
+  expect(replicaSetMapping({ ...SOURCE, ...TWO_SHARDS }, sharded(3))).toEqual({
+    'copy-cfg': 'orders-cfg',
+    'copy-s0': 'orders-s0',
+    'copy-s1': 'orders-s1',
+  });
+});

@@ -1,0 +1,121 @@
+/** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
+import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
+import { distributionOf, seriesOf } from '../../../model/index.ts';
+import { groupsOf } from '../topology.ts';
+import type { Desired, State } from '../types.ts';
+import type { RestoreRequest, RestoreSource } from './types.ts';
+
+type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces'>;
+
+interface RestoreProblem {
+  readonly field: 'mongodbResourceRef' | 'backup' | 'pointInTime' | 'namespaces';
+  readonly message: string;
+}
+
+export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
+
+export const describeSource = (source: RestoreSource, time: Millis | null): string =>
+  `backup ${source.name} of ${source.database} as of ${formatTime(time ?? source.restoreTo)}`;
+
+export const UNKNOWN_OUTCOME_FIX =
+  'clone the backup into a new database with spec.dataSource, then delete this one';
+
+/** Checked at admission, and again until the restore begins. */
+export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
+  const { source, time } = request;
+  if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
+  const held = state.restore?.hold?.reason === 'RestoreOutcomeUnknown';
+  const found = [
+    [
+      'mongodbResourceRef',
+      held ? `an earlier restore of ${desired.name} has an unknown outcome; ${UNKNOWN_OUTCOME_FIX}` : null,
+    ],
+    ['backup', topologyProblem(source, desired)],
+    ['backup', versionProblem(source, desired, state)],
+    ['pointInTime', time === null ? null : timeProblem(source, time)],
+    ['namespaces', selectionProblem(request, source, desired)],
+  ] as const;
+  return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
+}
+
+function topologyProblem(source: RestoreSource, { name, sharded }: Desired): string | null {
+  const shards = source.replicaSets.filter((set) => set.shardIndex !== null).length;
+  const has = `backup ${source.name} has ${formatCount(shards, 'shard')}`;
+  if (sharded === null)
+    return shards === 0 ? null : `${has}, and ${name} is not sharded; restore it into a ShardedCluster`;
+  if (shards === 0)
+    return `backup ${source.name} is of a replica set, and ${name} is sharded; restore it into a ReplicaSet`;
+  const fits = source.physical ? sharded.shardCount === shards : sharded.shardCount >= shards;
+  return fits
+    ? null
+    : `${has}, and ${name} has ${sharded.shardCount}; restore it into a database with shardCount ${shards}`;
+}
+
+function versionProblem(source: RestoreSource, { name, version }: Desired, state: State): string | null {
+  if (source.physical) {
+    const versions = state.members.map((member) => member.deployedVersion ?? version);
+    const other = versions.find(
+      (v) => distributionOf(v) !== 'percona' || seriesOf(v) !== seriesOf(source.version),
+    );
+    return other === undefined
+      ? null
+      : `physical backup ${source.name} needs Percona Server for MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
+  }
+  const other = state.replicaSets
+    .map((set) => set.fcv ?? seriesOf(version))
+    .find((fcv) => fcv !== source.fcv);
+  return other === undefined
+    ? null
+    : `backup ${source.name} has feature compatibility version ${source.fcv}, and ${name} has ${other}; clone it into a database with version "${source.fcv}"`;
+}
+
+function timeProblem({ name, restoreTo, restorableUntil }: RestoreSource, time: Millis): string | null {
+  if (restorableUntil === null || restorableUntil <= restoreTo)
+    return `no oplog has been saved after backup ${name}; omit pointInTime to restore to ${formatTime(restoreTo)}`;
+  if (time > restoreTo && time <= restorableUntil) return null;
+  return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
+}
+
+const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);
+
+function selectionProblem(
+  { namespaces, time }: Request,
+  source: RestoreSource,
+  desired: Desired,
+): string | null {
+  if (namespaces.length === 0) return null;
+  if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
+  // PBM does not replay the chunk metadata of selected collections.
+  if (time !== null && desired.sharded !== null)
+    return 'cannot be combined with pointInTime on a sharded cluster; clone the database to that time and copy the collections';
+  return namespaces.map((name) => namespaceProblem(name, namespaces)).find((text) => text !== null) ?? null;
+}
+
+function namespaceProblem(name: string, all: readonly string[]): string | null {
+  // PBM splits its list at commas and trims the names.
+  const [, db, collection] = /^([^.,*\s]+)\.(\*|[^,*\0]*[^,*\0\s])$/.exec(name) ?? [];
+  if (db === undefined || collection === undefined)
+    return `${JSON.stringify(name)} must be "db.collection" or "db.*", without commas`;
+  if (SYSTEM_DATABASES.has(db) || collection.startsWith('system.'))
+    return `${name} is a system namespace; only a full restore includes it`;
+  return collection !== '*' && all.includes(`${db}.*`)
+    ? `${name} is already part of ${db}.*; remove one of them`
+    : null;
+}
+
+/** Whether a restore of `selection` includes the namespace. An empty selection includes all. */
+export const selects = (selection: readonly string[], namespace: string): boolean =>
+  selection.length === 0 ||
+  selection.includes(namespace) ||
+  selection.includes(`${namespace.split('.')[0]}.*`);
+
+/** Target replica set name to source name, for those that differ. */
+export function replicaSetMapping(source: RestoreSource, desired: Desired): Readonly<Record<string, string>> {
+  const pairs = source.replicaSets.flatMap(({ name, shardIndex }) => {
+    const target = groupsOf(desired).find(
+      (group) => group.role !== 'router' && group.shardIndex === shardIndex,
+    );
+    return target === undefined || target.name === name ? [] : [[target.name, name]];
+  });
+  return Object.fromEntries(pairs);
+}

@@ -1,0 +1,233 @@
+/** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import { inventoryOf, pbmGoalsAcknowledged } from '../backup/goals.ts';
+import type { PbmRequest } from '../backup/pbm.ts';
+import { findView, viewsOfSet } from '../cluster.ts';
+import { hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
+import type { Scene } from '../planner.ts';
+import { workingRouter } from '../sharding/routers.ts';
+import { isRouter } from '../topology.ts';
+import { planUsers } from '../users/users.ts';
+import type { ActiveRestore, RestoreStage } from './types.ts';
+
+/** A step to run. `via` is null while no member can take it. */
+interface Task {
+  readonly target: string;
+  readonly via: MemberView | null;
+}
+
+interface Stage {
+  readonly description: string;
+  /** Evaluated when the stage before has ended. */
+  readonly needed: (restore: ActiveRestore, scene: Scene) => boolean;
+  /** How long it may wait or fail. A PBM job has no limit while its agent reports it as running. */
+  readonly limit: Millis;
+  readonly tasks?: (scene: Scene) => readonly Task[];
+  /** What must still be observed after the tasks; null if nothing. */
+  readonly awaits?: (scene: Scene) => string | null;
+  /** The stage is a PBM job. */
+  readonly job?: true;
+  /** Its effect on clients, if it has one. */
+  readonly impact?: (restore: ActiveRestore) => string;
+}
+
+const always = (): boolean => true;
+const isSharded = (_: ActiveRestore, { desired }: Scene): boolean => desired.sharded !== null;
+const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
+  !source.physical && namespaces.length === 0;
+const isKnown = ({ outcome }: ActiveRestore): boolean => outcome?.state !== 'Unknown';
+const usersChanged = (restore: ActiveRestore): boolean =>
+  restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source.physical);
+
+/** PBM spares its own account when it restores users, but the replayed oplog may change that account's password. */
+const usesRecoveryUser = (restore: ActiveRestore): boolean => isFullLogical(restore) && restore.time !== null;
+const revokesRecoveryUser = (restore: ActiveRestore): boolean =>
+  usesRecoveryUser(restore) && restore.location !== undefined && isKnown(restore);
+
+const routersOf = ({ all }: Scene): readonly MemberView[] => all.filter((view) => isRouter(view.member));
+
+const onPrimaries = (scene: Scene, shards?: boolean): readonly Task[] =>
+  scene.state.replicaSets
+    .filter(
+      (set) => set.stage === 'ready' && (shards === undefined || shards === (set.role === 'shardServer')),
+    )
+    .map(({ name }) => ({ target: name, via: primaryOf(viewsOfSet(scene, name)) }));
+
+/** Where clients connect: a router, or the primary. */
+const onEndpoint = (scene: Scene): readonly Task[] =>
+  scene.desired.sharded === null
+    ? onPrimaries(scene)
+    : [{ target: scene.desired.name, via: workingRouter(scene.all) }];
+
+function pbmAgentsPending(scene: Scene): string | null {
+  const late = scene.all.find(({ member, facts }) => !isRouter(member) && facts?.pbm?.agent !== 'running');
+  if (late === undefined)
+    return pbmGoalsAcknowledged(scene) && inventoryOf(scene) !== null
+      ? null
+      : 'pbm-agent has not confirmed its settings';
+  return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
+}
+
+export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
+  verifyBackup: {
+    description: "check the backup's files",
+    needed: always,
+    limit: MINUTE,
+    tasks: onEndpoint,
+  },
+  createRecoveryUser: {
+    description: 'create a temporary user for PBM',
+    needed: usesRecoveryUser,
+    limit: 5 * MINUTE,
+    tasks: onPrimaries,
+  },
+  startPbmAgents: {
+    description: 'prepare pbm-agent',
+    needed: always,
+    // PBM may have to be installed first.
+    limit: 15 * MINUTE,
+    awaits: pbmAgentsPending,
+  },
+  stopPitr: {
+    description: 'stop saving the oplog',
+    needed: (_, scene) => {
+      const pitr = inventoryOf(scene)?.pitr;
+      return pitr !== undefined && (pitr.enabled || pitr.running);
+    },
+    limit: 5 * MINUTE,
+    job: true,
+  },
+  attachStorage: {
+    description: "point PBM at the backup's storage",
+    needed: ({ location, source }, scene) => {
+      const inventory = inventoryOf(scene);
+      const backup = inventory?.backups.find(({ name }) => name === source.pbmName);
+      const listed =
+        inventory?.storage === location && backup?.state === 'succeeded' && backup.profile === undefined;
+      // PBM's copy of the storage keys is not updated during a hold.
+      return !listed || scene.state.restore?.hold !== undefined;
+    },
+    limit: 5 * MINUTE,
+    job: true,
+  },
+  // A client that recreates a dropped collection would make PBM fail.
+  suspendUsers: {
+    description: 'revoke the roles of application users',
+    needed: isFullLogical,
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
+    impact: () => "applications lose access; users and roles are replaced by the backup's",
+  },
+  // PBM leaves collections that were created after the backup.
+  dropData: {
+    description: 'drop the current data',
+    needed: ({ source }) => !source.physical,
+    limit: 15 * MINUTE,
+    tasks: onEndpoint,
+    impact: ({ namespaces }) =>
+      `destroys ${namespaces.join(', ') || 'all databases, including collections created after the backup'}`,
+  },
+  stopRouters: {
+    description: 'stop the routers',
+    needed: isSharded,
+    limit: 5 * MINUTE,
+    tasks: (scene) => routersOf(scene).map((via) => ({ target: via.member.name, via })),
+    awaits: (scene) => {
+      const running = routersOf(scene).find((view) => !hasEnded(view));
+      return running === undefined ? null : `${running.member.name} has not stopped`;
+    },
+    impact: () => 'all routers go down',
+  },
+  // After a failed restore, shards can hold collections that the config servers do not list.
+  dropShardData: {
+    description: 'drop what is left on the shards',
+    needed: (restore, scene) => isSharded(restore, scene) && isFullLogical(restore),
+    limit: 15 * MINUTE,
+    tasks: (scene) => onPrimaries(scene, true),
+  },
+  restoreData: {
+    description: 'restore the data',
+    needed: always,
+    limit: 15 * MINUTE,
+    job: true,
+    impact: ({ source }) =>
+      source.physical
+        ? 'destroys all databases, users and roles; all members go down'
+        : 'the data is incomplete until this ends',
+  },
+  resetUsers: {
+    description: 'reset the system users',
+    needed: usersChanged,
+    limit: 15 * MINUTE,
+    tasks: onPrimaries,
+  },
+  // With spec.backup, the backup planner replaces PBM's config instead.
+  detachStorage: {
+    description: "remove the storage's keys from the database",
+    needed: (restore, { desired }) =>
+      desired.backup === undefined && restore.location !== undefined && isKnown(restore),
+    limit: MINUTE,
+    tasks: (scene) => onPrimaries(scene, false),
+  },
+  resumeBalancer: {
+    description: 'start the routers and reset the balancer',
+    needed: (restore, scene) => isSharded(restore, scene) && restore.outcome?.state === 'Succeeded',
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
+  },
+  releaseRecoveryUser: {
+    description: 'return pbm-agent to its own user',
+    needed: revokesRecoveryUser,
+    limit: MINUTE,
+    awaits: pbmAgentsPending,
+  },
+  dropRecoveryUser: {
+    description: 'drop the temporary user',
+    needed: revokesRecoveryUser,
+    limit: MINUTE,
+    tasks: onPrimaries,
+  },
+  reapplyUsers: {
+    description: 'apply the declared users',
+    needed: (restore) => restore.outcome?.state === 'Succeeded',
+    limit: MINUTE,
+    awaits: (scene) => {
+      const router = routersOf(scene).find((view) => !isHealthy(view, scene.all));
+      if (router !== undefined) return `${router.member.name} is starting`;
+      return planUsers(scene) === null ? null : 'in progress';
+    },
+  },
+};
+
+export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
+
+export const jobId = ({ uid, stage }: Pick<ActiveRestore, 'uid' | 'stage'>): string => `${stage}-${uid}`;
+
+function jobMember(scene: Scene, { job }: ActiveRestore): MemberView | null {
+  const view = job === null ? undefined : findView(scene, job.member);
+  return view?.facts != null && view.member.serviceId === job?.serviceId ? view : null;
+}
+
+/** The current stage's PBM job as its agent reports it. */
+export const reportedJob = (scene: Scene, restore: ActiveRestore): PbmRequest | undefined =>
+  jobMember(scene, restore)?.facts?.pbm?.requests.find(({ id }) => id === jobId(restore));
+
+export function openTasks(scene: Scene, restore: ActiveRestore): readonly Task[] {
+  const { job, tasks } = STAGES[restore.stage];
+  if (job)
+    return restore.job?.accepted ? [] : [{ target: scene.desired.name, via: jobMember(scene, restore) }];
+  return (tasks?.(scene) ?? []).filter(({ target }) => !restore.completed.includes(target));
+}
+
+/** Why the current stage makes no progress; null if it does, or is complete. */
+export function stageObstacle(scene: Scene, restore: ActiveRestore): string | null {
+  const { stage, job } = restore;
+  if (reportedJob(scene, restore) !== undefined) return null;
+  if (job !== null && (job.accepted || jobMember(scene, restore) === null))
+    return `no report from the agent of ${job.member}`;
+  const tasks = openTasks(scene, restore);
+  if (tasks.length === 0) return STAGES[stage].awaits?.(scene) ?? null;
+  const unreachable = tasks.find(({ via }) => via === null);
+  if (unreachable !== undefined) return `waiting for ${unreachable.target} to be available`;
+  return scene.state.retries.find(({ action }) => action === stage)?.message ?? null;
+}

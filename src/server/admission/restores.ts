@@ -1,0 +1,73 @@
+/** Checks a new Restore or clone against its backup and its database. */
+import { BelayError, type Problem } from '../../base/error.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
+import type { Restore } from '../../model/kinds/backup.ts';
+import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
+import { desiredFrom, initialState } from '../../mongodb/plan/index.ts';
+import { restoreProblems } from '../../mongodb/plan/restore/checks.ts';
+import { holdOf } from '../../mongodb/plan/restore/planner.ts';
+import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
+import type { ApiDeps } from '../deps.ts';
+import { sceneOf } from './operationDocuments.ts';
+
+type Spec = Restore['spec'];
+
+export const restoreTarget = (namespace: string, { mongodbResourceRef: target }: Spec): ObjectKey => ({
+  kind: 'MongoDB',
+  namespace: target.namespace ?? namespace,
+  name: target.name,
+});
+
+/** For new objects only: applying an existing one again must work after its backup is gone. */
+export async function newRestoreProblems(
+  deps: ApiDeps,
+  key: ObjectKey,
+  spec: unknown,
+): Promise<readonly Problem[]> {
+  if (key.kind === 'Restore') return inPlaceProblems(deps, key, spec as Spec);
+  return key.kind === 'MongoDB' ? cloneProblems(deps, key, spec as MongoDBSpec) : [];
+}
+
+const requestOf = async ({ store }: ApiDeps, key: ObjectKey, spec: Spec): Promise<RestoreRequest> =>
+  restoreRequest({ ...key, uid: 'new' }, spec, await store.get(backupKeyOf(key.namespace, spec)));
+
+async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promise<readonly Problem[]> {
+  const target = restoreTarget(key.namespace, spec);
+  const refused = (text: string): readonly Problem[] => [
+    { path: 'spec.mongodbResourceRef', message: `MongoDB ${target.namespace}/${target.name} ${text}` },
+  ];
+  if (target.namespace !== key.namespace) return refused('is in another namespace; create the Restore there');
+  const cluster = await deps.store.get(target);
+  if (cluster === null)
+    return refused('does not exist; to restore into a new database, create it with spec.dataSource');
+  if (cluster.metadata.deletionTimestamp !== null) return refused('is being deleted');
+  const scene = await sceneOf(deps, cluster);
+  const { desired, state } = scene;
+  if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
+    return refused('is still restoring its spec.dataSource; wait until it is Ready');
+  const problems = restoreProblems(await requestOf(deps, key, spec), desired, state);
+  return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
+}
+
+async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {
+  if (spec.dataSource === undefined) return [];
+  const desired = desiredFrom({
+    metadata: { ...key, uid: 'new', generation: 1, deletionTimestamp: null },
+    spec,
+  });
+  const request = await requestOf(deps, key, cloneSpec(key.name, spec.dataSource));
+  return restoreProblems(request, desired, initialState(desired)).map(({ field, message }) => ({
+    path: `spec.dataSource.${field}`,
+    message,
+  }));
+}
+
+/** PBM cannot cancel a restore, and the object protects its backup from deletion. */
+export function refuseRunningRestore({ kind, metadata, status }: StoredObject): void {
+  if (kind !== 'Restore' || (status as Restore['status'])?.state !== 'Running') return;
+  throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
+    retry: 'later',
+    fix: 'wait until it has ended, or delete its database',
+  });
+}

@@ -1,0 +1,136 @@
+import { expect, test } from 'vitest';
+import { makeRng } from '../../../src/base/rng.ts';
+import { MINUTE } from '../../../src/base/units.ts';
+import { POINT_IN_TIME, RestoreRun } from './run.ts';
+
+const SEEDS = Array.from({ length: Number(process.env['BELAY_RESTORE_SEEDS'] ?? 16) }, (_, seed) => seed);
+
+const ENDINGS = {
+  succeeded: { state: 'Succeeded', data: 'restored', phase: 'Ready', clonePhase: 'Ready' },
+  failed: { state: 'Failed', data: 'partial', phase: 'Degraded', clonePhase: 'Failed' },
+  unknown: { state: 'Unknown', data: 'partial', phase: 'Degraded', clonePhase: 'Degraded' },
+  missing: { state: 'Failed', data: 'current', phase: 'Ready', clonePhase: 'Failed' },
+} as const;
+
+const readyReason = (run: RestoreRun): string | undefined =>
+  run.status?.conditions.find(({ type }) => type === 'Ready')?.reason;
+
+test.each(SEEDS)(
+  'A2.7 A11.5 A12.3 A12.4 crashes do not change the result of a restore: seed %i',
+  async (seed) => {
+    const rng = makeRng(seed);
+    const ending = rng.pick(['succeeded', 'succeeded', 'failed', 'unknown', 'missing'] as const);
+    const [sharded, clone, toTime] = [rng.chance(0.5), rng.chance(0.5), rng.chance(0.5)];
+    const source = { backup: 'nightly', ...(toTime ? { pointInTime: POINT_IN_TIME } : {}) };
+    const run = new RestoreRun(seed);
+    const { pbm } = run;
+    if (ending === 'missing') pbm.filesExist = false;
+    else pbm.result = ending;
+    await run.setUp({ sharded, spec: clone ? { dataSource: source } : {} });
+    run.startFaults();
+    if (!clone) await run.restore(source);
+    await run.finish();
+
+    const expected = ENDINGS[ending];
+    expect(pbm).toMatchObject({
+      violations: [],
+      data: expected.data,
+      restoresStarted: Number(pbm.filesExist),
+    });
+    expect(run.restores).toMatchObject([{ state: expected.state }]);
+    expect(run.status?.phase).toBe(clone ? expected.clonePhase : expected.phase);
+    expect([...pbm.foreignUsers]).toEqual([]);
+    expect(pbm.recoveryUsers.size > 0).toBe(toTime && ending === 'unknown');
+    expect(run.world.routers.size).toBe(sharded ? 2 : 0);
+    if (ending === 'succeeded')
+      expect(run.steps.slice(run.steps.indexOf('resetUsers'))).toContain('applyUser');
+  },
+);
+
+test('BKP-09 BKP-12 a physical restore leaves mongod to PBM, drops nothing itself, and takes mongod back', async () => {
+  const run = await new RestoreRun(1).setUp({ sharded: true, type: 'physical' });
+  await run.restore({ pointInTime: POINT_IN_TIME });
+  await run.finish();
+  expect(run.pbm).toMatchObject({ violations: [], data: 'restored' });
+  expect(run.steps).not.toContain('dropData');
+  expect([...run.pbm.nodes.values()].filter(({ goal }) => goal.physicalRestore)).toEqual([]);
+});
+
+test('after a physical restore with an unknown outcome, mongod is not restarted', async () => {
+  const run = await new RestoreRun(1).setUp({ type: 'physical' });
+  run.pbm.result = 'unknown';
+  await run.restore();
+  await run.finish();
+  expect([...run.pbm.nodes.values()].map(({ goal }) => goal.physicalRestore)).toEqual([true, true, true]);
+});
+
+test('A13.6 BKP-03 a restore waits for a restart; scaling, suspension and another restore wait for it', async () => {
+  const run = await new RestoreRun(2).setUp();
+  await run.create('Operation', 'restart', { type: 'Restart', mongodbResourceRef: { name: 'orders' } });
+  await run.restore();
+  await run.until(() => run.restores[0]?.message === 'operation restart is running');
+  await run.until(() => run.pbm.restoresStarted === 1);
+  expect(run.locks).toHaveLength(3);
+  const before = run.steps.length;
+  await run.restore();
+  await run.change({ members: 5 });
+  await run.until(() => run.restores[1]?.message === 'restore restore-0 is running');
+  await run.change({ suspend: true });
+  await run.until(() => run.status?.phase === 'Suspended');
+  expect(run.steps[before]).toBe('resetUsers');
+  await run.change({ suspend: false });
+  await run.finish();
+  expect(run.restores).toMatchObject([{ state: 'Succeeded' }, { state: 'Succeeded' }]);
+  expect(run.status).toMatchObject({ phase: 'Ready', readyMembers: 5 });
+  expect(run.pbm.violations).toEqual([]);
+});
+
+test('only a restore of the damaged namespaces ends the hold after a failure', async () => {
+  const run = await new RestoreRun(3).setUp();
+  for (const [namespace, result, reason] of [
+    ['shop.orders', 'failed', 'RestoreFailed'],
+    ['shop.stock', 'succeeded', 'RestoreFailed'],
+    ['shop.*', 'succeeded', 'AllMembersHealthy'],
+  ] as const) {
+    run.pbm.result = result;
+    await run.restore({ namespaces: [namespace] });
+    await run.finish();
+    expect(readyReason(run)).toBe(reason);
+  }
+});
+
+test('A12.4 BKP-04 silent agents end in the hold, the locks are released, and no restore starts again', async () => {
+  const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
+  await run.restore();
+  await run.until(() => run.pbm.restoresStarted === 1);
+  for (const machine of run.world.machines.values()) machine.crashAgent();
+  await run.until(() => run.status?.phase === 'Degraded');
+  await run.until(() => run.restores[0]?.state === 'Unknown' && run.locks.length === 0, 1.1 * MINUTE);
+  for (const machine of run.world.machines.values()) machine.startAgent();
+  await run.restore();
+  await run.finish();
+  expect(run.restores[1]).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('unknown outcome'),
+  });
+  expect(readyReason(run)).toBe('RestoreOutcomeUnknown');
+  expect(run.pbm.restoresStarted).toBe(1);
+});
+
+test('a long restore keeps its locks and does not time out', async () => {
+  const run = await new RestoreRun(5).setUp({ spec: { members: 1 } });
+  run.pbm.duration = 18 * MINUTE;
+  await run.restore();
+  await run.world.timeline.run(run.world.timeline.now + 17 * MINUTE);
+  expect(run.locks).toHaveLength(1);
+  await run.finish();
+  expect(run.status?.phase).toBe('Ready');
+});
+
+test('A11.7 a running database with a dataSource and no record of its restore is neither Ready nor overwritten', async () => {
+  const run = await new RestoreRun(6).setUp();
+  await run.change({ dataSource: { backup: 'nightly' } });
+  await run.until(() => readyReason(run) === 'LegacyRestoreUnproven');
+  expect(run.status?.phase).toBe('Degraded');
+  expect(run.restores).toEqual([]);
+});

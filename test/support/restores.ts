@@ -1,0 +1,115 @@
+/** A stack with real PBM and S3, for tests of restores and clones. */
+import type { Document } from 'mongodb';
+import type { Restore } from '../../src/model/kinds/backup.ts';
+import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
+import { applyS3Storage, Backups, documentOf, untilStatus } from './backups.ts';
+import { Database, type Fields } from './database.ts';
+import { MONGODB_8 } from './mongodb.ts';
+import { pbmEnvironment } from './pbm.ts';
+import { startS3, type TestS3 } from './s3.ts';
+import { Stack } from './stack.ts';
+
+type RestoreStatus = Partial<NonNullable<Restore['status']>>;
+
+export const ONE_MEMBER = { type: 'ReplicaSet', members: 1, version: MONGODB_8 };
+export const WITH_PITR = { backup: { storage: 's3', pitr: { enabled: true, oplogSpan: '3s' } } };
+
+export const restoreDocument = (db: Database, name: string, spec: Fields): Fields =>
+  documentOf('Restore', name, { mongodbResourceRef: { name: db.name }, ...spec });
+
+/** The BackupStorage is named `s3`. */
+export async function startWithStorage(): Promise<{ stack: Stack; s3: TestS3 }> {
+  const [stack, s3] = await Promise.all([Stack.start({ env: await pbmEnvironment() }), startS3()]);
+  try {
+    await applyS3Storage(stack, s3, 's3');
+  } catch (error) {
+    await Promise.all([stack.stop(), s3.close()]);
+    throw error;
+  }
+  return { stack, s3 };
+}
+
+export const untilRestore = (
+  stack: Stack,
+  name: string,
+  reached = (status: RestoreStatus): boolean => status.finishedAt !== undefined,
+): Promise<RestoreStatus> => untilStatus(stack, 'restores', name, reached);
+
+export const backUp = (db: Database, name: string): Promise<BackupStatus> => new Backups(db).take(name);
+
+async function untilRestored(db: Database, name: string): Promise<void> {
+  const status = await untilRestore(db.stack, name);
+  if (status.state !== 'Succeeded') throw new Error(`restore ${name}: ${status.message}`);
+  await db.ready();
+}
+
+export async function restore(db: Database, name: string, spec: Fields): Promise<void> {
+  await db.stack.apply(restoreDocument(db, name, spec));
+  await untilRestored(db, name);
+}
+
+/** Applies a MongoDB with a `dataSource`, and returns it with the name of its Restore. */
+export async function startClone(
+  stack: Stack,
+  name: string,
+  spec: Fields,
+): Promise<{ db: Database; restore: string }> {
+  const db = new Database(stack, name, spec);
+  await db.apply({});
+  const object = await stack.object('mongodb', name);
+  return { db, restore: `${name}-clone-${object?.metadata.uid?.slice(0, 8)}` };
+}
+
+export async function clone(stack: Stack, name: string, spec: Fields): Promise<Database> {
+  const started = await startClone(stack, name, spec);
+  await untilRestored(started.db, started.restore);
+  return started.db;
+}
+
+export async function insert(db: Database, namespace: string, ids: readonly number[]): Promise<void> {
+  const [database, collection = ''] = namespace.split('.');
+  await db.withClient(
+    (client) =>
+      client
+        .db(database)
+        .collection<{ _id: number }>(collection)
+        .insertMany(ids.map((_id) => ({ _id }))),
+    'databaseAdmin',
+  );
+}
+
+export const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
+
+/** The sorted ids in every application collection. */
+export const contents = (db: Database, login = 'databaseAdmin'): Promise<Record<string, unknown[]>> =>
+  db.withClient(async (client) => {
+    const found: Record<string, unknown[]> = {};
+    const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
+    for (const { name } of databases.filter((d) => !['admin', 'config', 'local'].includes(d.name)))
+      for (const collection of await client.db(name).collections())
+        found[collection.namespace] = await collection
+          .find()
+          .sort({ _id: 1 })
+          .map(({ _id }) => _id)
+          .toArray();
+    return found;
+  }, login);
+
+export const readAdmin = (db: Database, collection: string, filter: Document = {}): Promise<Document[]> =>
+  db.withClient((client) => client.db('admin').collection(collection).find(filter).toArray(), 'backup');
+
+/** Writes 1 and 2 to `shop.marks`, and returns a time between the two once the backup's oplog includes both. */
+export async function timeBetweenMarks(db: Database, backup: string): Promise<string> {
+  await insert(db, 'shop.marks', [1]);
+  const time = Math.ceil(Date.now() / 1000 + 1) * 1000;
+  await db.stack.until(() => Date.now() > time + 1000, 'the next second');
+  await insert(db, 'shop.marks', [2]);
+  const written = Date.now();
+  await untilStatus<BackupStatus>(
+    db.stack,
+    'backups',
+    backup,
+    (s) => Date.parse(s.restorableUntil ?? '') > written,
+  );
+  return new Date(time).toISOString();
+}
