@@ -1,6 +1,6 @@
 /** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
 import { type Millis, SECOND } from '../../base/units.ts';
-import { type MemberView, views } from './interpret.ts';
+import { isOut, type MemberView, views } from './interpret.ts';
 import { pendingOf, withMember } from './state.ts';
 import type { MemberState, Observed, State } from './types.ts';
 
@@ -14,12 +14,23 @@ export function markRestored(state: State, now: Millis): State {
 export function adoptRunningConfigs(state: State, observed: Observed): State {
   const { restoredAtVersion } = state;
   if (typeof restoredAtVersion !== 'number') return state;
-  return views(state, observed).reduce((next, view) => {
-    const change =
-      pendingOf(state, view.member.name) === null ? adopt(view, observed, restoredAtVersion) : null;
+  const all = views(state, observed);
+  return all.reduce((next, view) => {
+    if (pendingOf(state, view.member.name) !== null) return next;
+    const removed = isDeleted(view.member, observed) && isOut({ all, state }, view.member);
+    const change = removed
+      ? ({ stage: 'removing', volumeId: null } as const)
+      : adopt(view, observed, restoredAtVersion);
     return change === null ? next : withMember(next, view.member.name, change);
   }, state);
 }
+
+/** The member's host has neither its runtime nor its volume. */
+const isDeleted = ({ host, serviceId, volumeId }: MemberState, { hosts, services }: Observed): boolean =>
+  serviceId === null &&
+  volumeId !== null &&
+  hosts.some(({ name, connected }) => name === host && connected) &&
+  services?.every(({ id }) => id !== volumeId) === true;
 
 function adopt(
   { member, facts }: MemberView,
