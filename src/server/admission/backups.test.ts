@@ -1,0 +1,87 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Answer, type ApiRig, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
+import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
+
+const BASE = '/api/v1/namespaces/default';
+const OF_ORDERS = { mongodbResourceRef: { name: 'orders' } };
+const POLICY = { storage: 'main' };
+let api: ApiRig;
+beforeEach(async () => {
+  api = await makeApi();
+});
+afterEach(() => api.close());
+
+const apply = (kind: string, name: string, spec: unknown): Promise<Answer> =>
+  api.call('POST', '/api/v1/apply', { body: { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec } });
+const database = (name: string, spec = {}): Promise<Answer> =>
+  apply('MongoDB', name, orders({ paused: true, ...spec })['spec']);
+
+async function storeBackup(): Promise<void> {
+  const status = { state: 'Succeeded', storage: 'main' };
+  await api.store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name: 'b',
+    spec: OF_ORDERS,
+    status,
+    finalizers: [BACKUP_FINALIZER],
+  });
+}
+
+test('A11.2 physical backups are refused on MongoDB Community', async () => {
+  const backup = { ...POLICY, schedules: [{ name: 'n', cron: '@daily', type: 'physical' }] };
+  expect((await database('percona', { backup })).status).toBe(200);
+  expect((await database('orders', { version: '8.0.23', backup })).text).toContain('need Percona Server');
+  await database('orders', { version: '8.0.23', backup: POLICY });
+  expect((await apply('Backup', 'b', { ...OF_ORDERS, type: 'physical' })).text).toContain(
+    'need Percona Server',
+  );
+});
+
+test('a missing reference warns, and a database without spec.backup refuses a Backup', async () => {
+  expect(await database('early', { backup: POLICY })).toMatchObject({
+    status: 200,
+    text: expect.stringContaining('default/main does not exist'),
+  });
+  await database('orders');
+  expect(await apply('Backup', 'b', OF_ORDERS)).toMatchObject({
+    status: 422,
+    text: expect.stringContaining('set its spec.backup'),
+  });
+});
+
+test('a storage with backups can be neither moved nor deleted until they are forgotten', async () => {
+  await apply('BackupStorage', 'main', { type: 'Filesystem', path: '/a' });
+  await storeBackup();
+  expect((await apply('BackupStorage', 'main', { type: 'Filesystem', path: '/b' })).status).toBe(422);
+  expect((await api.call('DELETE', `${BASE}/backupstorages/main`)).text).toContain(
+    'used by Backup default/b',
+  );
+  expect((await api.call('DELETE', `${BASE}/backups/b?keepBackups=true`)).status).toBe(204);
+  expect((await apply('BackupStorage', 'main', { type: 'Filesystem', path: '/b' })).status).toBe(200);
+});
+
+test('a damaged CA bundle is refused', async () => {
+  const spec = {
+    type: 'S3',
+    bucket: 'backups',
+    endpointUrl: 'https://127.0.0.1:1',
+    caBundle: '-----BEGIN CERTIFICATE----- x',
+  };
+  expect((await apply('BackupStorage', 'main', spec)).text).toContain('cannot be parsed');
+});
+
+test('A11.6 a backup that a clone needs is deleted neither alone nor with its database', async () => {
+  await database('orders', { backup: POLICY });
+  await storeBackup();
+  const { spec } = (await api.call('GET', ORDERS)).body;
+  await api.store.create({
+    kind: 'MongoDB',
+    namespace: 'staging',
+    name: 'clone',
+    spec: { ...spec, dataSource: { backup: 'b', namespace: 'default' } },
+  });
+  for (const path of [`${BASE}/backups/b`, ORDERS])
+    expect((await api.call('DELETE', path)).text).toContain('MongoDB staging/clone needs backup b');
+  expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(202);
+});
