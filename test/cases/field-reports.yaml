@@ -460,3 +460,69 @@
   expected: Status schema changes are additive; a refused status write is retried in reduced form and raised as an event; spec processing goes on.
   testable: Store with old-format status; start new controller; assert migrated or replaced without error loop.
   url: https://github.com/percona/percona-server-mongodb-operator/issues/1879
+- id: BKP-01
+  url: https://github.com/percona/percona-server-mongodb-operator/pull/2143
+  source: pr
+  area: backup-restore
+  title: Backups hang when an update is in progress
+  symptom: A backup requested during a rolling update never starts or never finishes.
+  input: start rolling restart; create backup
+  cause: Mutual exclusion between update and backup was incomplete (only the title and tests were read).
+  cause_basis: unknown
+  expected: Requested backup is queued with reason and starts after the roll; a roll never restarts the member performing the dump.
+  testable: Random interleavings of roll and backup; assert both end within bound.
+- id: BKP-06
+  url: https://github.com/percona/percona-server-mongodb-operator/issues/2115
+  source: issue
+  area: backup-restore
+  title: Schedule shorter than the backup piles up hundreds
+  symptom: 'Every 10 minutes a backup that takes 30-60: queue explodes; after clean-up two of four clusters no longer process any.'
+  input: 'schedule: ''*/10 * * * *''; duration 45 min'
+  cause: No coalescing; leftover lock suspected.
+  cause_basis: inferred
+  expected: Skip a scheduled run while one is pending (record skipped), bounded queue, start deadline; queue is per cluster.
+  testable: Fake clock, 24 h; assert <=1 queued; clear queue; assert next run starts.
+- id: BKP-08
+  url: https://github.com/percona/percona-server-mongodb-operator/issues/1513
+  source: issue
+  area: backup-restore
+  title: Agent lost without a reason
+  symptom: 'Backup of one cluster always fails: agents lost; the agent exits with -1 in mid-dump.'
+  input: large collection; agent memory limit low
+  cause: Probably killed for memory; not proven in the thread part read.
+  cause_basis: unknown
+  expected: Report last agent exit reason (OOM/signal) in the backup's message and events.
+  testable: Fake agent dies with OOM flag; assert message.
+- id: BKP-15
+  url: https://github.com/percona/percona-backup-mongodb/pull/649
+  source: pr
+  area: backup-restore
+  title: Slicing continues after a physical restore and overwrites newer chunks
+  symptom: State inside restored data says PITR is on; the slicer resumes with the old position.
+  input: pitr on; physical restore of yesterday
+  cause: Restored bookkeeping.
+  cause_basis: reported
+  expected: After restore PITR is held off until a fresh base succeeds; then resumes on a new timeline.
+  testable: Restore; assert no chunk written before the new base.
+- id: BKP-20
+  url: https://github.com/percona/percona-server-mongodb-operator/pull/1843
+  source: pr
+  area: backup-restore
+  title: Several storages, chunks go to whichever was used last
+  symptom: Point-in-time data scattered over storages made recovery impossible, and switching meant long re-listing.
+  input: 'storages: {a: s3, b: s3}; pitr on; backup to b; backup to a'
+  cause: Global config rewritten for each operation.
+  cause_basis: reported
+  expected: One main storage for PITR, others as profiles; chunks always on main; changing main needs a new base.
+  testable: Alternate backups; assert chunk destination constant.
+- id: BKP-23
+  url: https://github.com/percona/percona-server-mongodb-operator/pull/573
+  source: pr
+  area: backup-restore
+  title: Failed backups are never pruned and count wrongly
+  symptom: Keep-N applies to successful ones; failed ones stay forever (documentation remark).
+  input: 'keep: 3; 2 ok, 5 failed, 2 ok'
+  cause: By design then.
+  cause_basis: reported
+  expected: Keep N good ones; prune failed by age; never delete the last good base that PITR depends on, nor a parent of kept increments.
+  testable: Sequences with failures/increments; check the survivors.

@@ -8,6 +8,9 @@ test('belay up --simulate creates, restarts and deletes a replica set under a wr
   const stack = await Stack.up(['--simulate']);
   onTestFinished(() => stack.stop());
   const db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3 });
+  await expect(db.apply({ backup: { storage: 'main' } })).rejects.toMatchObject({
+    problems: [{ path: 'spec.backup', message: expect.stringContaining('without --simulate') }],
+  });
   const before = stack.mongods();
   expect(before.map((pid) => path.basename(readlinkSync(`/proc/${pid}/exe`)))).toEqual([
     'node',

@@ -15,7 +15,12 @@ import { has, kill, LONG, Stack } from '../support/stack.ts';
 
 vi.setConfig({ testTimeout: 3 * LONG, hookTimeout: 4 * LONG });
 
-const SPEC = { type: 'ReplicaSet', members: 1, backup: { storage: 'main' } };
+const SPEC = {
+  type: 'ReplicaSet',
+  members: 1,
+  maintenance: { interruption: 'Allowed' },
+  backup: { storage: 'main' },
+};
 const IN_ORDER = { concurrent: false };
 
 const fill = (database: Database): Promise<unknown> =>
@@ -90,7 +95,7 @@ describe.concurrent('killed during a backup:', () => {
     for (const pid of await backups.agents()) kill(pid);
     const failed = await backups.finished('pbm');
     expect(failed.state).toBe('Failed');
-    expect(await backups.condition('LastBackupFailed')).toMatch(/pbm-agent/);
+    expect(await backups.condition('LastBackupFailed')).toMatch(/pbm-agent.*SIGKILL/);
     expect((await database.status()).phase).toBe('Ready');
     await expectComplete(site, await backups.take('after-pbm'));
     await backups.delete('pbm');
@@ -129,6 +134,27 @@ describe.concurrent('mistakes:', () => {
     expect((await backups.finished('waiting')).state).toBe('Cancelled');
     expect((await backups.finished('running')).state).toBe('Cancelled');
     await expect(backups.cancel('running')).rejects.toThrow('has ended');
+  });
+
+  test('a maintenance task gets its turn between two backups', IN_ORDER, async () => {
+    const { stack, backups } = site;
+    const task = async (): Promise<string> =>
+      JSON.stringify(await stack.object('maintenancetasks', 'kernel'));
+    await backups.request('before-task');
+    await backups.request('after-task');
+    await backups.until('before-task', ({ state }) => state === 'Running');
+    await stack.apply(
+      documentOf('MaintenanceTask', 'kernel', { groups: [{ actions: [{ scope: { host: 'local' } }] }] }),
+    );
+    await stack.until(
+      async () => (await task()).includes('backup before-task'),
+      'the task waits for the backup',
+    );
+    await backups.until('after-task', ({ message }) => message === 'waiting for maintenance task kernel');
+    await stack.run('maintenance', 'refresh', 'kernel');
+    await backups.untilDatabase(({ members }) => members[0]?.maintenance?.task === 'kernel');
+    await stack.run('maintenance', 'drop', 'kernel');
+    await expectComplete(site, await backups.finished('after-task'));
   });
 
   test('wrong keys fail a backup with the reason, and lose no earlier one', IN_ORDER, async () => {
@@ -192,7 +218,7 @@ describe.concurrent('schedules:', () => {
     const runs = await Promise.all(names.map((name) => backups.finished(name)));
     expect(runs).toMatchObject([{ state: 'Succeeded' }, { state: 'Succeeded' }]);
     await backups.untilSummary(({ restorable }) => restorable.length > 0);
-    const [chunk = ''] = (await s3.keys()).filter((key) => key.includes('pbmPITR')).sort();
+    const [chunk = ''] = (await s3.keys()).filter((key) => key.includes('/pbmPITR/')).sort();
     for (const name of names) await backups.gone(name);
     await site.stack.until(async () => (await s3.keys(chunk)).length === 0, `${chunk} pruned`);
     for (const { pbmName } of runs) expect((await s3.keys()).join()).not.toContain(pbmName);

@@ -65,7 +65,7 @@ describe('queueing', () => {
     },
   );
 
-  test('A2.7 BKP-27 an unreported job is resent under its id, and in the end fails', () => {
+  test('A2.7 an unreported job is resent under its id, and in the end fails', () => {
     const f = new BackupFixture();
     f.add('b', 'Waiting');
     const [step] = f.steps();

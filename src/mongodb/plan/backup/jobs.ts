@@ -31,7 +31,9 @@ export function followJob(scene: Scene): State {
   const known = backupState(state).job;
   if (known === null) return state;
   const report = reportOf(scene, known);
+  const failed = scene.all.find(({ facts }) => facts?.pbm?.agent === 'failed');
   const job: RunningJob = {
+    ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
     ...known,
     ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
     silentSince: report === undefined ? (known.silentSince ?? now) : null,
@@ -83,7 +85,7 @@ export const withResult = (state: State, uid: string, status: Partial<BackupStat
   });
 
 function endBackup(before: State, job: RunningJob, task: BackupTask, report: JobReport, now: Millis): State {
-  const status = { ...startedStatus(job, task), ...resultOf(report) };
+  const status = { ...startedStatus(job, task), ...resultOf(report, job) };
   const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
   if (!task.balancerWasOn || state.balancer !== null) return state;
   return status.state === 'Succeeded'
@@ -91,9 +93,13 @@ function endBackup(before: State, job: RunningJob, task: BackupTask, report: Job
     : { ...state, balancer: { wasEnabled: true, confirmed: false } };
 }
 
-function resultOf({ state, message, backup }: JobReport): Partial<BackupStatus> {
+function resultOf(
+  { state, message, backup }: JobReport,
+  { agentFailure }: RunningJob,
+): Partial<BackupStatus> {
   if (state === 'cancelled') return { state: 'Cancelled', message: message || 'cancelled on request' };
-  if (state !== 'succeeded' || backup === undefined) return { state: 'Failed', message };
+  if (state !== 'succeeded' || backup === undefined)
+    return { state: 'Failed', message: agentFailure === undefined ? message : `${message}; ${agentFailure}` };
   return {
     state: 'Succeeded',
     pbmName: backup.name,

@@ -78,7 +78,7 @@ function jobSteps(scene: Scene, job: RunningJob): readonly BackupStep[] {
   if (task.kind === 'backup') {
     const backup = backupsOf(scene).find(({ uid }) => uid === task.uid);
     if (backup === undefined || backup.cancelRequested || backup.deleting)
-      return [{ kind: 'cancelBackup', via, requestId }];
+      return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
   const lost = reportOf(scene, job) === undefined && Math.abs(scene.now - job.startedAt) >= RESEND_AFTER;
   return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];

@@ -14,8 +14,7 @@ import {
   unchanged,
 } from '../stepDefinition.ts';
 import type { State } from '../types.ts';
-import { backupsOf, goodBackups } from './catalog.ts';
-import { configTask } from './config.ts';
+import { backupsOf, goodBackups, storageOf } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import type { PbmFacts } from './pbm.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
@@ -57,7 +56,14 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     onCancel: withoutUnsentJob,
     onFailure: withoutUnsentJob,
   },
-  cancelBackup: { ...COMMON, target: clusterTarget },
+  cancelBackup: {
+    ...COMMON,
+    target: clusterTarget,
+    onSuccess: (state) => {
+      const { job } = backupState(state);
+      return withBackup(state, { job: job && { ...job, cancelSent: true } });
+    },
+  },
   createBackup: {
     ...COMMON,
     target: ({ schedule }) => schedule,
@@ -97,7 +103,8 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
   const scene = sceneOf(input);
-  if (inventoryOf(scene) === null || configTask(scene) !== null)
+  const own = storageOf(scene, scene.desired.backup?.storage);
+  if (own === undefined || inventoryOf(scene)?.storage !== own.location)
     return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {
     const allowed = oplogPruning(scene);

@@ -85,6 +85,9 @@ export interface RunningJob {
   readonly task: PbmTask;
   readonly startedAt: Millis;
   readonly pbmName?: string;
+  readonly cancelSent?: true;
+  /** The first failure of a pbm-agent during the job. PBM itself only notices a missing heartbeat. */
+  readonly agentFailure?: string;
   /** Since when no agent has reported the job. */
   readonly silentSince: Millis | null;
 }
