@@ -15,7 +15,7 @@ export function within<T>(
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = clock.at(clock.now() + limit, () =>
-      reject(new BelayError('NoAnswer', `${what}: no answer within ${limit / 1000} s`, { retry })),
+      reject(new BelayError('NoAnswer', `${what}: no response within ${limit / 1000} s`, { retry })),
     );
     promise.then(resolve, reject).finally(cancel);
   });

@@ -138,7 +138,9 @@ test('describe of a degraded set: what is down, how many more may go, what you c
   await cli.api.clock.advance(360 * SECOND);
   const { code, out } = await cli.belay(['describe', 'mongodb', 'orders']);
   expect(code).toBe(0);
-  expect(out).toMatch(/\nPhase {8}Degraded: 2 of 3 voters healthy, majority 2: one more loss stops writes\n/);
+  expect(out).toMatch(
+    /\nPhase {8}Degraded: 2 of 3 voters healthy, majority 2: one more failure stops writes\n/,
+  );
   expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +2 of 3 voters healthy/);
   expect(out).toMatch(/\n {2}orders-0 +PRIMARY +healthy +8\.0\.32-14 .*priority 1 {2}votes 1/);
   expect(out).toMatch(/\n {2}orders-1 +.* unknown .*host db2 .*agent last seen \d\d:\d\d:\d\d /);

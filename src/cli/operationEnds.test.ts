@@ -74,7 +74,7 @@ test('A13.1 a restart that somebody else cancels exits 1', async () => {
   }
   const { code, out } = await running;
   expect(code).toBe(1);
-  expect(out).toMatch(/^operations\/orders-restart-\w{4} Cancelled: cancelled before it began\n$/);
+  expect(out).toMatch(/^operations\/orders-restart-\w{4} Cancelled: cancelled before it started\n$/);
 });
 
 test('A13.1 operations are listed the newest last, those of one database when it is named', async () => {

@@ -94,7 +94,7 @@ test('A13.1 --no-wait says how to watch and to stop; cancel stops it; wait tells
   const stopped = await following(['cancel', `operations/${name}`]);
   expect(stopped).toMatchObject({
     code: 0,
-    out: `operations/${name} Cancelled: cancelled before it began\n`,
+    out: `operations/${name} Cancelled: cancelled before it started\n`,
   });
   expect((await cli.belay(['wait', 'operation', name])).code).toBe(1);
   expect((await cli.belay(['wait', 'operation', name, '--for', 'cancelled'])).code).toBe(0);
@@ -150,7 +150,7 @@ test('operations that are refused exit 4 with the reason, and every verb asks fo
   expect((await cli.belay(['wait', 'operation', 'x', '--for', 'Ready'])).code).toBe(2);
   const awake = await cli.belay(['resume', 'orders']);
   expect([awake.code, awake.out]).toEqual([4, '']);
-  expect(awake.err).toContain('Resume of orders: it is not suspended: there is nothing to resume');
+  expect(awake.err).toContain('Resume of orders: the cluster is not suspended');
   const off = await cli.belay(['balancer', 'off', 'orders']);
   expect(off.code).toBe(4);
   expect(off.err).toContain('StopBalancer of orders: only a sharded cluster has a balancer');

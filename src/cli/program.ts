@@ -264,7 +264,7 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 // ── let in ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
-  const host = program.command('host').description('machines');
+  const host = program.command('host').description('add hosts to the control plane');
   verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
     (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
   ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));

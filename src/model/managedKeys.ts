@@ -66,7 +66,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('security.enableLocalhostAuthBypass', AUTH),
   rule('setParameter.enableLocalhostAuthBypass', AUTH),
   rule('setParameter.authenticationMechanisms', 'set spec.security.authentication.modes'),
-  rule('setParameter.enableTestCommands', 'it would allow unauthenticated access'),
+  rule('setParameter.enableTestCommands', 'test commands are unsafe in production'),
   rule('setParameter.tlsMode', TLS_MODE),
   rule('setParameter.sslMode', TLS_MODE),
   rule('setParameter.clusterAuthMode', AUTH),

@@ -29,8 +29,8 @@ export async function runCommand(
   let cancel = (): void => {};
   const late = new Promise<CommandOutcome>((resolve) => {
     cancel = clock.at(clock.now() + timeoutMillis, () => {
-      limit.abort(new Error('time is up'));
-      resolve({ kind: 'unknown', message: `${command.kind} did not end within ${timeoutMillis} ms` });
+      limit.abort(new Error('timed out'));
+      resolve({ kind: 'unknown', message: `${command.kind} timed out after ${timeoutMillis} ms` });
     });
   });
   try {
@@ -48,12 +48,12 @@ async function attempt(context: CommandContext, command: DatabaseCommand): Promi
   try {
     // S6: nothing is said to a stranger on the port, who could take it for anything.
     if (!context.ownsPort()) {
-      const message = `port ${context.snapshot.port} is not listened on by this member's process`;
+      const message = `this member's process is not listening on port ${context.snapshot.port}`;
       return { kind: 'refused', code: null, codeName: 'PortTaken', message, class: 'transient' };
     }
     return await dispatch(context, command);
   } catch (failure) {
-    if (context.signal.aborted) return { kind: 'unknown', message: 'it was cut off' };
+    if (context.signal.aborted) return { kind: 'unknown', message: 'the command was interrupted' };
     const refused = refusal(failure);
     // Looks and logins can be refused without doubt; a write that got no answer cannot.
     return mayHaveHappened(failure) && writes(command)

@@ -18,7 +18,7 @@ const bucket = checkedText('belay-backups', (text) =>
 );
 const url = checkedText('https://s3.example.com', (text) => {
   if (!/^https?:\/\/[^/?#@\s]+(\/[^?#\s]*)?$/i.test(text)) {
-    return 'must be an http or https address without user, query or fragment, such as "https://s3.example.com"';
+    return 'must be an http or https URL without user, query or fragment, such as "https://s3.example.com"';
   }
   return undefined;
 });
@@ -33,55 +33,62 @@ const prefix = checkedText('team/db', (text) =>
 const certificates = checkedText('-----BEGIN CERTIFICATE-----', (text) =>
   text.includes('-----BEGIN CERTIFICATE-----') && !text.includes('PRIVATE KEY')
     ? undefined
-    : 'must hold PEM certificates and no private key',
+    : 'must contain PEM certificates and no private key',
 );
 
 const STORAGE_TYPE =
-  'S3 (or anything that speaks its protocol) or Filesystem (a folder mounted on every host of the cluster).';
+  'S3 (or an S3-compatible service) or Filesystem (a directory mounted on every host of the cluster).';
 
 const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
-  bucket: bucket.describe('Bucket.'),
+  bucket: bucket.describe('Name of the bucket.'),
   region: z.string().default('us-east-1').describe('Region of the bucket.'),
-  endpointUrl: url.optional().describe('Address of an S3-compatible service; by default that of Amazon.'),
-  prefix: prefix.default('').describe('Folder in the bucket; each cluster has its own below it.'),
+  endpointUrl: url.optional().describe('URL of an S3-compatible service. Defaults to Amazon S3.'),
+  prefix: prefix.default('').describe('Key prefix in the bucket. Each cluster uses its own path under it.'),
   forcePathStyle: z
     .boolean()
     .default(true)
-    .describe('Put the bucket into the path, as most compatible services want.'),
-  insecureSkipTLSVerify: z.boolean().default(false).describe('Do not check the certificate of the service.'),
+    .describe('Use path-style URLs, which most S3-compatible services require.'),
+  insecureSkipTLSVerify: z
+    .boolean()
+    .default(false)
+    .describe("Skip verification of the service's TLS certificate."),
   caBundle: certificates
     .optional()
-    .describe('PEM certificates of the CAs that sign the certificate of the service, if they are private.'),
+    .describe("PEM certificates of the private CAs that sign the service's certificate."),
   credentialsSecretRef: z
     .strictObject({
       name: nameText('minio-keys').describe('Name of the secret.'),
-      accessKeyIdKey: someText().default('accessKeyId').describe('Entry with the access key id.'),
-      secretAccessKeyKey: someText().default('secretAccessKey').describe('Entry with the secret access key.'),
+      accessKeyIdKey: someText()
+        .default('accessKeyId')
+        .describe('Key in the secret that contains the access key ID.'),
+      secretAccessKeyKey: someText()
+        .default('secretAccessKey')
+        .describe('Key in the secret that contains the secret access key.'),
     })
     .optional()
-    .describe('Where the credentials are kept; without it the identity of the machine is used.'),
+    .describe("Secret that contains the credentials. If omitted, the machine's identity is used."),
   serverSideEncryption: z
     .strictObject({
       algorithm: z.enum(['AES256', 'aws:kms']).describe('AES256 or aws:kms.'),
-      kmsKeyId: z.string().optional().describe('Key for aws:kms.'),
+      kmsKeyId: z.string().optional().describe('KMS key ID for aws:kms.'),
     })
     .optional()
-    .describe('Encryption by the service.'),
+    .describe('Server-side encryption.'),
 });
 const filesystemSchema = z.strictObject({
   type: z.literal('Filesystem').describe(STORAGE_TYPE),
-  path: absolutePath.describe('The folder, the same on every host.'),
+  path: absolutePath.describe('Directory path, identical on every host.'),
 });
 
 const storageStatus = z.strictObject({
   ...commonStatus,
-  lastChecked: timestampText().optional().describe('When access was last tried.'),
-  backups: z.int().optional().describe('Backups known on it.'),
+  lastChecked: timestampText().optional().describe('Time of the last access check.'),
+  backups: z.int().optional().describe('Number of known backups in this storage.'),
   missing: z
     .array(z.string())
     .optional()
-    .describe('Uids of the Backups whose files the last check did not find.'),
+    .describe('UIDs of the Backups whose files were missing at the last check.'),
 });
 
 /** Where backups are kept. */
@@ -94,13 +101,18 @@ export type BackupStorage = DeepReadonly<z.output<typeof backupStorageSchema>>;
 
 const backupSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB to back up.'),
-  storage: nameText('minio').optional().describe('BackupStorage; by default the main one of the MongoDB.'),
+  storage: nameText('minio')
+    .optional()
+    .describe("Name of the BackupStorage. Defaults to the database's main storage."),
   type: z.enum(BACKUP_TYPES).default('logical').describe('logical or physical.'),
-  compression: z.enum(COMPRESSIONS).optional().describe('How it is packed; by default as the MongoDB says.'),
-  schedule: z.string().optional().describe('Schedule that made it; absent when a person asked for it.'),
+  compression: z
+    .enum(COMPRESSIONS)
+    .optional()
+    .describe("Compression method. Defaults to the database's setting."),
+  schedule: z.string().optional().describe('Schedule that created the backup. Absent for on-demand backups.'),
   expireAfter: durationText()
     .optional()
-    .describe('Delete it this long after it was finished, such as "30d".'),
+    .describe('Retention period after the backup completes, such as "30d".'),
 });
 
 const backupStatus = z.strictObject({
@@ -108,39 +120,50 @@ const backupStatus = z.strictObject({
   state: z
     .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Missing', 'Deleting'])
     .optional()
-    .describe('Its state. Missing: it succeeded, but its files are no longer on the storage.'),
+    .describe(
+      'State of the backup. Missing means that it succeeded but its files are no longer in the storage.',
+    ),
   source: z
     .strictObject({
-      uid: z.string().describe('Uid of the MongoDB; a later one with the same name has another.'),
+      uid: z.string().describe('UID of the MongoDB. A recreated database has a new UID.'),
       name: z.string().describe('Name of the MongoDB.'),
-      type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']).describe('Its type.'),
+      type: z
+        .enum(['Standalone', 'ReplicaSet', 'ShardedCluster'])
+        .describe('Deployment type of the database.'),
       replicaSets: z
         .array(
           z.strictObject({
             name: z.string().describe('Name of the replica set.'),
-            role: z.enum(['replicaSet', 'shardServer', 'configServer']).describe('Its role.'),
-            shardIndex: z.int().optional().describe('Its position among the shards.'),
+            role: z
+              .enum(['replicaSet', 'shardServer', 'configServer'])
+              .describe('Role of the replica set in the cluster.'),
+            shardIndex: z.int().optional().describe('Index of the shard.'),
           }),
         )
-        .describe('Its replica sets.'),
-      hosts: z.array(z.string()).optional().describe('Its hosts, which can reach the storage.'),
+        .describe('Replica sets of the database.'),
+      hosts: z.array(z.string()).optional().describe('Hosts of the database, which can reach the storage.'),
     })
     .optional()
     .describe('The database at the time of the backup; kept after the database is deleted.'),
-  storage: z.string().optional().describe('BackupStorage of this namespace that holds it.'),
-  prefix: z.string().optional().describe('Folder of the source database within that storage.'),
-  pbmName: z.string().optional().describe('Its name in Percona Backup for MongoDB.'),
-  destination: z.string().optional().describe('URL or path of that folder.'),
-  sizeBytes: z.number().optional().describe('Size on the storage, in bytes.'),
-  startedAt: timestampText().optional().describe('When it started.'),
-  finishedAt: timestampText().optional().describe('When it ended.'),
-  restoreTo: timestampText().optional().describe('Moment the data is of.'),
+  storage: z.string().optional().describe('BackupStorage in this namespace that contains the backup.'),
+  prefix: z.string().optional().describe('Directory of the source database within that storage.'),
+  pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
+  destination: z.string().optional().describe('URL or path of that directory.'),
+  sizeBytes: z.number().optional().describe('Stored size, in bytes.'),
+  startedAt: timestampText().optional().describe('Start time.'),
+  finishedAt: timestampText().optional().describe('Completion time.'),
+  restoreTo: timestampText().optional().describe('Point in time at which the backup is consistent.'),
   restorableUntil: timestampText()
     .optional()
-    .describe('End of the unbroken oplog that follows it: the latest point in time it can be restored to.'),
-  mongodbVersion: z.string().optional().describe('Version of the source.'),
-  featureCompatibilityVersion: z.string().optional().describe('FCV of the source.'),
-  replicaSets: z.array(z.string()).optional().describe('Sets it contains.'),
+    .describe(
+      'Latest point in time that this backup can be restored to, using the contiguous oplog after it.',
+    ),
+  mongodbVersion: z.string().optional().describe('MongoDB version of the source cluster.'),
+  featureCompatibilityVersion: z
+    .string()
+    .optional()
+    .describe('Feature compatibility version of the source cluster.'),
+  replicaSets: z.array(z.string()).optional().describe('Replica sets in the backup.'),
 });
 
 /** One backup. */
@@ -150,13 +173,16 @@ export type Backup = DeepReadonly<z.output<typeof backupObjectSchema>>;
 const restoreSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB whose data is replaced.'),
   backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
-  backupNamespace: z.string().optional().describe('Its namespace; by default that of this object.'),
-  pointInTime: timestampText().optional().describe('Moment to restore to, when the oplog was kept.'),
+  backupNamespace: z
+    .string()
+    .optional()
+    .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
+  pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
   namespaces: z
     .array(someText())
     .default([])
     .describe(
-      'Restore only these collections, "db.collection" or "db.*"; everything when empty. Logical backups only.',
+      'Restore only these collections, "db.collection" or "db.*"; all if empty. Logical backups only.',
     ),
 });
 
@@ -165,11 +191,13 @@ const restoreStatus = z.strictObject({
   state: z
     .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Unknown'])
     .optional()
-    .describe('How it stands. Unknown: the outcome could not be observed, the data needs a look.'),
+    .describe(
+      'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
+    ),
   stage: z.string().optional().describe('The current stage while it is running, as listed by belay plan.'),
-  pbmName: z.string().optional().describe('Its name in Percona Backup for MongoDB.'),
-  startedAt: timestampText().optional().describe('When it started.'),
-  finishedAt: timestampText().optional().describe('When it ended.'),
+  pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
+  startedAt: timestampText().optional().describe('Start time.'),
+  finishedAt: timestampText().optional().describe('Completion time.'),
 });
 
 /** Replacing the data of a database by a backup. */

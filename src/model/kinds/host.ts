@@ -41,7 +41,7 @@ const hostStatus = z.strictObject({
   lastSeen: timestampText().optional().describe('When the agent last reported.'),
   connected: z.boolean().optional().describe('Whether the agent is connected.'),
   os: z.string().optional().describe('Operating system.'),
-  cpus: z.number().optional().describe('Processors.'),
+  cpus: z.number().optional().describe('Number of CPUs.'),
   memoryBytes: z.number().optional().describe('Memory, in bytes.'),
   diskTotalBytes: z.number().optional().describe('Size of the data disk, in bytes.'),
   diskFreeBytes: z.number().optional().describe('Free space of the data disk, in bytes.'),

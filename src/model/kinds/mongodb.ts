@@ -130,7 +130,7 @@ const common = {
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
   dataAccess: dataAccessSchema
     .optional()
-    .describe('Database access for AI assistants through the data-access companion.'),
+    .describe('Database access for assistants through the data-access companion.'),
   suspend: z.boolean().default(false).describe('Stop all members and keep their volumes and credentials.'),
   paused: z
     .boolean()

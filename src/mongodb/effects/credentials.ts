@@ -120,9 +120,9 @@ export class Credentials {
   async #existing(name: string): Promise<Secret<string>> {
     const value = await this.#secrets.get(name);
     if (value !== null) return value;
-    throw new BelayError('SecretMissing', `the sealed secret ${name} is gone`, {
+    throw new BelayError('SecretMissing', `secret ${name} is missing from the store`, {
       retry: 'later',
-      fix: 'restore it from a backup of the store; a new one would not fit the data',
+      fix: 'restore it from a backup of the store; a new secret would not match the existing database',
     });
   }
 

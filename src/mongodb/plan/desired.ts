@@ -158,17 +158,17 @@ function cpus(text: string | undefined): number | null {
 export function unsupportedFeatures(spec: Loose): readonly Problem[] {
   const problems: Problem[] = [];
   const not = (path: string, what: string): void => {
-    problems.push({ path, message: `${what} is not part of this version of Belay; leave it out` });
+    problems.push({ path, message: `${what} is not supported in this version of Belay; remove this field` });
   };
   const isOn = (part: string): boolean => isMap(spec[part]) && booleanAt(spec, part, 'enabled') !== false;
   const platform = PLATFORMS.find((known) => known === textAt(spec, 'platform'));
   if (platform !== undefined && platform !== 'hosts')
     problems.push({
       path: 'spec.platform',
-      message: `platform ${platform} is not part of this version of Belay; use hosts`,
+      message: `platform ${platform} is not supported in this version of Belay; use hosts`,
     });
-  if (isOn('exposure')) not('spec.exposure', 'public exposure on the platform hosts');
-  if (isOn('dataAccess')) not('spec.dataAccess', 'access of assistants');
+  if (isOn('exposure')) not('spec.exposure', 'external access on the hosts platform');
+  if (isOn('dataAccess')) not('spec.dataAccess', 'data access for assistants');
   const [tls, placement] = [mapAt(spec, 'security', 'tls'), mapAt(spec, 'placement')];
   if (tls['certsSecretPrefix'] !== undefined)
     not('spec.security.tls.certsSecretPrefix', 'a supplied certificate');
@@ -176,13 +176,13 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
   if (placement['hostSelector'] !== undefined)
     problems.push({
       path: 'spec.placement.hostSelector',
-      message: 'is not part of this version of Belay; name the hosts in spec.placement.hosts',
+      message: 'is not supported in this version of Belay; list the hosts in spec.placement.hosts',
     });
   if (placement['spreadLabel'] !== undefined)
     problems.push({
       path: 'spec.placement.spreadLabel',
       message:
-        'spreading by label is not part of this version of Belay; leave it out and set spec.failureDomains of each Host',
+        'spreading by label is not supported in this version of Belay; remove this field and set spec.failureDomains of each Host',
     });
   if (placement['spread'] === 'required') not('spec.placement.spread', 'required spreading');
   return problems;

@@ -91,8 +91,8 @@ const pausedBlock = (desired: Desired): Decision =>
   blocked(
     'Paused',
     'person',
-    'spec.paused is true: Belay only watches',
-    `set spec.paused to false: belay apply, or edit ${desired.name}`,
+    'spec.paused is true: reconciliation is paused',
+    `set spec.paused of ${desired.name} to false and run belay apply`,
   );
 
 /** Keeps the first action and removes duplicate waits and blocks. */

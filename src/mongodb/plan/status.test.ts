@@ -73,11 +73,13 @@ test('A7.4 how many more losses writes survive is said', () => {
     const record = running(want);
     return of(seen(record, want, states), 0, { state: record, want }).message;
   };
-  expect(message(['PRIMARY', 'SECONDARY', null], 3)).toMatch(/2 of 3 .* one more loss stops writes/);
+  expect(message(['PRIMARY', 'SECONDARY', null], 3)).toMatch(/2 of 3 .* one more failure stops writes/);
   expect(message(['SECONDARY', 'RECOVERING', 'RECOVERING'], 3)).toMatch(/1 of 3 .* writes are stopped/);
-  expect(message(['SECONDARY', null, null], 3)).toMatch(/1 of 3 .* 2 not known, so nothing can be said/);
-  expect(message([null, null, null], 3)).toMatch(/0 of 3 .* 3 not known/);
-  expect(message([...HEALTHY, 'SECONDARY', null], 5)).toMatch(/4 of 5 .* 1 more may be lost/);
+  expect(message(['SECONDARY', null, null], 3)).toMatch(
+    /1 of 3 .* 2 in an unknown state, so write availability is unknown/,
+  );
+  expect(message([null, null, null], 3)).toMatch(/0 of 3 .* 3 in an unknown state/);
+  expect(message([...HEALTHY, 'SECONDARY', null], 5)).toMatch(/4 of 5 .* fault tolerance 1/);
 });
 
 test('TLS-05 A9.7 the certificate that ends first is reported thirty days before, and when it has ended', () => {

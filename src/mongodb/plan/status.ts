@@ -213,7 +213,7 @@ const RESTARTED: ReadonlySet<string> = new Set(['reloading', 'upgrading']);
 function messageOf(input: StatusInput, phase: Phase, all: readonly MemberView[]): string {
   const { plan, state, desired } = input;
   if (phase === 'Ready') return `${all.length} of ${wantedMembers(desired)} members healthy`;
-  if (phase === 'Suspended') return 'runtimes removed, volumes and credentials kept; apply again to resume';
+  if (phase === 'Suspended') return 'processes removed, volumes and credentials kept; apply again to resume';
   if (phase === 'Degraded' && holdOf(input) === undefined) return degraded(all, state);
   const block = plan.blocks[0];
   if (block) return `${block.detail}; ${block.fix}`;
@@ -233,7 +233,7 @@ function degraded(all: readonly MemberView[], state: State): string {
   const more = sick.length > 1 ? ` (and ${sick.length - 1} more)` : '';
   if (!worst.every((v) => isRouter(v.member))) return `${name}: ${degradedSet(worst, state)}${more}`;
   const { voters, healthyVoters } = quorumOf(worst);
-  return `${healthyVoters} of ${voters} routers reach the config servers${more}`;
+  return `${healthyVoters} of ${voters} routers can reach the config servers${more}`;
 }
 
 function degradedSet(all: readonly MemberView[], state: State): string {
@@ -247,10 +247,10 @@ function degradedSet(all: readonly MemberView[], state: State): string {
       : spare < 0
         ? spare + unknown < 0
           ? withoutHealthyMajority(all, q.needed)
-          : `${unknown} not known, so nothing can be said of writes`
+          : `${unknown} in an unknown state, so write availability is unknown`
         : spare === 0
-          ? 'one more loss stops writes'
-          : `${spare} more may be lost`;
+          ? 'one more failure stops writes'
+          : `fault tolerance ${spare}`;
   return `${q.healthyVoters} of ${q.voters || state.members.length} voters healthy, majority ${q.needed}: ${next}`;
 }
 
@@ -336,7 +336,7 @@ function progressing(input: StatusInput, phase: Phase): Draft {
     type: 'Progressing',
     status: 'False',
     reason: phase === 'Ready' ? 'Converged' : phase,
-    message: 'nothing to do',
+    message: 'no changes pending',
   };
 }
 
@@ -368,7 +368,7 @@ function blockedCondition(input: StatusInput): Draft {
     type: 'Blocked',
     status: 'False',
     reason: 'NothingInTheWay',
-    message: 'nothing stands in the way',
+    message: 'reconciliation is not blocked',
   };
 }
 
@@ -389,12 +389,12 @@ function systemUsers(input: StatusInput): Draft {
     };
   const done = input.state.replicaSets.every((r) => r.stage === 'ready');
   return done
-    ? { type, status: 'True', reason: 'Confirmed', message: 'all five system users log in' }
+    ? { type, status: 'True', reason: 'Confirmed', message: 'all five system users can authenticate' }
     : {
         type,
         status: 'False',
         reason: 'NotCreated',
-        message: 'system users are made after the set is initiated',
+        message: 'system users are created after the replica set is initiated',
       };
 }
 
@@ -402,5 +402,5 @@ const exposed = (): Draft => ({
   type: 'Exposed',
   status: 'False',
   reason: 'Private',
-  message: 'reachable where the hosts are reachable',
+  message: 'reachable at the host addresses',
 });

@@ -50,8 +50,7 @@ export function guard(
   now: Millis,
   stepId?: string,
 ): Refusal | null {
-  if (desired.paused && desired.deleting === null)
-    return refuse('Paused', 'the cluster was paused meanwhile (S11)');
+  if (desired.paused && desired.deleting === null) return refuse('Paused', 'the cluster has been paused');
   return definitionOf(step).guard(step, { observed, desired, state, now, stepId });
 }
 

@@ -186,7 +186,7 @@ test('C7.1 an override is shown with who, why and until when, begins and ends wi
   expect(told(begun, wednesday + 2 * HOUR, is)).toMatchObject({ events: [over] });
   set.requests = [asked('now'), asked('enough', { end: true, reason: 'done' })];
   const ended = advance(begun, set.desired, set.reading(), wednesday + HOUR);
-  expect(ended.ended.at(-1)?.message).toBe('changes wait for the windows again: done');
+  expect(ended.ended.at(-1)?.message).toBe('maintenance windows apply again: done');
   expect(told(ended, wednesday + HOUR, is)).toMatchObject({ events: [over] });
   expect(closedWindow(set.desired, ended, wednesday + HOUR)).not.toBeNull();
 });

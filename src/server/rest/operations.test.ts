@@ -71,7 +71,7 @@ test('A13.1 what cannot be done is refused before anything is stored, with what 
   });
   expect(await ask({ type: 'Backup', backup: 'nightly' })).toMatchObject({
     status: 409,
-    body: { code: 'Refused', detail: 'Backup of orders: is not part of this version of Belay' },
+    body: { code: 'Refused', detail: 'Backup of orders: is not supported in this version of Belay' },
   });
   expect((await ask({ type: 'Reboot' })).body.errors[0].path).toBe('spec.type');
   expect((await ask({ type: 'Move', member: 'orders-0', host: 'db77' })).body.errors).toEqual([
@@ -124,7 +124,10 @@ test('A13.1 L3 a plan of an operation says what holds the operation up, and what
   await call('PATCH', ORDERS, { body: { spec: { paused: true } }, type: 'application/merge-patch+json' });
   await clock.advance(5 * SECOND);
   expect(await planned()).toEqual({
-    waits: ['OperationInProgress: the cluster is paused', 'Paused: spec.paused is true: Belay only watches'],
+    waits: [
+      'OperationInProgress: the cluster is paused',
+      'Paused: spec.paused is true: reconciliation is paused',
+    ],
     steps: false,
     converges: false,
   });
@@ -147,14 +150,14 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   expect(shown).toEqual({ operation: name, reason: 'CVE', requestedBy: 'the operator' });
   const { body } = await call('GET', `${OPERATIONS}/${name}`);
   expect(body).toMatchObject({ spec: { reason: 'CVE' }, status: { requestedBy: 'the operator' } });
-  expect(body.status.message).toBe(`changes do not wait for windows until ${until}: CVE`);
+  expect(body.status.message).toBe(`maintenance windows are overridden until ${until}: CVE`);
   const cancelled = await call('POST', `${OPERATIONS}/${name}/cancel`, { as: 'operator' });
   expect(cancelled.body.fix).toContain('belay override-windows orders --end');
   // A shorter one takes nothing back, and says so.
   const shorter = (await ask({ duration: '5m' })).body.metadata.name;
   await clock.advance(5 * SECOND);
   expect((await call('GET', `${OPERATIONS}/${shorter}`)).body.status.message).toBe(
-    `changes do not wait for windows until ${until} already (${name}), so 5m from now on changes nothing; to end it before, ask for its end: belay override-windows orders --end`,
+    `maintenance windows are overridden until ${until} by ${name}, so an override of 5m has no effect; to end it early: belay override-windows orders --end`,
   );
   const forged = await ask({ reason: 'CVE\nerror: \u001b[31mred' });
   expect([forged.status, JSON.stringify(forged.body.errors)]).toEqual([
@@ -170,7 +173,7 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   expect(last.status).toBe(201);
   await clock.advance(5 * SECOND);
   expect((await call('GET', `${OPERATIONS}/${last.body.metadata.name}`)).body.status.message).toBe(
-    'changes wait for the windows again',
+    'maintenance windows apply again',
   );
   expect((await call('GET', ORDERS)).body.status).not.toHaveProperty('windowOverride');
   await ask({ duration: '1m' });
@@ -200,11 +203,11 @@ test('A13.1 cancelled before it began nothing is done; cancelling what has ended
   expect(cancelled.status).toBe(202);
   await clock.advance(5 * SECOND);
   const { status } = (await call('GET', `${OPERATIONS}/${name}`)).body;
-  expect(status).toMatchObject({ state: 'Cancelled', message: 'cancelled before it began' });
+  expect(status).toMatchObject({ state: 'Cancelled', message: 'cancelled before it started' });
   expect(fleet.done.length).toBe(done);
   expect(await call('POST', `${OPERATIONS}/${name}/cancel`)).toMatchObject({
     status: 409,
-    body: { code: 'Refused', detail: `${name} has ended: Cancelled, cancelled before it began` },
+    body: { code: 'Refused', detail: `${name} has ended: Cancelled, cancelled before it started` },
   });
   expect((await call('POST', `${OPERATIONS}/nobody/cancel`)).status).toBe(404);
 });
@@ -239,11 +242,7 @@ test('A13.1 A14.2 suspend and resume change the document when their turn has com
     });
     return [status, body.code, body.detail];
   };
-  expect(await refused('Resume')).toEqual([
-    409,
-    'Refused',
-    'Resume of orders: it is not suspended: there is nothing to resume',
-  ]);
+  expect(await refused('Resume')).toEqual([409, 'Refused', 'Resume of orders: the cluster is not suspended']);
   const down = await ask('Suspend');
   await clock.advance(30 * SECOND);
   expect(await stateOf(down)).toMatchObject({
@@ -256,7 +255,11 @@ test('A13.1 A14.2 suspend and resume change the document when their turn has com
     spec: { suspend: true },
     status: { phase: 'Suspended' },
   });
-  expect(await refused('Suspend')).toEqual([409, 'Refused', 'Suspend of orders: it is suspended already']);
+  expect(await refused('Suspend')).toEqual([
+    409,
+    'Refused',
+    'Suspend of orders: the cluster is already suspended',
+  ]);
   // As `belay delete --keep-volumes` leaves it.
   await store.update(
     { kind: 'MongoDB', namespace: 'default', name: 'orders' },

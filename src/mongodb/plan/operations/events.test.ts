@@ -70,7 +70,7 @@ test('A7.5 A13.1 one that never begins tells only of its end, a failure as a war
     asked('back', { cancelRequested: true }),
   ];
   expect(told.look().toSorted()).toEqual([
-    'Normal OperationCancelled: Restart back (requested by eve): cancelled before it began',
+    'Normal OperationCancelled: Restart back (requested by eve): cancelled before it started',
     'Warning OperationFailed: StopBalancer no: only a sharded cluster has a balancer',
   ]);
   expect(told.look()).toEqual([]);

@@ -61,10 +61,10 @@ export function operationRefusal(scene: Omit<Scene, 'all'>, request: OperationRe
   if (spec.type === 'OverrideWindows') {
     if (scene.desired.windows.length === 0) return 'the cluster has no maintenance windows';
     const none = spec.end === true && activeOverride(scene.desired, scene.state, scene.now) === null;
-    return none ? 'no override is active: changes wait for the windows' : null;
+    return none ? 'no maintenance window override is active' : null;
   }
   const rule = RULES[request.spec.type];
-  if (rule === undefined) return 'is not part of this version of Belay';
+  if (rule === undefined) return 'is not supported in this version of Belay';
   return rule.refuse({ ...scene, all: views(scene.state, scene.observed) }, request);
 }
 
@@ -80,10 +80,11 @@ export function operationIdle(scene: Omit<Scene, 'all'>, { spec }: OperationRequ
   // One that is on its way is what this one is to take back.
   const opposed = open.some((r) => r.spec.type === (suspend ? 'Resume' : 'Suspend'));
   if (opposed || desired.suspend !== suspend) return null;
-  if (suspend) return state.suspended ? 'it is suspended already' : 'it is being suspended already';
+  if (suspend)
+    return state.suspended ? 'the cluster is already suspended' : 'the cluster is already being suspended';
   return state.suspended || state.phase === 'suspended'
-    ? 'it is being resumed already'
-    : 'it is not suspended: there is nothing to resume';
+    ? 'the cluster is already being resumed'
+    : 'the cluster is not suspended';
 }
 
 /**
@@ -173,10 +174,10 @@ function overrideText(
   { duration, reason, mongodbResourceRef }: Extract<OperationSpec, { readonly type: 'OverrideWindows' }>,
 ): string {
   const because = reason === undefined ? '' : `: ${reason}`;
-  if (override === null) return `changes wait for the windows again${because}`;
-  const told = `changes do not wait for windows until ${new Date(override.until).toISOString()}`;
+  if (override === null) return `maintenance windows apply again${because}`;
+  const told = `maintenance windows are overridden until ${new Date(override.until).toISOString()}`;
   if (!isKept) return `${told}${because}`;
-  return `${told} already (${override.operation}), so ${duration} from now on changes nothing; to end it before, ask for its end: belay override-windows ${mongodbResourceRef.name} --end`;
+  return `${told} by ${override.operation}, so an override of ${duration} has no effect; to end it early: belay override-windows ${mongodbResourceRef.name} --end`;
 }
 
 function overrideOf(
@@ -202,7 +203,7 @@ function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   let next = state;
   for (const { uid, cancelRequested } of observed.requests) {
     if (!cancelRequested || uid === state.operation?.uid || isEnded(next, uid)) continue;
-    next = end(next, unbegun(uid, { state: 'Cancelled', message: 'cancelled before it began' }, now));
+    next = end(next, unbegun(uid, { state: 'Cancelled', message: 'cancelled before it started' }, now));
   }
   return next;
 }
@@ -230,7 +231,7 @@ function goOn(scene: Scene): State {
   const request = observed.requests.find((r) => r.uid === operation.uid);
   const back = takenBackBy(scene, operation);
   if (back !== undefined)
-    return stop(moved, { state: 'Cancelled', message: `${back.name} takes it back` }, now);
+    return stop(moved, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
   // A document that vanished asks for nothing any more.
   if (request !== undefined && !request.cancelRequested) return moved;
   const left = rule.cancel({ ...scene, state: moved }, moved.operation ?? operation);
@@ -314,12 +315,12 @@ export function operationWaitsFor(scene: Scene, request: OperationRequest): stri
   if (own !== null || scene.state.operation !== null || scene.desired.suspend) return own;
   const open = scene.observed.requests.filter((r) => !isEnded(scene.state, r.uid));
   const next = nextOf(scene, open);
-  return next === undefined || next.uid === request.uid ? null : `${next.name} was asked for before`;
+  return next === undefined || next.uid === request.uid ? null : `queued behind ${next.name}`;
 }
 
 /** A repair may be just what the one that runs waits for. */
 const behind = ({ name }: RunningOperation, { spec }: OperationRequest): string =>
-  `${name} runs, and operations go one at a time${REPAIRS.has(spec.type) ? `; not to wait for it: belay cancel ${name}` : ''}`;
+  `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: belay cancel ${name}` : ''}`;
 
 /** Why it could not run even if it were the only one. */
 function obstacleOf(scene: Scene, request: OperationRequest): string | null {
@@ -330,7 +331,7 @@ function obstacleOf(scene: Scene, request: OperationRequest): string | null {
   if (restore !== null) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
-    return `the cluster is suspended; it begins when that is resumed: belay resume ${desired.name}`;
+    return `the cluster is suspended; the operation starts after belay resume ${desired.name}`;
   return RULES[request.spec.type]?.waitFor(scene, request) ?? unsettled(scene, request.spec);
 }
 
@@ -356,11 +357,11 @@ function unsettled(scene: Scene, spec: OperationSpec): string | null {
   if (RULES[spec.type]?.movesMembers) return null;
   const held = spec.type === 'RotateUsers' ? heldUp(scene) : null;
   if (held !== null) return held;
-  if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not set up yet';
+  if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not initialized yet';
   const busy = state.members.filter((m) => m.stage !== 'active');
   // What is left of members that were replaced is in nobody's way.
   const pending = state.pending.filter((p) => state.members.some((m) => m.name === p.member));
   if (busy.length === 0 && pending.length === 0) return null;
   const who = busy.map(busyText).join(', ');
-  return who === '' ? 'an infrastructure operation is under way' : who;
+  return who === '' ? 'an infrastructure operation is in progress' : who;
 }

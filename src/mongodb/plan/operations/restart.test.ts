@@ -64,7 +64,7 @@ test('A13.1 cancelled between two members, the rest keeps running as it is; canc
 
   const other = play(asked({ cancelRequested: true }));
   expect(other.toTheEnd()).toEqual(['converged']);
-  expect(other.state.ended).toMatchObject([{ state: 'Cancelled', message: 'cancelled before it began' }]);
+  expect(other.state.ended).toMatchObject([{ state: 'Cancelled', message: 'cancelled before it started' }]);
 });
 
 test('A13.6 operations go one at a time, the older first, and a change of scale waits for the end', () => {

@@ -100,7 +100,7 @@ test('A13.6 only a repair overtakes what waits: a restart behind a raise that wa
   const second = set.requests[1] as OperationRequest;
   expect(told(set, second)).toMatchObject({
     state: 'Waiting',
-    message: 'orders-raise was asked for before',
+    message: 'queued behind orders-raise',
   });
   expect(set.state.operation).toBeNull();
   set.lose('db2', false);

@@ -36,7 +36,7 @@ test('A13.6 what waits for the end of a suspension does not stand in the way of 
   expect(set.state.ended.map((e) => [e.uid, e.state])).toEqual([['Suspend', 'Succeeded']]);
   const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
   expect(operationWait(scene, asked('Restart'))).toBe(
-    'the cluster is suspended; it begins when that is resumed: belay resume orders',
+    'the cluster is suspended; the operation starts after belay resume orders',
   );
   set.requests = [asked('Suspend'), asked('Restart'), asked('Resume')];
   const told = set.toTheEnd();
@@ -58,7 +58,7 @@ test('A13.1 who wants a cluster back waits for no suspension, which may be waiti
   set.requests = [asked('Suspend'), { ...asked('Resume'), createdAt: 5 }];
   expect(set.toTheEnd()).toContain('setSuspend false');
   expect(endedOf(set)).toEqual([
-    'Suspend Cancelled: orders-Resume takes it back',
+    'Suspend Cancelled: superseded by orders-Resume',
     'Resume Succeeded: resumed',
   ]);
   // One that was asked for before is no answer to it, nor one that was cancelled.

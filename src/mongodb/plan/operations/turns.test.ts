@@ -56,9 +56,9 @@ test('QRM-03 A13.6 a repair that stands behind an operation that runs says how n
   set.requests = [restart()];
   set.pass();
   const force = { type: 'ForceReconfig', ...ref, acknowledge: 'LoseUnreplicatedWrites' } as const;
-  const runs = `${set.state.operation?.name} runs, and operations go one at a time`;
+  const runs = `waiting for operation ${set.state.operation?.name} to finish`;
   expect(waitOf(set, asked(force, 2))).toBe(
-    `${runs}; not to wait for it: belay cancel ${set.state.operation?.name}`,
+    `${runs}; to cancel it: belay cancel ${set.state.operation?.name}`,
   );
   expect(waitOf(set, asked({ type: 'RaiseFCV', ...ref }, 2))).toBe(runs);
 });
@@ -90,7 +90,7 @@ test('A13.6 an operation waits while the platform works on a member, not while i
   set.requests = [restart()];
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   expect(set.state.operation).toBeNull();
-  expect(waitOf(set, restart())).toBe('an infrastructure operation is under way');
+  expect(waitOf(set, restart())).toBe('an infrastructure operation is in progress');
 
   const other = new Play(desired());
   other.hosts = [1, 2, 3, 9].map((n) => host(`db${n}`));

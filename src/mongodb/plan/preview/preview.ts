@@ -105,7 +105,7 @@ export function foresee(observed: Observed, desired: Desired, state: State, now:
     model = settled;
     at += RETRY_CAP;
   }
-  check(false, 'L2', `a plan of more than ${MAX_ROUNDS} rounds`);
+  check(false, 'L2', `the plan exceeds ${MAX_ROUNDS} rounds`);
 }
 
 /** Applies the steps to the model. Their guards must agree with the planner. */
@@ -113,11 +113,7 @@ export function perform(model: Model, steps: readonly Step[], now: Millis): Mode
   return steps.reduce((next, step, i) => {
     const stepId = `preview/${now}/${i}`;
     const refusal = guard(step, next.observed, next.desired, next.state, now, stepId);
-    check(
-      refusal === null,
-      'S16',
-      `the guard refuses what the planner planned: ${step.kind}: ${refusal?.detail}`,
-    );
+    check(refusal === null, 'S16', `a planned step fails its precondition: ${step.kind}: ${refusal?.detail}`);
     return predictStep(next, step, stepId, now);
   }, model);
 }

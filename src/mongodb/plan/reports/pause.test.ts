@@ -118,7 +118,7 @@ test('PAU-04 S11 the plan of a document that pauses is no refusal: what else it 
   expect(preview(play.reading(), want, play.state, 0)).toEqual({
     steps: [],
     refusals: [],
-    waits: [{ on: 'Paused', detail: 'spec.paused is true: Belay only watches' }],
+    waits: [{ on: 'Paused', detail: 'spec.paused is true: reconciliation is paused' }],
     converges: false,
   });
 });

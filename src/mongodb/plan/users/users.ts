@@ -54,7 +54,7 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
       'CredentialRepairRequired',
       'person',
       retry.message,
-      `set the userAdmin password of ${set.name} back, or restore its secret; it is tried again at any change, at the latest in ten minutes`,
+      `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
     );
   }
   if (retry?.code === 'RoleRejected' && !isDue(retry, scene.now))
@@ -65,7 +65,7 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
   return act(
     set.stage === 'users' ? 'UsersMissing' : 'UsersChanged',
     [step],
-    `system users on ${primary.member.name}`,
+    `apply system users on ${primary.member.name}`,
   );
 }
 
@@ -134,7 +134,7 @@ export function userWork(
 const noEndpoint = (scene: Scene): Decision =>
   scene.desired.sharded === null
     ? noPrimary(scene, scene.state.replicaSets[0]!, scene.all)
-    : wait('WaitingForRouter', soon(scene), 'users are changed when a router reaches the config servers');
+    : wait('WaitingForRouter', soon(scene), 'users will be updated when a router reaches the config servers');
 
 function needsApply(scene: Scene, user: DesiredUser): boolean {
   if (user.deleting || user.skipped === true) return false;
