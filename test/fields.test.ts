@@ -27,7 +27,9 @@ import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.t
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { admit } from '../src/server/admission/admission.ts';
 import { restoreTarget } from '../src/server/admission/restores.ts';
+import { scheduledDrill } from '../src/server/drills/schedule.ts';
 import { backupEffect } from './support/plan/backups.ts';
+import { drillEffect } from './support/plan/drills.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
 type Path = readonly (string | number)[];
@@ -63,6 +65,7 @@ const SAMPLES: Loose = {
   spread: 'none',
   start: '04:00',
   startedAt: '2020-01-01T00:00:00Z',
+  timeLimit: '1h',
   votes: 0,
 };
 
@@ -129,7 +132,8 @@ beforeAll(async () => {
 afterAll(() => api.close());
 
 /** Per-member settings count only where the planner reads them: in the member groups. */
-function databaseEffect({ metadata, spec }: StoredObject): unknown {
+function databaseEffect(object: StoredObject): unknown {
+  const { metadata, spec } = object;
   const desired = desiredFrom({ metadata, spec: spec as MongoDBSpec });
   const perMember = {
     members: null,
@@ -140,7 +144,7 @@ function databaseEffect({ metadata, spec }: StoredObject): unknown {
     volumeBytes: null,
   };
   const restore = restoreRequest(metadata, cloneSpec(metadata.name, (spec as MongoDBSpec).dataSource!), null);
-  return { ...desired, ...perMember, groups: groupsOf(desired), restore };
+  return { ...desired, ...perMember, groups: groupsOf(desired), drill: scheduledDrill(object), restore };
 }
 
 /** Where the members of a new replica set go. */
@@ -185,7 +189,11 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   spec: {
     ...spec,
     dataSource: { backup: 'nightly' },
-    backup: { storage: 'main', schedules: [{ name: 'nightly', cron: '0 2 * * *' }] },
+    backup: {
+      storage: 'main',
+      drill: { cron: '0 4 * * *' },
+      schedules: [{ name: 'nightly', cron: '0 2 * * *' }],
+    },
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
     security: {
       roles: [
@@ -272,6 +280,12 @@ const SUBJECTS: readonly Subject[] = [
       restoreTarget(metadata.namespace, spec as Restore['spec']),
       restoreRequest(metadata, spec as Restore['spec'], null),
     ],
+  },
+  {
+    title: 'RestoreDrill',
+    kind: 'RestoreDrill',
+    spec: { mongodbResourceRef: { name: 'orders' }, query: { collection: 'shop.orders' } },
+    effect: ({ spec }) => drillEffect(spec),
   },
   { title: 'Host', kind: 'Host', spec: {}, effect: hostEffect },
   {

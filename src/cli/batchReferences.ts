@@ -3,14 +3,14 @@ import type { Problem } from '../base/error.ts';
 import type { SourceDocument } from '../model/index.ts';
 import { mapAt, textAt } from '../model/paths.ts';
 
-/** Whether a warning is about a missing MongoDB or Secret that one of the documents declares. */
+/** Whether a warning is about a missing object that one of the documents declares. */
 export function isResolvedInBatch(
   { message }: Problem,
   documents: readonly SourceDocument[],
   namespace: string,
 ): boolean {
   const [, kind, inNamespace, name, key] =
-    /^(MongoDB|Secret) (\S+)\/(\S+)(?: with key (\S+))? does not exist;/.exec(message) ?? [];
+    /^(MongoDB|Secret|BackupStorage) (\S+)\/(\S+)(?: with key (\S+))? does not exist;/.exec(message) ?? [];
   if (kind === undefined) return false;
   return documents.some(
     ({ value }) =>

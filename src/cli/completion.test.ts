@@ -39,7 +39,7 @@ test('verbs, kinds, names of real objects, options and their values complete', a
   expect(await complete('token', '')).toEqual(['create', 'list', 'revoke']);
   expect(await complete('token', 'create', 'x', '--role', 'o')).toEqual(['operator']);
   expect(await complete('wait', 'mongodb', 'orders', '--for', 'R')).toEqual(['Ready']);
-  expect(await complete('delete', 'mongodb', 'orders', '--ke')).toEqual(['--keep-volumes']);
+  expect(await complete('delete', 'mongodb', 'orders', '--keep-v')).toEqual(['--keep-volumes']);
   expect(await complete('completion', '')).toEqual(['bash', 'zsh', 'fish']);
 });
 

@@ -50,6 +50,17 @@ const NAME_VERBS: Readonly<Record<string, string>> = {
   off: 'mongodb',
   operations: 'mongodb',
   cancel: 'operations',
+  'backup create': 'mongodb',
+  'backup list': 'mongodb',
+  'backup drill': 'mongodb',
+  'backup describe': 'backups',
+  'backup cancel': 'backups',
+  'backup delete': 'backups',
+  'backup import': 'backupstorages',
+  'restore create': 'mongodb',
+  'restore clone': 'mongodb',
+  'restore list': 'mongodb',
+  'restore describe': 'restores',
 };
 /** Of these, verbs whose second word is a member. */
 const MEMBER_VERBS = new Set(['replace', 'move']);
@@ -74,7 +85,7 @@ export async function candidates(
   const given = (name: string): string | undefined =>
     options.find((o) => o.option.attributeName() === name)?.value;
   const from: From = { namespace: given('namespace'), server: given('server'), io };
-  const named = NAME_VERBS[command.name()];
+  const named = NAME_VERBS[`${command.parent?.name()} ${command.name()}`] ?? NAME_VERBS[command.name()];
   if (named !== undefined)
     return positional.length === 0
       ? fitting(await names(named, from))

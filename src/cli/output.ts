@@ -73,7 +73,7 @@ export function table(
   return all.map((row, index) => line(row, headings !== null && index === 0 ? (c) => c : paint)).join('\n');
 }
 
-const RED = /^(Degraded|Failed|Unknown)$/;
+const RED = /^(Degraded|Failed|Missing|Unknown)$/;
 const GREEN = /^(Ready|True|Succeeded)$/;
 const YELLOW = /^(Pending|Reconciling|Deleting|Waiting|Running|Cancelled)$/;
 

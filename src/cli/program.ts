@@ -1,6 +1,7 @@
 /** The verbs and their options. Their code is loaded when they run, so that every start is quick. */
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
+import { backupCommands, restoreCommands } from './backup/definitions.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
@@ -82,6 +83,9 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   changeVerbs(program, verb);
   program.commandsGroup('Operate:');
   operationVerbs(program, verb);
+  program.commandsGroup('Backups:');
+  backupCommands(program, verb);
+  restoreCommands(program, verb);
   program.commandsGroup('Maintenance:');
   maintenanceVerbs(program, verb);
   program.commandsGroup('Access control:');
@@ -185,7 +189,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     )
       .option(
         '--for <condition>',
-        'Ready, condition=NAME[=False], phase=NAME or delete; for an operation, a state (default: Succeeded)',
+        'Ready, condition=NAME[=False], phase=NAME or delete; for an operation, backup, restore or drill, a state (default: Succeeded)',
       )
       .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '2m')),
     'belay wait mongodb orders --for Ready --timeout 5m',
@@ -223,11 +227,15 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
       const { apply, WAIT_DEFAULT } = await import('./commands/apply.ts');
       const timeout = o['timeout'] as number | undefined;
       const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
-      await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), waitMillis });
+      await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), yes: flag(o, 'yes'), waitMillis });
     })
       .addOption(fileOption())
+      .option('-y, --yes', 'skip the confirmation prompt for a Restore')
       .option('--dry-run', 'validate on the server without saving')
-      .option('--wait', 'wait until databases and users are Ready and maintenance tasks are granted')
+      .option(
+        '--wait',
+        'wait until objects are Ready, backups and restores have finished, and maintenance tasks are granted',
+      )
       .option('--timeout <duration>', 'timeout for --wait, per object (default: 5m)', parseTimeout),
     'belay apply -f orders.yaml --wait',
     'belay apply -f clusters/ --dry-run',
@@ -245,6 +253,7 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
       async (c, o, words) =>
         (await import('./commands/delete.ts')).remove(c, words, {
           keepVolumes: flag(o, 'keepVolumes'),
+          keepBackups: flag(o, 'keepBackups'),
           yes: flag(o, 'yes'),
           wait: o['wait'] !== false,
           timeoutMillis: o['timeout'] as number,
@@ -252,6 +261,7 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
         }),
     )
       .addOption(fileOption())
+      .option('--keep-backups', 'leave the backups on their storage')
       .option('--keep-volumes', 'remove the processes but keep data and credentials')
       .option('-y, --yes', 'skip the confirmation prompt')
       .option('--no-wait', 'do not wait for the deletion to finish')

@@ -78,8 +78,8 @@ function operationLines(object: ApiObject): readonly string[] {
 }
 
 function phaseLine(object: ApiObject): string {
-  const { phase = 'Pending', message } = statusOf(object);
-  return `  ${object.metadata.name}   ${phase}${message ? `   ${message}` : ''}`;
+  const { phase = 'Pending', state = phase, message } = statusOf(object);
+  return `  ${object.metadata.name}   ${phase === 'Deleting' ? phase : state}${message ? `   ${message}` : ''}`;
 }
 
 /** Without what changes by itself all the time, so that a log of progress does not repeat itself. */

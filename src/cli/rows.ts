@@ -1,6 +1,7 @@
 /** How each kind looks as a row. Values are text; `–` stands for nothing. */
 import { formatDuration } from '../base/units.ts';
 import type { Condition } from '../model/index.ts';
+import { BACKUP_COLUMNS } from './backup/display.ts';
 import type { ApiObject } from './client.ts';
 import { age } from './output.ts';
 
@@ -171,6 +172,7 @@ const sets = (o: ApiObject): string =>
       );
 
 const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
+  ...BACKUP_COLUMNS,
   MongoDB: [
     name,
     { title: 'TYPE', value: (o) => dash(o.spec['type']) },

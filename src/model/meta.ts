@@ -33,6 +33,7 @@ export type ConditionType = (typeof CONDITION_TYPES)[number];
 export const CONDITIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
   MongoDB: CONDITION_TYPES,
   MongoDBUser: ['Ready'],
+  BackupStorage: ['Ready'],
   Topology: ['Accepted', 'HealthReported', 'Stale', 'Ready'],
 };
 

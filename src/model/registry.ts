@@ -9,6 +9,7 @@ import {
   restoreSchema,
 } from './kinds/backup.ts';
 import { backupRules, backupStorageRules } from './kinds/backupRules.ts';
+import { type RestoreDrill, restoreDrillSchema } from './kinds/drill.ts';
 import { type BelayEvent, eventSchema } from './kinds/event.ts';
 import { type Host, hostSchema } from './kinds/host.ts';
 import {
@@ -127,6 +128,17 @@ export const KINDS: readonly KindInfo[] = [
     changes: fixedSpec,
   },
   {
+    kind: 'RestoreDrill',
+    plural: 'restoredrills',
+    singular: 'restoredrill',
+    shortNames: ['drill', 'drills'],
+    scope: 'namespace',
+    readOnly: false,
+    description: 'A test restore of a backup into a scratch database.',
+    schema: restoreDrillSchema,
+    changes: fixedSpec,
+  },
+  {
     kind: 'MaintenanceTask',
     plural: 'maintenancetasks',
     singular: 'maintenancetask',
@@ -189,6 +201,7 @@ export type BelayObject =
   | BackupStorage
   | Backup
   | Restore
+  | RestoreDrill
   | MaintenanceTask
   | Topology
   | Host

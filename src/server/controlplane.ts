@@ -23,6 +23,8 @@ import { CaRotation } from './auth/caRotation.ts';
 import { StoredDatabaseCas } from './auth/databaseCas.ts';
 import { authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
 import { systemClock } from './clock.ts';
+import { drillReconciler } from './drills/reconciler.ts';
+import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
@@ -92,7 +94,7 @@ async function compose(
   const folder = await claimFolder(options.dataDir, store, log);
   undo.push(() => folder.release());
 
-  const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS])];
+  const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill'])];
   const engine = new Engine({ store, clock, log, holder: folder.holder, kinds });
   const databaseCas = new StoredDatabaseCas({
     secrets,
@@ -155,6 +157,9 @@ async function compose(
   });
   const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
   undo.push(stopResolving);
+  engine.add(drillReconciler(common));
+  const stopDrills = scheduleDrills(common);
+  undo.push(stopDrills);
   await maintenance.open();
   undo.push(() => maintenance.close());
   await engine.open();
@@ -185,6 +190,7 @@ async function compose(
         maintenance,
         fleet,
         stopResolving,
+        stopDrills,
       }),
   };
 }
@@ -201,8 +207,10 @@ async function closeAll(parts: {
   readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
   readonly stopResolving: () => void;
+  readonly stopDrills: () => void;
 }): Promise<void> {
   parts.stopResolving();
+  parts.stopDrills();
   parts.caRotation.close();
   await parts.engine.close();
   parts.provider.close();

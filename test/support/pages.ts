@@ -1,10 +1,11 @@
 /** Runs the commands of a documentation page as a reader would: in a shell, against `belay up`. */
 import { exec } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { commandsOf, filesOf, missingLines, trackedFiles } from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
+import { pbmEnvironment } from './pbm.ts';
 import { ROOT, Stack } from './stack.ts';
 
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
@@ -23,9 +24,12 @@ export const firstWord = (text: string): string =>
 export const isRun = (text: string): boolean =>
   !SPELLING_ONLY.test(text) && (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
 
-/** A new installation that ends with the current test. */
-export async function installation(): Promise<Stack> {
-  const stack = await Stack.up(['--bin-dir', MONGODB_DIR]);
+/** A new installation that ends with the current test. It has PBM if `text` names the backup example. */
+export async function installation(text = ''): Promise<Stack> {
+  const stack = await Stack.up(
+    ['--bin-dir', MONGODB_DIR],
+    text.includes('backup.yaml') ? await pbmEnvironment() : {},
+  );
   onTestFinished(() => stack.stop());
   return stack;
 }
@@ -57,10 +61,16 @@ function shell(
 
 /** Checks the exit code of each command, and that it prints the lines the page shows. */
 export async function expectPageToRun(page: string): Promise<void> {
-  const stack = await installation();
+  const stack = await installation(read(page));
   const home = path.join(stack.dir, 'home');
   mkdirSync(home);
-  for (const name of ['examples', 'simulator']) symlinkSync(path.join(ROOT, name), path.join(home, name));
+  symlinkSync(path.join(ROOT, 'simulator'), path.join(home, 'simulator'));
+  cpSync(path.join(ROOT, 'examples'), path.join(home, 'examples'), { recursive: true });
+  // Backups must not outlive the test.
+  writeFileSync(
+    path.join(home, 'examples/backup.yaml'),
+    read('examples/backup.yaml').replace('/var/tmp', stack.dir),
+  );
   for (const [name, text] of filesOf(read(page))) writeFileSync(path.join(home, name), text);
   const commands = commandsOf(read(page)).filter(({ text }) => isRun(text));
   expect(commands).not.toEqual([]);

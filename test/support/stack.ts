@@ -95,8 +95,8 @@ export class Stack {
   }
 
   /** Runs `belay up`, which holds the control plane and the agent in one process. */
-  static async up(args: readonly string[]): Promise<Stack> {
-    const stack = new Stack({});
+  static async up(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Stack> {
+    const stack = new Stack({ env });
     try {
       const [api, agents] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
       const child = stack.spawn([

@@ -5,6 +5,7 @@ import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/snapshot.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { rotateCertificates } from './certificates.ts';
+import { checkData } from './checkData.ts';
 import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
@@ -92,6 +93,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return setFcv(context, command);
     case 'stepDown':
       return stepDown(context, command);
+    case 'checkData':
+      return checkData(context, command);
     case 'addShard':
       return addShard(context, command);
     case 'setBalancer':

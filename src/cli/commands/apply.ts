@@ -1,6 +1,9 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
+import { confirmRestore } from '../backup/confirm.ts';
+import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';
 import { isResolvedInBatch } from '../batchReferences.ts';
 import type { ApiObject } from '../client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
@@ -32,6 +35,8 @@ export interface ApplyAnswer {
 export interface ApplyOptions {
   readonly files: readonly string[];
   readonly dryRun: boolean;
+  /** Do not ask before a restore. */
+  readonly yes?: boolean;
   /** Follow every database and user to Ready, and every maintenance task until all of it is granted, for at most this long. */
   readonly waitMillis: Millis | null;
 }
@@ -60,6 +65,7 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
     await report(context, reports);
     throw new Exit(EXIT.refused);
   }
+  await confirmRestores(context, documents, options);
   const answers: ApplyAnswer[] = [];
   for (const [index, document] of documents.entries()) {
     const result = options.dryRun ? tried[index] : await attempt(context, document, false);
@@ -138,25 +144,45 @@ async function say(
   for (const warning of answer.warnings) terminal.err(noteText(document, 'warning', warning));
 }
 
-async function untilReady(
+async function confirmRestores(
+  context: Context,
+  documents: readonly SourceDocument[],
+  { dryRun, yes }: ApplyOptions,
+): Promise<void> {
+  if (dryRun || yes) return;
+  for (const { value } of documents)
+    if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
+}
+
+export async function untilReady(
   context: Context,
   objects: readonly ApiObject[],
   timeoutMillis: Millis,
 ): Promise<void> {
+  // Jobs come first, because a Restore may repair a database of the same input.
+  for (const job of objects.filter(({ kind }) => isJob(kind))) {
+    const ended = await followJob(context, job, timeoutMillis);
+    if (stateOf(ended) === 'Succeeded') continue;
+    context.terminal.err(`${job.kind} ${job.metadata.name} ${resultOf(ended)}`);
+    throw new Exit(EXIT.failed);
+  }
   for (const { kind, metadata, spec } of objects) {
     const { namespace, name } = metadata;
     if (kind === 'MaintenanceTask') {
       const { untilGranted } = await import('./maintenance.ts');
       await untilGranted(context, typeof spec['uid'] === 'string' ? spec['uid'] : name, timeoutMillis);
     }
-    if (kind !== 'MongoDB' && kind !== 'MongoDBUser') continue;
+    if (!['MongoDB', 'MongoDBUser', 'BackupStorage'].includes(kind)) continue;
     const goal = `${name} to be Ready`;
     await follow(context, {
       kind: await kindOf(kind),
       namespace,
       name,
       timeoutMillis,
-      reached: goalTest('Ready'),
+      reached: (object) => {
+        refuseHeld(context, object);
+        return goalTest('Ready')(object);
+      },
       goal,
     });
   }

@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
+import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
 import { type ApiObject, objectPath } from '../client.ts';
 import { type ApiKind, type Context, kindOf, placeOf, targetsOf } from '../context.ts';
 import { readSources } from '../documents.ts';
@@ -10,6 +11,7 @@ import { statusOf } from '../rows.ts';
 
 export interface DeleteOptions {
   readonly keepVolumes: boolean;
+  readonly keepBackups: boolean;
   readonly yes: boolean;
   readonly wait: boolean;
   readonly timeoutMillis: Millis;
@@ -34,12 +36,12 @@ export async function remove(
   if (options.files.length > 0 && words.length > 0)
     throw new BelayError('Usage', 'specify names or files, not both', { retry: 'never' });
   // All of them must be there before the first one goes.
-  for (const target of targets) await context.client.get(pathOf(target));
-  const data = targets.filter(({ kind }) => kind.kind === 'MongoDB');
-  if (data.length > 0 && !options.keepVolumes && !options.yes) await confirmed(context, data);
+  const objects: ApiObject[] = [];
+  for (const target of targets) objects.push(await context.client.get(pathOf(target)));
+  const agreed = await confirmAll(context, objects, options);
   for (const batch of batchesOf(targets)) {
     const asked: { readonly target: Target; readonly left: ApiObject | undefined }[] = [];
-    for (const target of batch) asked.push({ target, left: await askToRemove(context, target, options) });
+    for (const target of batch) asked.push({ target, left: await askToRemove(context, target, agreed) });
     for (const { target, left } of asked) await removed(context, target, left, options);
   }
 }
@@ -90,8 +92,34 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
   return targets;
 }
 
-async function confirmed(context: Context, targets: readonly Target[]): Promise<void> {
-  const names = targets.map((target) => target.name).join(', ');
+/** Returns the options with the user's choice about the backups. */
+async function confirmAll(
+  context: Context,
+  objects: readonly ApiObject[],
+  options: DeleteOptions,
+): Promise<DeleteOptions> {
+  const { keepVolumes, keepBackups, yes } = options;
+  if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
+    throw new BelayError('Usage', '--keep-backups applies only to databases and backups', { retry: 'never' });
+  if (keepVolumes) return options;
+  if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
+  const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
+  const databases = objects.filter(({ kind }) => kind === 'MongoDB');
+  if (yes || databases.length === 0) return options;
+  await confirmed(context, databases);
+  if (
+    backups === 0 ||
+    (await context.io.ask?.('Delete the backups too? If you keep them, you can clone the database later.'))
+  )
+    return options;
+  context.terminal.err('keeping the backups');
+  return { ...options, keepBackups: true };
+}
+
+const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
+
+async function confirmed(context: Context, databases: readonly ApiObject[]): Promise<void> {
+  const names = databases.map(({ metadata }) => metadata.name).join(', ');
   const { ask } = context.io;
   if (ask === null) {
     throw new BelayError('Usage', `deleting MongoDB ${names} destroys its data`, {
@@ -111,7 +139,10 @@ const askToRemove = (
   options: DeleteOptions,
 ): Promise<ApiObject | undefined> =>
   context.client.request<ApiObject | undefined>('DELETE', pathOf(target), {
-    query: { keepVolumes: options.keepVolumes ? 'true' : undefined },
+    query: {
+      keepVolumes: options.keepVolumes ? 'true' : undefined,
+      keepBackups: options.keepBackups && hasBackups(target.kind.kind) ? 'true' : undefined,
+    },
   });
 
 async function removed(

@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
+import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
 import { age, asText, inLine, table } from '../output.ts';
@@ -82,6 +83,7 @@ export async function describeText(
   const status = statusOf(object);
   return [
     ...headLines(kind, object, status, now),
+    ...backupFields(object, now).map(([label, value]) => pair(label, value)),
     ...(await specLines(kind, object)),
     ...conditionLines(status),
     ...(kind === 'MongoDB' ? [...setLines(status), ...memberLines(status, now, held)] : []),
@@ -104,7 +106,7 @@ function headLines(kind: string, object: ApiObject, status: StatusRow, now: numb
   lines.push(pair('Created', `${metadata.creationTimestamp} (${age(metadata.creationTimestamp, now)} ago)`));
   const { observedGeneration } = status;
   const observed =
-    observedGeneration === metadata.generation || kind === 'Host'
+    observedGeneration === metadata.generation || kind === 'Host' || kind === 'Restore'
       ? ''
       : ` (observed ${observedGeneration ?? 'none'})`;
   lines.push(pair('Generation', `${metadata.generation}${observed}`));

@@ -58,7 +58,7 @@ async function listed(context: Context, kind: ApiKind, options: GetOptions): Pro
 const byAge = ({ metadata: a }: ApiObject, { metadata: b }: ApiObject): number =>
   a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name);
 
-async function print(
+export async function print(
   context: Context,
   found: readonly Found[],
   options: GetOptions,

@@ -22,6 +22,8 @@ export interface PlanAnswer {
   readonly name: string;
   /** Of an operation: what it does to what. */
   readonly about?: string;
+  /** The data that a restore destroys. */
+  readonly destroys?: string;
   readonly generation: { readonly from: number | null; readonly to: number | null };
   readonly changes: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
   readonly steps: readonly {
@@ -164,13 +166,14 @@ export function planText(answer: PlanAnswer, quiet = false): string {
 
 function ending(answer: PlanAnswer): readonly string[] {
   const { steps, refusals, changes, waits = [] } = answer;
+  const effect = answer.destroys === undefined ? effectOf(steps) : `destroys ${answer.destroys}`;
   const lines: string[] = [];
   for (const refusal of refusals)
     lines.push('', `refused  ${refusal.by}: ${refusal.detail}`, `         ${refusal.fix}`);
   if (steps.length === 0 && refusals.length === 0 && waits.length === 0)
     return [changes.length === 0 ? 'nothing to do' : 'only the stored spec changes'];
   if (steps.length > 0)
-    lines.push('', `${formatCount(steps.length, 'step')}, ${effectOf(steps)}.`, ...durationLines(steps));
+    lines.push('', `${formatCount(steps.length, 'step')}, ${effect}.`, ...durationLines(steps));
   if (waits.length > 0) lines.push('');
   for (const { on, detail } of waits) lines.push(`waiting  ${on}: ${detail}`);
   return lines;

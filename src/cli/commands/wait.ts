@@ -1,6 +1,7 @@
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../model/meta.ts';
+import { isJob, waitForJobs } from '../backup/jobs.ts';
 import type { ApiObject } from '../client.ts';
 import { type ApiKind, type Context, structured, targetsOf } from '../context.ts';
 import { asText } from '../output.ts';
@@ -22,6 +23,8 @@ export async function waitFor(
     const { waitForOperations } = await import('./operations.ts');
     return waitForOperations(context, names, wanted ?? 'Succeeded', timeoutMillis);
   }
+  if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
+    return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
   const goal = wanted ?? missingGoal(kind.plural);
   const reached = goalTest(goal);
   refuseUnknown(kind, goal);
@@ -54,7 +57,7 @@ export async function waitFor(
 function missingGoal(plural: string): never {
   throw new BelayError('Usage', '--for is required', {
     retry: 'never',
-    fix: `for example: belay wait ${plural} NAME --for Ready   (--for is optional only for operations)`,
+    fix: `for example: belay wait ${plural} NAME --for Ready   (--for is optional only for operations, backups, restores and drills)`,
   });
 }
 

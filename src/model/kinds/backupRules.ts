@@ -4,6 +4,7 @@ import { DAY, SECOND } from '../../base/units.ts';
 import { distributionOf } from '../catalog.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
+import { neverComes, parseCron } from '../schedule.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };
 
@@ -19,6 +20,12 @@ export function backupPolicyProblems(spec: Loose): readonly Problem[] {
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
     if (message !== null && textAt(schedule, 'type') === 'physical')
       problems.push({ path: `spec.backup.schedules[${index}].type`, message });
+  const drill = parseCron(textAt(spec, 'backup', 'drill', 'cron') ?? '');
+  if (drill.ok && neverComes(drill.value))
+    problems.push({
+      path: 'spec.backup.drill.cron',
+      message: 'never matches: that day does not exist in the specified months',
+    });
   const span = parseDuration(textAt(spec, 'backup', 'pitr', 'oplogSpan') ?? '');
   if (span.ok && (span.value < SECOND || span.value > DAY))
     problems.push({ path: 'spec.backup.pitr.oplogSpan', message: 'must be from 1s to 1d' });

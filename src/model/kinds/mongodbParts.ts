@@ -12,6 +12,7 @@ import {
   wholeNumber,
 } from '../fields.ts';
 import { isTimeOfDay, WEEKDAYS } from '../schedule.ts';
+import { drillPolicySchema } from './drill.ts';
 
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical'] as const;
@@ -119,6 +120,9 @@ export const backupSchema = z.strictObject({
     })
     .prefault({})
     .describe('Point-in-time recovery.'),
+  drill: drillPolicySchema
+    .optional()
+    .describe('Scheduled restore drills, and the defaults of belay backup drill.'),
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { type DeepReadonly, timestampText } from '../fields.ts';
 import { commonStatus } from '../meta.ts';
+import { drillSummarySchema } from './drill.ts';
 
 /** Where a member stands in its life (A4.2, A6.3, A6.4, A8.1). */
 export const MEMBER_STAGES = [
@@ -216,6 +217,7 @@ export const mongodbStatusSchema = z.strictObject({
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),
+  drills: drillSummarySchema.optional().describe('When a restore was last proven, and the next drill.'),
   planned: z.array(z.string()).optional().describe('Descriptions of the next planned steps.'),
 });
 export type MongoDBStatus = DeepReadonly<z.output<typeof mongodbStatusSchema>>;

@@ -9,6 +9,7 @@ import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { withBackupSteps, withoutBackupSteps } from '../plan/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
+import { drillSummary } from '../plan/drill/summary.ts';
 import {
   advance,
   applyOutcome,
@@ -160,7 +161,7 @@ function report(
   );
   const leaving = reading.userObjects.filter((user) => mayLeave(user, desired, state));
   return {
-    status: is,
+    status: { ...is, ...drillSummary(object.metadata.annotations) },
     events,
     others: [
       ...restoreStatuses(object, reading.restoreObjects, input),

@@ -8,6 +8,8 @@ export const USER_FINALIZER = 'belay.dev/database-user';
 export const OPERATION_FINALIZER = 'belay.dev/operation';
 /** Held on a Backup until its files are removed from the storage. */
 export const BACKUP_FINALIZER = 'belay.dev/backup-files';
+/** Held on a RestoreDrill until its scratch database is deleted. */
+export const DRILL_FINALIZER = 'belay.dev/scratch-database';
 /** Label on an Operation: name of the MongoDB it is about, to list by. */
 export const OPERATION_TARGET_LABEL = 'belay.dev/mongodb';
 /** Annotation on an Operation: name of the token it was asked for with. */

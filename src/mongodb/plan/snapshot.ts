@@ -7,6 +7,7 @@ import type { Secret } from '../../base/secret.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { TlsMode } from '../../model/index.ts';
 import type { PbmCommand } from './backup/pbm.ts';
+import type { CheckDataCommand } from './drill/dataCheck.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { MemberRole } from './types.ts';
 
@@ -73,6 +74,7 @@ export interface ManagedRole {
 
 /** What an agent can be asked to do with its member's database, over loopback with the official driver. All are idempotent. */
 export type DatabaseCommand =
+  | CheckDataCommand
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
   | { readonly kind: 'createFirstUser'; readonly user: ManagedUser }
   | {

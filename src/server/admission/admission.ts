@@ -14,7 +14,12 @@ import {
   type Warning,
 } from '../../model/index.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
-import { BACKUP_FINALIZER, CLUSTER_FINALIZER, USER_FINALIZER } from '../../mongodb/effects/names.ts';
+import {
+  BACKUP_FINALIZER,
+  CLUSTER_FINALIZER,
+  DRILL_FINALIZER,
+  USER_FINALIZER,
+} from '../../mongodb/effects/names.ts';
 import { changeRemarks, remarks, unsupportedFeatures } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { secretProblems } from './secretDocuments.ts';
@@ -39,6 +44,7 @@ const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
   Backup: [BACKUP_FINALIZER],
   MongoDB: [CLUSTER_FINALIZER],
   MongoDBUser: [USER_FINALIZER],
+  RestoreDrill: [DRILL_FINALIZER],
 };
 
 /** Defaults the document's namespace to the request's. */

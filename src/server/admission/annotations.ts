@@ -9,6 +9,7 @@ import {
 } from '../../model/index.ts';
 import { REVISION_ANNOTATION } from '../../model/specRevision.ts';
 import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { DRILLS_ANNOTATION } from '../../mongodb/plan/drill/summary.ts';
 
 const OWN_PREFIX = 'belay.dev/';
 
@@ -28,7 +29,10 @@ export function annotationsOf(
   const given = Object.entries(object.metadata.annotations);
   const stored = Object.entries(current?.metadata.annotations ?? {});
   const before = Object.fromEntries(stored);
-  const left = given.filter(([name, value]) => isOurs(name) && !COMPUTED.has(name) && before[name] !== value);
+  const left = given.filter(
+    ([name, value]) =>
+      isOurs(name) && !COMPUTED.has(name) && name !== DRILLS_ANNOTATION && before[name] !== value,
+  );
   const kept = [
     ...found.filter((warning) => warning.once !== true),
     ...left.map(([name]) => ({

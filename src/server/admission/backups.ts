@@ -32,7 +32,7 @@ async function listAll(
   return items;
 }
 
-const backupsOn = async (
+export const backupsOn = async (
   store: Store,
   { namespace, name }: Omit<ObjectKey, 'kind'>,
 ): Promise<readonly StoredObject[]> =>

@@ -5,6 +5,7 @@ import { KINDS, type KindInfo } from '../../model/index.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { cancelBackupRoute } from './backupCancel.ts';
+import { backupImportRoutes } from './backupImport.ts';
 import {
   apply,
   etag,
@@ -54,6 +55,7 @@ const TOPOLOGY_LIMIT = 5 * MIB;
 export const objectRoutes = (deps: ApiDeps): readonly Route[] => [
   applyRoute(deps),
   cancelBackupRoute(deps),
+  ...backupImportRoutes(deps),
   ...KINDS.flatMap((info) => (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info))),
 ];
 

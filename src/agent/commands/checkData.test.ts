@@ -1,0 +1,10 @@
+import { expect, test } from 'vitest';
+import { validRecords } from './checkData.ts';
+
+test('a collection is valid only if it is valid on every shard', () => {
+  const good = { valid: true, nrecords: 2 };
+  const bad = { valid: false, nrecords: 2, errors: ['missing index entries'] };
+  expect(validRecords({ valid: true, raw: { a: good, b: good } })).toBe(4);
+  expect(() => validRecords(bad)).toThrow('missing index entries');
+  expect(() => validRecords({ valid: false, raw: { a: good, b: bad } })).toThrow('missing index entries');
+});

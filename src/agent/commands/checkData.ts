@@ -1,0 +1,88 @@
+/** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
+import { BSON, type Document, type MongoClient } from 'mongodb';
+import type { CheckDataCommand, DataCheck } from '../../mongodb/plan/drill/dataCheck.ts';
+import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
+import { type ClientPool, dropClient, endpointOf, internalLogin, openClient, refusal } from '../mongo.ts';
+import { type CommandContext, done } from './context.ts';
+
+const MAX_MESSAGE_LENGTH = 1_000;
+
+interface Job {
+  readonly requestId: string;
+  readonly result: DataCheck;
+  /** A transient error: it is reported once, and the next poll starts over. */
+  interruption?: CommandOutcome;
+}
+
+/** The latest job of each member. */
+const jobs = new WeakMap<ClientPool, Job>();
+
+export async function checkData(context: CommandContext, command: CheckDataCommand): Promise<CommandOutcome> {
+  const known = jobs.get(context.clients);
+  const job = known?.requestId === command.requestId ? known : start(context, command);
+  if (job.interruption === undefined) jobs.set(context.clients, job);
+  else jobs.delete(context.clients);
+  return job.interruption ?? done({ ...job.result });
+}
+
+function start({ snapshot }: CommandContext, { requestId, query }: CheckDataCommand): Job {
+  const result: DataCheck = {
+    state: 'running',
+    message: 'validating the collections',
+    collections: 0,
+    documents: 0,
+  };
+  const job: Job = { requestId, result };
+  // A pooled client would be closed as idle during a long command.
+  const client = openClient(endpointOf(snapshot), internalLogin(snapshot));
+  void (query === undefined ? validateAll(client, result) : count(client, query, result))
+    .then(
+      () => {
+        result.state = 'succeeded';
+      },
+      (error: unknown) => {
+        const refused = refusal(error);
+        if (refused.class === 'transient') job.interruption = refused;
+        result.state = 'failed';
+        result.message = `${result.message}: ${refused.message}`.slice(0, MAX_MESSAGE_LENGTH);
+      },
+    )
+    .finally(() => dropClient(client));
+  return job;
+}
+
+async function validateAll(client: MongoClient, result: DataCheck): Promise<void> {
+  const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
+  for (const database of databases.filter(({ name }) => !['admin', 'config', 'local'].includes(name))) {
+    const db = client.db(database.name);
+    // Leaves out views. A time series collection is validated through its buckets.
+    for (const { name } of await db.listCollections({ type: 'collection' }, { nameOnly: true }).toArray()) {
+      result.message = `validating ${database.name}.${name}`;
+      result.documents += validRecords(await db.command({ validate: name }));
+      result.collections++;
+    }
+  }
+}
+
+/** Throws unless the collection is valid. A router returns each shard's reply under `raw`. */
+export function validRecords(reply: Document): number {
+  const parts: readonly Document[] = Object.values(reply['raw'] ?? { reply });
+  if ([reply, ...parts].some((part) => part['valid'] !== true))
+    throw new Error(
+      parts.flatMap((part) => part['errors'] ?? []).join('; ') || 'the collection is not valid',
+    );
+  return parts.reduce<number>((sum, part) => sum + Number(part['nrecords']), 0);
+}
+
+async function count(
+  client: MongoClient,
+  { collection, filter }: NonNullable<CheckDataCommand['query']>,
+  result: DataCheck,
+): Promise<void> {
+  result.message = `querying ${collection}`;
+  const dot = collection.indexOf('.');
+  result.documents = await client
+    .db(collection.slice(0, dot))
+    .collection(collection.slice(dot + 1))
+    .countDocuments(BSON.EJSON.parse(filter, { relaxed: false }));
+}

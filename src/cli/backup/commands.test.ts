@@ -1,0 +1,117 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import {
+  type CliRig,
+  makeCli,
+  ORDERS_YAML,
+  type Ran,
+  type RunOptions,
+} from '../../../test/support/cli/rig.ts';
+import { drillInput } from '../../../test/support/plan/drills.ts';
+import { SECOND } from '../../base/units.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+
+let cli: CliRig;
+const run = (line: string, options?: RunOptions): Promise<Ran> => cli.belay(line.split(' '), options);
+const stored = (kind: string, name: string): Promise<StoredObject | null> =>
+  cli.api.store.get({ kind, namespace: 'default', name });
+const answers = (...replies: boolean[]): RunOptions => ({ ask: async () => replies.shift() === true });
+const documentOf = (kind: string, name: string, spec = {}): string =>
+  JSON.stringify({
+    apiVersion: 'belay.dev/v1',
+    kind,
+    metadata: { name },
+    spec: { mongodbResourceRef: { name: 'orders' }, ...spec },
+  });
+
+beforeEach(async () => {
+  cli = await makeCli();
+  await run('apply -f -', { stdin: ORDERS_YAML });
+  await cli.api.clock.advance(30 * SECOND);
+  // Without the engine, objects stay as the commands leave them.
+  await cli.api.control.engine.close();
+  const uid = (await stored('MongoDB', 'orders'))?.metadata.uid;
+  const status = drillInput().backups[0]?.status;
+  const backup = {
+    kind: 'Backup',
+    namespace: 'default',
+    finalizers: [BACKUP_FINALIZER],
+    spec: { mongodbResourceRef: { name: 'orders' }, type: 'logical' },
+  };
+  await cli.api.store.create({
+    ...backup,
+    name: 'good',
+    status: { ...status, source: { ...status?.source, uid } },
+  });
+  await cli.api.store.create({ ...backup, name: 'bad', status: { state: 'Failed', message: 'disk full' } });
+});
+afterEach(() => cli.close());
+
+test.each(['restore create orders --backup good --name undo --no-wait', 'apply -f -'])(
+  '%s asks before it restores',
+  async (line) => {
+    const stdin = documentOf('Restore', 'undo', { backup: 'good' });
+    expect(await run(line, { stdin })).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/destroys the contents of all databases.*--yes/s),
+    });
+    expect((await run(line, { stdin, ...answers(false) })).code).toBe(1);
+    expect(await stored('Restore', 'undo')).toBeNull();
+    expect(await run(line, { stdin, ...answers(true) })).toMatchObject({
+      code: 0,
+      out: 'restores/undo created\n',
+    });
+    expect(await run('apply -f -', { stdin })).toMatchObject({ code: 0, out: 'restores/undo unchanged\n' });
+  },
+);
+
+test('--time picks the backup, and --plan shows what is destroyed', async () => {
+  const line = 'restore create orders --time 1970-01-01T00:30:00Z --collection shop.a --name undo';
+  expect(await run(`${line} --plan`)).toMatchObject({
+    code: 10,
+    out: expect.stringContaining('destroys the contents of shop.a'),
+  });
+  expect(await run(`${line} --yes --timeout 100ms`)).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('continues in the background'),
+  });
+  expect((await stored('Restore', 'undo'))?.spec).toMatchObject({ backup: 'good', namespaces: ['shop.a'] });
+});
+
+test.each([true, false])(
+  'deleting a database lists its backups and offers to keep them: %s',
+  async (keep) => {
+    const { err } = await run('delete mongodb orders --no-wait', answers(true, !keep));
+    expect(err).toMatch(/also deletes 1 backup .*\ngood +orders +Succeeded/s);
+    const metadata = (await stored('MongoDB', 'orders'))?.metadata;
+    expect(metadata?.deletionTimestamp).toEqual(expect.any(String));
+    expect(metadata?.annotations[KEEP_BACKUPS_ANNOTATION] === 'true').toBe(keep);
+  },
+);
+
+test('commands report results and mistakes with their exit codes', async () => {
+  for (const [line, code, text] of [
+    ['wait backup good', 0, 'backups/good Succeeded'],
+    ['wait backup bad --for Ready', 1, 'Failed: disk full'],
+    ['wait backup bad --for Done', 2, 'states:'],
+    ['apply -f - --wait', 1, 'Failed: disk full'],
+    ['backup describe backups/good', 0, '1970-01-01T00:00:01Z to 1970-01-01T01:00:00Z'],
+    ['backup list other', 0, 'no backups of other'],
+    ['backup create ordrs', 1, 'does not exist'],
+    ['backup create orders', 4, 'spec.backup'],
+    ['backup cancel good', 4, 'Succeeded'],
+    ['backup delete good', 2, '--yes'],
+    ['backup drill orders --backup bad', 4, 'no successful backup named bad'],
+    ['backup drill orders --filter {}', 2, '--collection'],
+    ['backup drill orders --collection a.b --min-count x', 4, 'minCount'],
+    ['restore create orders', 2, '--backup or --time'],
+    ['restore create orders --time yesterday', 2, '--time'],
+    ['restore create orders --time 2001-01-01T00:00:00Z', 4, 'restorable: 1970'],
+    ['restore clone orders copy --no-wait', 0, 'mongodb/copy created from backup good'],
+    ['restore clone orders copy --no-wait', 4, 'already exists'],
+  ] as const) {
+    const ran = await run(line, { stdin: documentOf('Backup', 'bad') });
+    expect.soft([ran.code, ran.out + ran.err], line).toEqual([code, expect.stringContaining(text)]);
+  }
+});

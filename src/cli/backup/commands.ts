@@ -1,0 +1,244 @@
+/** `belay backup` and `belay restore`. */
+import { randomBytes } from 'node:crypto';
+import { BelayError } from '../../base/error.ts';
+import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
+import { timestampText } from '../../model/fields.ts';
+import { API_VERSION } from '../../model/meta.ts';
+import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { type Candidate, cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { type ApiList, type ApiObject, listAll, objectPath } from '../client.ts';
+import { untilReady } from '../commands/apply.ts';
+import { print } from '../commands/get.ts';
+import { showPlans } from '../commands/plan.ts';
+import { type Context, kindOf } from '../context.ts';
+import { type Action, flag, type Options, text } from '../verbKit.ts';
+import { confirmRestore, planOf } from './confirm.ts';
+import { finishJob, show } from './jobs.ts';
+
+/** Above the server's limit for listing a storage. */
+const SCAN_TIMEOUT: Millis = 5 * MINUTE;
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
+
+function jobDocument(context: Context, kind: string, database: string, options: Options, spec: Loose): Loose {
+  const stamp = formatMoment(context.now()).replace(/[-:Z]/g, '').replace('T', '-');
+  const name = text(options, 'name') ?? `${database.slice(0, 42)}-${stamp}-${randomBytes(2).toString('hex')}`;
+  return {
+    apiVersion: API_VERSION,
+    kind,
+    metadata: { name },
+    spec: { mongodbResourceRef: { name: database }, ...spec },
+  };
+}
+
+async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
+  const { plural } = await kindOf(String(body['kind']));
+  return client.request('POST', objectPath(plural, namespace), { body });
+}
+
+async function runJob(context: Context, document: Loose, options: Options): Promise<void> {
+  const job = await create(context, document);
+  return flag(options, 'wait') ? finishJob(context, job, timeoutOf(options)) : show(context, job, 'created');
+}
+
+const read = ({ client, namespace }: Context, plural: string, name: string): Promise<ApiObject> =>
+  client.get(objectPath(plural, namespace, name));
+
+/** Backups can outlive their database. */
+const findDatabase = (context: Context, name: string): Promise<ApiObject | null> =>
+  read(context, 'mongodb', name).catch((error: unknown) => {
+    if (error instanceof BelayError && error.code === 'NotFound') return null;
+    throw error;
+  });
+
+async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
+  const time = text(options, 'time');
+  if (time !== undefined && !timestampText().safeParse(time).success)
+    throw usage(`invalid value for --time: ${time}`, 'use a time with a zone, such as 2026-11-29T10:00:00Z');
+  const backups = await listAll(context.client, objectPath('backups', context.namespace));
+  const chosen = selectBackup(
+    backups.map(({ metadata, status = {} }) => ({ name: metadata.name, status })),
+    {
+      database,
+      uid: (await findDatabase(context, database))?.metadata.uid,
+      backup: text(options, 'backup'),
+      time: time === undefined ? undefined : Date.parse(time),
+    },
+  );
+  if (chosen.ok) return chosen.value;
+  throw new BelayError('Refused', chosen.error, {
+    retry: 'never',
+    fix: 'list the backups with: belay backup list -o wide',
+  });
+}
+
+async function createBackup(
+  context: Context,
+  options: Options,
+  [database = '']: readonly string[],
+): Promise<void> {
+  const { type, compression, expireAfter } = options;
+  const storage = text(options, 'storage');
+  // The server accepts missing references and waits for them, which would hide a typo.
+  await read(context, 'mongodb', database);
+  if (storage !== undefined) await read(context, 'backupstorages', storage);
+  await runJob(
+    context,
+    jobDocument(context, 'Backup', database, options, { storage, type, compression, expireAfter }),
+    options,
+  );
+}
+
+async function cancelBackup(
+  context: Context,
+  options: Options,
+  [name = '']: readonly string[],
+): Promise<void> {
+  const backup = await context.client.request<ApiObject>(
+    'POST',
+    `${objectPath('backups', context.namespace, name)}/cancel`,
+  );
+  return flag(options, 'wait')
+    ? finishJob(context, backup, timeoutOf(options), 'Cancelled')
+    : show(context, backup, 'is being cancelled');
+}
+
+async function drill(context: Context, options: Options, [database = '']: readonly string[]): Promise<void> {
+  const { backup, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
+  if (collection === undefined && (filter ?? minCount) !== undefined)
+    throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
+  await chooseBackup(context, database, options);
+  const { cron: _, ...defaults } = mapAt(await findDatabase(context, database), 'spec', 'backup', 'drill');
+  const query = collection === undefined ? undefined : { collection, filter, minCount };
+  const given = Object.entries({ backup, query, hosts, memory, timeLimit }).filter(
+    ([, value]) => value !== undefined,
+  );
+  await runJob(
+    context,
+    jobDocument(context, 'RestoreDrill', database, options, { ...defaults, ...Object.fromEntries(given) }),
+    options,
+  );
+}
+
+async function createRestore(
+  context: Context,
+  options: Options,
+  [database = '']: readonly string[],
+): Promise<void> {
+  const { time: pointInTime, collection: namespaces, backupNamespace } = options;
+  if ((options['backup'] ?? pointInTime) === undefined)
+    throw usage('--backup or --time is required', `list the backups with: belay backup list ${database}`);
+  if (backupNamespace !== undefined && options['backup'] === undefined)
+    throw usage('--backup-namespace needs --backup', 'add --backup NAME');
+  const backup = options['backup'] ?? (await chooseBackup(context, database, options)).name;
+  const document = jobDocument(context, 'Restore', database, options, {
+    backup,
+    backupNamespace,
+    pointInTime,
+    namespaces,
+  });
+  if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
+  if (!flag(options, 'yes')) await confirmRestore(context, document);
+  await runJob(context, document, options);
+}
+
+async function clone(
+  context: Context,
+  options: Options,
+  [source = '', name = '']: readonly string[],
+): Promise<void> {
+  const backup = await chooseBackup(context, source, options);
+  const spec = {
+    ...cloneShape(backup.status, options['members'] as number),
+    dataSource: { backup: backup.name, pointInTime: options['time'] },
+  };
+  const database = await create(context, {
+    apiVersion: API_VERSION,
+    kind: 'MongoDB',
+    metadata: { name },
+    spec,
+  });
+  if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
+  await untilReady(context, [database], timeoutOf(options));
+  await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
+}
+
+async function scan(
+  { client, namespace }: Context,
+  method: string,
+  storage: string,
+  action: string,
+): Promise<readonly ApiObject[]> {
+  const path = `${objectPath('backupstorages', namespace, storage)}/${action}`;
+  return (await client.request<ApiList>(method, path, { signal: AbortSignal.timeout(SCAN_TIMEOUT) })).items;
+}
+
+/** Oldest first. */
+async function printJobs(
+  context: Context,
+  plural: string,
+  jobs: readonly ApiObject[],
+  allNamespaces: boolean,
+  none?: string,
+): Promise<void> {
+  const timeOf = (job: ApiObject): number =>
+    Date.parse(textAt(job.status, 'startedAt') ?? job.metadata.creationTimestamp);
+  const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
+  await print(
+    context,
+    [{ kind: await kindOf(plural), objects }],
+    { watch: false, selector: undefined, allNamespaces, none },
+    false,
+  );
+}
+
+async function list(
+  context: Context,
+  plural: string,
+  options: Options,
+  database: string | undefined,
+): Promise<void> {
+  const storage = text(options, 'storage');
+  const allNamespaces = flag(options, 'allNamespaces');
+  const all = await (storage === undefined
+    ? listAll(context.client, objectPath(plural, allNamespaces ? null : context.namespace))
+    : scan(context, 'GET', storage, 'contents'));
+  const jobs = all.filter(
+    ({ spec }) => database === undefined || textAt(spec, 'mongodbResourceRef', 'name') === database,
+  );
+  const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
+  await printJobs(context, plural, jobs, allNamespaces, none);
+  const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
+  if (unknown > 0 && !context.quiet)
+    context.terminal.err(
+      `${formatCount(unknown, 'backup')} not imported yet; run: belay backup import ${storage}`,
+    );
+}
+
+const listBackups = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+  list(context, 'backups', options, database);
+const listRestores = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+  list(context, 'restores', options, database);
+
+async function importBackups(context: Context, _: Options, [storage = '']: readonly string[]): Promise<void> {
+  await printJobs(
+    context,
+    'backups',
+    await scan(context, 'POST', storage, 'import'),
+    false,
+    `no new backups found on ${storage}`,
+  );
+}
+
+export const ACTIONS = {
+  createBackup,
+  cancelBackup,
+  drill,
+  createRestore,
+  clone,
+  listBackups,
+  listRestores,
+  importBackups,
+} satisfies Record<string, Action>;

@@ -1,0 +1,66 @@
+/** The questions before a restore, and before backups are deleted. */
+import { BelayError } from '../../base/error.ts';
+import { formatCount } from '../../base/units.ts';
+import { listAt, textAt } from '../../model/paths.ts';
+import { type ApiObject, listAll, objectPath } from '../client.ts';
+import { type PlanAnswer, planText } from '../commands/plan.ts';
+import type { Context } from '../context.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { inLine, table } from '../output.ts';
+import { rowsOf } from '../rows.ts';
+
+const MAX_LISTED = 20;
+
+async function confirm({ io, terminal }: Context, consequence: string, fix: string): Promise<void> {
+  if (io.ask === null) throw new BelayError('Usage', `this ${consequence}`, { retry: 'never', fix });
+  if (await io.ask(inLine(`This ${consequence}. Continue?`))) return;
+  terminal.err('nothing was changed');
+  throw new Exit(EXIT.failed);
+}
+
+export const planOf = ({ client, namespace }: Context, body: unknown): Promise<PlanAnswer> =>
+  client.request('POST', '/api/v1/apply', { body, query: { namespace, dryRun: 'plan' } });
+
+/** Does not ask about a Restore that exists, because it never runs again. */
+export async function confirmRestore(context: Context, document: unknown): Promise<void> {
+  const plan = await planOf(context, document);
+  if (plan.destroys === undefined) return;
+  if (context.io.ask !== null && !context.quiet) context.terminal.err(planText(plan));
+  await confirm(context, `restore destroys ${plan.destroys}`, 'add --yes to confirm');
+}
+
+export async function confirmBackupDeletion(
+  context: Context,
+  objects: readonly ApiObject[],
+  yes: boolean,
+): Promise<void> {
+  const owned: string[] = [];
+  for (const { metadata } of objects.filter(({ kind }) => kind === 'Backup')) {
+    if (listAt(metadata, 'finalizers').length > 0) owned.push(metadata.name);
+    else if (!context.quiet)
+      context.terminal.err(`backup ${metadata.name} was imported, so its files stay on the storage`);
+  }
+  if (owned.length > 0 && !yes)
+    await confirm(
+      context,
+      `permanently deletes the files of backup ${owned.join(', ')}`,
+      'add --yes, or --keep-backups to keep the files',
+    );
+}
+
+/** Prints the backups that are deleted with the databases among `objects`, and returns their number. */
+export async function listAffectedBackups(context: Context, objects: readonly ApiObject[]): Promise<number> {
+  const databases = objects.filter(({ kind }) => kind === 'MongoDB').map(({ metadata }) => metadata);
+  const backups: ApiObject[] = [];
+  for (const namespace of new Set(databases.map((database) => database.namespace)))
+    for (const backup of await listAll(context.client, objectPath('backups', namespace)))
+      if (databases.some(({ uid }) => uid === textAt(backup.status, 'source', 'uid'))) backups.push(backup);
+  if (backups.length === 0 || context.quiet) return backups.length;
+  const { headings, rows } = rowsOf('Backup', backups.slice(-MAX_LISTED), false, false, context.now());
+  context.terminal.err(
+    `Deleting the database also deletes ${formatCount(backups.length, 'backup')} and any saved oplog, unless you pass --keep-backups:`,
+  );
+  context.terminal.err(table(headings, rows));
+  if (backups.length > rows.length) context.terminal.err(`and ${backups.length - rows.length} more`);
+  return backups.length;
+}

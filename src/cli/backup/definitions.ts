@@ -1,0 +1,121 @@
+/** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
+import { type Command, Option } from 'commander';
+import { type Action, examples, flag, type MakeVerb, parseCount, text, timeOption } from '../verbKit.ts';
+import type { ACTIONS } from './commands.ts';
+
+/** Accepts names as commands print them, such as `backups/nightly`. */
+const bare = (word: string): string =>
+  word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
+const repeated = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
+
+const run =
+  (name: keyof typeof ACTIONS): Action =>
+  async (context, options, words) => {
+    const { ACTIONS: actions } = await import('./commands.ts');
+    const backup = text(options, 'backup');
+    await actions[name](context, { ...options, backup: backup && bare(backup) }, words.map(bare));
+  };
+
+const describe =
+  (kind: string): Action =>
+  async (context, _, words) =>
+    (await import('../commands/describe.ts')).describe(context, [kind, ...words.map(bare)]);
+
+const waiting = (command: Command, timeout = '24h'): Command =>
+  command
+    .option('--no-wait', 'do not wait for it to finish')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', timeout));
+
+export function backupCommands(program: Command, add: MakeVerb): void {
+  const backup = program.command('backup').description('take, list, test and delete backups');
+  examples(
+    waiting(add(backup, 'create <database>', 'back up a database', run('createBackup')))
+      .option('--name <name>', 'name of the Backup (default: generated)')
+      .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
+      .option('--type <type>', 'logical or physical (default: logical)')
+      .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
+      .option('--expire-after <duration>', 'delete the backup after this time, such as 30d'),
+    'belay backup create orders --name before-migration --expire-after 30d',
+  );
+  add(backup, 'list [database]', 'list backups, oldest first', run('listBackups'))
+    .option(
+      '--storage <name>',
+      'read the list from this BackupStorage, including backups that are not imported',
+    )
+    .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'));
+  add(backup, 'describe <backup>', 'show the details of a backup', describe('backup'));
+  waiting(add(backup, 'cancel <backup>', 'cancel a waiting or running backup', run('cancelBackup')), '5m');
+  const remove: Action = async (context, options, words) =>
+    (await import('../commands/delete.ts')).remove(context, ['backup', ...words.map(bare)], {
+      keepVolumes: false,
+      keepBackups: flag(options, 'keepBackups'),
+      yes: flag(options, 'yes'),
+      wait: flag(options, 'wait'),
+      timeoutMillis: options['timeout'] as number,
+      files: [],
+    });
+  waiting(add(backup, 'delete <backups...>', 'delete backups and their files', remove), '5m')
+    .option('--keep-backups', 'delete only the objects and leave the files on the storage')
+    .option('-y, --yes', 'skip the confirmation prompt');
+  add(backup, 'import <storage>', 'create Backup objects for the backups on a storage', run('importBackups'));
+  examples(
+    waiting(
+      add(backup, 'drill <database>', 'test a backup by restoring it into a scratch database', run('drill')),
+    )
+      .option('--name <name>', 'name of the RestoreDrill (default: generated)')
+      .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
+      .option('--collection <db.collection>', 'collection to query after the restore')
+      .option('--filter <json>', 'query filter in Extended JSON (default: {})')
+      .option('--min-count <number>', 'fail if fewer documents match (default: 1)', (value) =>
+        /^\d+$/.test(value) ? Number(value) : value,
+      )
+      .option(
+        '--host <name>',
+        "host for the scratch database (repeatable; default: the source's hosts)",
+        repeated,
+      )
+      .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
+      .option('--time-limit <duration>', 'fail the drill after this time (default: 6h)')
+      .addHelpText('after', "\nThe database's spec.backup.drill overrides these defaults."),
+    `belay backup drill orders --collection shop.orders --filter '{"status": "paid"}' --min-count 1000`,
+  );
+}
+
+export function restoreCommands(program: Command, add: MakeVerb): void {
+  const restore = program.command('restore').description('restore or clone a database from a backup');
+  const time = (): Option =>
+    new Option('--time <timestamp>', 'point in time to restore to, such as 2026-11-29T10:00:00Z');
+  examples(
+    waiting(
+      add(restore, 'create <database>', "replace a database's data with a backup", run('createRestore')),
+    )
+      .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
+      .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
+      .addOption(time())
+      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
+      .option('--name <name>', 'name of the Restore (default: generated)')
+      .option('--plan', 'show the steps and what they destroy without running them')
+      .option('-y, --yes', 'skip the confirmation prompt'),
+    'belay restore create orders --backup before-migration',
+    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
+  );
+  examples(
+    waiting(
+      add(
+        restore,
+        'clone <source> <new-name>',
+        'create a database from a backup of another, which may be deleted',
+        run('clone'),
+      ),
+    )
+      .option('--backup <name>', 'backup to restore (default: the newest)')
+      .addOption(time())
+      .option('--members <number>', 'members of each replica set', parseCount, 3),
+    'belay restore clone orders orders-copy --members 1',
+  );
+  add(restore, 'list [database]', 'list restores, oldest first', run('listRestores')).option(
+    '-A, --all-namespaces',
+    'list restores in all namespaces',
+  );
+  add(restore, 'describe <restore>', 'show the details of a restore', describe('restore'));
+}

@@ -1,0 +1,129 @@
+import { z } from 'zod';
+import { DAY, SECOND } from '../../base/units.ts';
+import {
+  bytesText,
+  checkedText,
+  cronText,
+  type DeepReadonly,
+  durationWithin,
+  nameText,
+  timestampText,
+  wholeNumber,
+} from '../fields.ts';
+import { commonStatus, envelope } from '../meta.ts';
+import { isMap } from '../paths.ts';
+
+const JAVASCRIPT: ReadonlySet<string> = new Set(['$where', '$function', '$accumulator', '$code']);
+const MAX_FILTER_LENGTH = 4096;
+
+function filterProblem(text: string): string | undefined {
+  if (text.length > MAX_FILTER_LENGTH) return `must be at most ${MAX_FILTER_LENGTH} characters`;
+  const malformed = 'must be a JSON object, such as {"status": "paid"}';
+  let problem: string | undefined;
+  try {
+    const filter: unknown = JSON.parse(text, (key, value) => {
+      if (JAVASCRIPT.has(key))
+        problem = `must not contain ${key}, which runs JavaScript; use query operators or $expr`;
+      return value;
+    });
+    return isMap(filter) ? problem : malformed;
+  } catch {
+    return malformed;
+  }
+}
+
+function collectionProblem(text: string): string | undefined {
+  if (!/^[^./\\\s"$\0]{1,63}\.[^$\0]{1,250}$/.test(text))
+    return 'must be "db.collection", such as "shop.orders"';
+  return /^(admin|config|local)\./i.test(text) ? 'must be in an application database' : undefined;
+}
+
+const querySchema = z.strictObject({
+  collection: checkedText('shop.orders', collectionProblem).describe(
+    'Collection to query, as "db.collection".',
+  ),
+  filter: checkedText('{}', filterProblem)
+    .default('{}')
+    .describe('Query filter as a string of Extended JSON. Operators that run JavaScript are refused.'),
+  minCount: wholeNumber(1, 1e12).default(1).describe('The drill fails if fewer documents match.'),
+});
+export type DrillQuery = DeepReadonly<z.output<typeof querySchema>>;
+
+const settings = {
+  query: querySchema.optional().describe('A query that the restored data must satisfy.'),
+  hosts: z
+    .array(nameText('db4'))
+    .min(1, { error: 'must name at least one host' })
+    .optional()
+    .describe("Hosts that may run the scratch database. Defaults to the source's hosts."),
+  memory: bytesText().default('2Gi').describe('Memory of the scratch replica set, or of each of its shards.'),
+  timeLimit: durationWithin({ least: SECOND, most: 7 * DAY, text: 'must be from 1s to 7d' })
+    .default('6h')
+    .describe('The drill fails if its checks have not passed this long after it was created.'),
+} as const;
+
+export const drillPolicySchema = z.strictObject({
+  cron: cronText().optional().describe('Schedule in UTC. Without it, drills run only on request.'),
+  ...settings,
+});
+
+const drillSpec = z.strictObject({
+  mongodbResourceRef: z
+    .strictObject({ name: nameText('orders').describe('Name of the MongoDB in this namespace.') })
+    .describe('The database whose backup is tested. It may have been deleted.'),
+  backup: nameText('orders-nightly-1')
+    .optional()
+    .describe('Backup to restore. Defaults to the newest one, with the oplog saved after it.'),
+  ...settings,
+});
+
+const recoveryMillis = z
+  .number()
+  .describe('Time from creating the scratch database until it was Ready with the data.');
+
+const drillStatus = z.strictObject({
+  ...commonStatus,
+  state: z
+    .enum(['Waiting', 'Running', 'Succeeded', 'Failed'])
+    .optional()
+    .describe('A drill ends only after its scratch database is deleted.'),
+  stage: z
+    .enum(['Creating', 'Restoring', 'Validating', 'Querying', 'CleaningUp'])
+    .optional()
+    .describe('Current stage of a running drill.'),
+  backup: z.string().optional().describe('The Backup that is restored.'),
+  sourceUid: z.string().optional().describe('Uid of the MongoDB that the result applies to.'),
+  pointInTime: timestampText().optional().describe('Time up to which the oplog is replayed.'),
+  scratch: z.string().optional().describe('Name of the scratch MongoDB.'),
+  recoveryMillis: recoveryMillis.optional().describe('Measured recovery time, in milliseconds.'),
+  collections: z.int().optional().describe('Number of collections that passed validation.'),
+  documents: z.number().optional().describe('Number of documents in them.'),
+  matched: z.number().optional().describe('Number of documents that matched the query.'),
+  failure: z.string().optional().describe('Why the drill failed.'),
+  startedAt: timestampText().optional().describe('When it started.'),
+  checkedAt: timestampText().optional().describe('When its result was known.'),
+  finishedAt: timestampText().optional().describe('When it had cleaned up.'),
+});
+export type DrillStatus = Partial<DeepReadonly<z.output<typeof drillStatus>>>;
+
+export const restoreDrillSchema = envelope('RestoreDrill', drillSpec, drillStatus);
+export type RestoreDrill = DeepReadonly<z.output<typeof restoreDrillSchema>>;
+
+const result = {
+  name: z.string().describe('Name of the RestoreDrill.'),
+  at: timestampText().describe('When its result was known.'),
+} as const;
+
+export const drillSummarySchema = z.strictObject({
+  cron: z.string().optional().describe('The active schedule.'),
+  next: timestampText().optional().describe('When the next scheduled drill runs.'),
+  lastProven: z
+    .strictObject({ ...result, backup: z.string().describe('The Backup that it restored.'), recoveryMillis })
+    .optional()
+    .describe('The last drill that succeeded.'),
+  lastFailed: z
+    .strictObject({ ...result, message: z.string().describe('Why it failed.') })
+    .optional()
+    .describe('The last drill, if it failed.'),
+});
+export type DrillSummary = DeepReadonly<z.output<typeof drillSummarySchema>>;

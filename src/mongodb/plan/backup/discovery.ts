@@ -1,0 +1,81 @@
+/** Describes the backups found on a storage as Backup objects. */
+import { hash } from '../../../base/rng.ts';
+import { formatMoment } from '../../../base/units.ts';
+import type { Backup } from '../../../model/kinds/backup.ts';
+import { timeText, withPresence } from './catalog.ts';
+import type { PbmBackup, StoredBackups } from './pbm.ts';
+import { completeStatus } from './status.ts';
+import type { BackupStatus } from './types.ts';
+
+export interface DiscoveredBackup {
+  readonly name: string;
+  readonly spec: Backup['spec'];
+  readonly status: BackupStatus;
+}
+
+/** Leaves out unfinished and failed backups, and types that Belay cannot restore. */
+export function discoveredBackups(
+  storage: string,
+  destination: string,
+  { prefix, backups, ranges }: StoredBackups,
+): readonly DiscoveredBackup[] {
+  return backups.flatMap((backup) => {
+    const { type, restoreTo } = backup;
+    if (backup.state !== 'succeeded' || (type !== 'logical' && type !== 'physical')) return [];
+    const source = sourceOf(backup, `${storage}/${prefix}`);
+    const until = ranges.find(({ start, end }) => start <= restoreTo && restoreTo < end)?.end;
+    const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
+    const status: Partial<BackupStatus> = {
+      state: 'Succeeded',
+      source,
+      storage,
+      prefix,
+      destination,
+      pbmName: backup.name,
+      sizeBytes: backup.sizeBytes,
+      startedAt: timeText(backup.startedAt),
+      finishedAt: timeText(backup.finishedAt),
+      restoreTo: timeText(restoreTo),
+      ...(until === undefined ? {} : { restorableUntil: timeText(until) }),
+      mongodbVersion: backup.mongodbVersion,
+      featureCompatibilityVersion: backup.fcv,
+      replicaSets: source.replicaSets.map(({ name }) => name),
+    };
+    return {
+      name: `${source.name.slice(0, 40)}-${stamp}-${hash(`${source.uid}/${backup.name}`).toString(36).slice(-6)}`,
+      spec: { mongodbResourceRef: { name: source.name }, storage, type },
+      status: completeStatus(withPresence(status, false), false),
+    };
+  });
+}
+
+/** The uid is that of no database, so no retention policy or database deletion applies to an imported backup. */
+function sourceOf({ replicaSets }: PbmBackup, folder: string): NonNullable<BackupStatus['source']> {
+  const uid = `imported/${folder}`;
+  const config = replicaSets.find((set) => set.configServer)?.name;
+  const others = replicaSets
+    .flatMap((set) => (set.configServer ? [] : set.name))
+    .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  if (config === undefined)
+    return {
+      uid,
+      name: label(others[0] ?? ''),
+      type: 'ReplicaSet',
+      replicaSets: others.map((name) => ({ name, role: 'replicaSet' })),
+    };
+  const shards = others.map((name, shardIndex) => ({ name, role: 'shardServer' as const, shardIndex }));
+  return {
+    uid,
+    name: label(config.replace(/-cfg$/, '')),
+    type: 'ShardedCluster',
+    replicaSets: [{ name: config, role: 'configServer' }, ...shards],
+  };
+}
+
+/** Backups that Belay did not take may have any replica set name. */
+const label = (name: string): string =>
+  name
+    .toLowerCase()
+    .replace(/[^a-z0-9-]/g, '-')
+    .slice(0, 63)
+    .replace(/^-+|-+$/g, '') || 'unknown';

@@ -1,0 +1,73 @@
+/** Chooses a backup to restore, and the shape of a database that can hold it. */
+import { err, ok, type Result } from '../../../base/result.ts';
+import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import type { Backup } from '../../../model/kinds/backup.ts';
+
+type Status = Partial<NonNullable<Backup['status']>>;
+
+export interface Candidate {
+  readonly name: string;
+  readonly status: Status;
+}
+
+/** `uid` is absent if the database no longer exists. */
+export interface Wanted {
+  readonly database: string;
+  readonly uid?: string | undefined;
+  readonly backup?: string | undefined;
+  readonly time?: Millis | undefined;
+}
+
+const startOf = ({ status }: Candidate): Millis => Date.parse(status.restoreTo ?? '');
+const endOf = ({ status }: Candidate): Millis => Date.parse(status.restorableUntil ?? '');
+
+/** The named backup, or the newest one of the database that can reach `time`. */
+export function selectBackup(
+  all: readonly Candidate[],
+  { database, uid, backup, time }: Wanted,
+): Result<Candidate, string> {
+  const good = all
+    .filter(
+      ({ status }) =>
+        status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
+    )
+    .filter(({ name, status }) =>
+      backup === undefined ? uid === undefined || status.source?.uid === uid : name === backup,
+    )
+    .sort((a, b) => startOf(a) - startOf(b));
+  if (good.length === 0)
+    return err(`${database} has no successful backup${backup === undefined ? '' : ` named ${backup}`}`);
+  if (new Set(good.map(({ status }) => status.source?.uid)).size > 1)
+    return err(`there are backups of several databases named ${database}; specify the backup`);
+  const second = Math.floor((time ?? 0) / SECOND) * SECOND;
+  const found = good.findLast(
+    (each) => time === undefined || (startOf(each) < second && second <= endOf(each)),
+  );
+  if (found !== undefined) return ok(found);
+  const ranges = good
+    .filter(
+      (each, i) =>
+        endOf(each) > startOf(each) && good.findIndex((other) => endOf(other) === endOf(each)) === i,
+    )
+    .map((each) => `${formatMoment(startOf(each) + SECOND)} to ${formatMoment(endOf(each))}`);
+  const available = ranges.length === 0 ? 'no oplog has been saved' : `restorable: ${ranges.join(', ')}`;
+  return err(`${database} cannot be restored to ${formatMoment(second)}; ${available}`);
+}
+
+/** The topology and version fields of a clone's spec. */
+export function cloneShape(
+  { source, featureCompatibilityVersion: version }: Status,
+  members: number,
+): Readonly<Record<string, unknown>> {
+  const shardCount = source?.replicaSets.filter(({ role }) => role === 'shardServer').length ?? 0;
+  return shardCount === 0
+    ? { type: 'ReplicaSet', version, members }
+    : {
+        type: 'ShardedCluster',
+        version,
+        shardCount,
+        mongodsPerShardCount: members,
+        configServerCount: members,
+        mongosCount: Math.min(members, 2),
+      };
+}

@@ -1,0 +1,229 @@
+/** Runs restore drills. The scratch database is an ordinary clone, which the MongoDB reconciler creates and deletes. */
+import { randomUUID } from 'node:crypto';
+import { asBelayError, BelayError } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { Reconciler } from '../../engine/provider.ts';
+import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
+import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
+import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
+import { backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
+import { DRILL_FINALIZER } from '../../mongodb/effects/names.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+import { dataCheckSchema } from '../../mongodb/plan/drill/dataCheck.ts';
+import {
+  concluded,
+  type DrillAction,
+  type DrillInput,
+  hasEnded,
+  planDrill,
+  withCheck,
+} from '../../mongodb/plan/drill/plan.ts';
+import { withResult } from '../../mongodb/plan/drill/summary.ts';
+import { admit } from '../admission/admission.ts';
+import { withExactVersion } from '../admission/versions.ts';
+import {
+  type DrillDeps,
+  drillStatusOf,
+  eventOn,
+  ignoring,
+  objectsOf,
+  saveSummary,
+  summaryOf,
+} from './objects.ts';
+
+/** The drill's uid, on its scratch database. Documents cannot set it, so a drill never deletes a user's database. */
+const OWNER_ANNOTATION = 'belay.dev/drill-uid';
+const POLL: Millis = SECOND;
+const COMMAND_LIMIT: Millis = 10 * SECOND;
+/** Finished drills kept per database. */
+const HISTORY = 10;
+const PHASES = { Waiting: 'Pending', Running: 'Reconciling', Succeeded: 'Ready', Failed: 'Failed' } as const;
+
+interface Work extends DrillDeps {
+  readonly drill: StoredObject;
+  readonly source: StoredObject | null;
+  readonly scratch: StoredObject | null;
+  readonly input: DrillInput;
+  readonly fence: Fence;
+}
+
+export const drillReconciler = (deps: DrillDeps): Reconciler => ({
+  kind: 'RestoreDrill',
+  drop: () => {},
+  reconcile: async (uid) => {
+    const work = await observe(deps, uid);
+    if (work === null) return null;
+    const status = await advance(work).catch(ignoring('Conflict'));
+    const progressed = status !== undefined && status.stage !== work.input.status.stage;
+    return deps.clock.now() + (progressed ? 0 : POLL);
+  },
+});
+
+/** Reads the drill and its databases from the store, because a stale copy would repeat a stage or skip the cleanup. */
+async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
+  const { engine, store, agents, clock } = deps;
+  const cached = engine.informer.byUid(uid);
+  const fence = engine.leases.fence(uid);
+  if (cached === null || fence === null || hasEnded(drillStatusOf(cached))) return null;
+  const drill = await store.get(keyOf(cached));
+  if (drill?.metadata.uid !== uid || hasEnded(drillStatusOf(drill))) return null;
+  const status = drillStatusOf(drill);
+  const key = databaseKeyOf(drill);
+  const source = await store.get(key);
+  const named = status.scratch === undefined ? null : await store.get({ ...key, name: status.scratch });
+  const scratch = named?.metadata.annotations[OWNER_ANNOTATION] === uid ? named : null;
+  const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
+    (other) => !hasEnded(drillStatusOf(other)),
+  );
+  const input: DrillInput = {
+    ...lifecycleOf(drill),
+    now: clock.now(),
+    spec: drill.spec as RestoreDrill['spec'],
+    status,
+    source: databaseOf(source),
+    scratch: databaseOf(scratch),
+    backups: objectsOf(deps, 'Backup', key).map((backup) => ({
+      name: backup.metadata.name,
+      status: backupStatusOf(backup),
+    })),
+    ahead: first.metadata.uid === uid ? null : first.metadata.name,
+    hosts: agents
+      .hosts()
+      .flatMap(({ connected, facts }) => (connected && facts.backups === 'supported' ? facts : [])),
+  };
+  return { ...deps, drill, source, scratch, input, fence };
+}
+
+const lifecycleOf = ({ metadata }: StoredObject): Pick<DrillInput, 'uid' | 'createdAt' | 'deleting'> => ({
+  uid: metadata.uid,
+  createdAt: Date.parse(metadata.creationTimestamp),
+  deleting: metadata.deletionTimestamp !== null,
+});
+
+const databaseOf = (object: StoredObject | null): DrillInput['source'] =>
+  object && { ...lifecycleOf(object), spec: object.spec as MongoDBSpec, status: object.status ?? {} };
+
+async function advance(work: Work): Promise<DrillStatus> {
+  const { store, drill, source, input, fence } = work;
+  const { uid, name, generation } = drill.metadata;
+  // The result is recorded before the cleanup, which may have to wait for a host.
+  if (source !== null && source.metadata.uid === input.status.sourceUid)
+    await saveSummary(store, source, withResult(summaryOf(source), name, input.status));
+  const status = await perform(work, planDrill(input));
+  const phase = input.deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'];
+  const value = { ...status, phase, observedGeneration: generation, conditions: [], warnings: [] };
+  const key = keyOf(drill);
+  await store.commit({
+    fence,
+    status: [{ key, uid, value }],
+    ...(hasEnded(status) && {
+      releases: [{ key, uid, finalizer: DRILL_FINALIZER }],
+      events: resultEvents(work, status),
+    }),
+  });
+  return status;
+}
+
+function resultEvents(
+  { drill, source, input }: Work,
+  { state, message, checkedAt }: DrillStatus,
+): readonly NewEvent[] {
+  if (checkedAt === undefined) return [];
+  const type = state === 'Succeeded' ? 'Normal' : 'Warning';
+  return [
+    {
+      ...eventOn(source ?? drill),
+      type,
+      reason: `Drill${state}`,
+      message: `${drill.metadata.name}: ${message}`,
+      at: input.now,
+    },
+  ];
+}
+
+async function perform(work: Work, action: DrillAction): Promise<DrillStatus> {
+  const { store, scratch, input } = work;
+  switch (action.kind) {
+    case 'report':
+      return action.status;
+    case 'createScratch':
+      return createScratch(work, action.name, action.spec);
+    case 'check':
+      return check(work, action);
+    case 'deleteScratch':
+      if (scratch !== null)
+        await store.update(keyOf(scratch), { delete: true }, scratch.metadata.resourceVersion);
+      return input.status;
+    case 'finish':
+      await deleteRecords(work);
+      return action.status;
+  }
+}
+
+async function createScratch(work: Work, name: string, spec: unknown): Promise<DrillStatus> {
+  const { store, drill, input } = work;
+  const metadata = { name, namespace: drill.metadata.namespace, labels: { 'belay.dev/drill': 'true' } };
+  const { document } = await withExactVersion(
+    work,
+    { apiVersion: API_VERSION, kind: 'MongoDB', metadata, spec },
+    null,
+  );
+  try {
+    const admitted = admit(document, null, input.now);
+    if (admitted.kind === 'object') {
+      const { key, labels, finalizers } = admitted;
+      const annotations = {
+        ...admitted.annotations,
+        [OWNER_ANNOTATION]: input.uid,
+        [KEEP_BACKUPS_ANNOTATION]: 'true',
+      };
+      await store.create({ ...key, spec: admitted.spec, labels, annotations, finalizers });
+    }
+    return input.status;
+  } catch (error) {
+    if (!(error instanceof BelayError && ['Invalid', 'AlreadyExists'].includes(error.code))) throw error;
+    const reason =
+      error.problems.map(({ path, message }) => `${path} ${message}`).join('; ') || error.message;
+    return concluded(input, { failure: `cannot create the scratch database: ${reason}` });
+  }
+}
+
+/** Errors in reaching the member are retried until the drill's time limit. */
+async function check(
+  { agents, input, fence }: Work,
+  { host, serviceId, command }: Extract<DrillAction, { kind: 'check' }>,
+): Promise<DrillStatus> {
+  const retry = (reason: string): DrillStatus => ({
+    ...input.status,
+    message: `retrying the check: ${reason}`,
+  });
+  try {
+    const outcome = await agents.run({ host, serviceId }, command, {
+      timeoutMillis: COMMAND_LIMIT,
+      stepId: randomUUID(),
+      fence,
+    });
+    return outcome.kind === 'done'
+      ? withCheck(input, dataCheckSchema.parse(outcome.result))
+      : retry(outcome.message);
+  } catch (error) {
+    return retry(asBelayError(error).message);
+  }
+}
+
+/** Deletes the Restore that filled the scratch database, and the oldest finished drills. */
+async function deleteRecords(work: Work): Promise<void> {
+  const { store, drill, input } = work;
+  const key = databaseKeyOf(drill);
+  const scratch = { ...key, name: input.status.scratch ?? '' };
+  const restores = objectsOf(work, 'Restore', scratch);
+  const orphaned = restores.length > 0 && (await store.get(scratch)) === null ? restores : [];
+  const old = objectsOf(work, 'RestoreDrill', key)
+    .filter((other) => hasEnded(drillStatusOf(other)))
+    .slice(0, 1 - HISTORY);
+  for (const object of [...orphaned, ...old])
+    await store
+      .update(keyOf(object), { delete: true }, object.metadata.resourceVersion)
+      .catch(ignoring('NotFound'));
+}

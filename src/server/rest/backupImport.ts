@@ -1,0 +1,86 @@
+/** Lists the backups on a storage and creates Backup objects for them, for example after the control plane was lost. */
+import { MINUTE, type Millis } from '../../base/units.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { API_VERSION } from '../../model/index.ts';
+import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
+import { folderOf, Storages, storageSpecOf, succeeded } from '../../mongodb/effects/backup/storages.ts';
+import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
+import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
+import { storageLocation } from '../../mongodb/plan/backup/pbm.ts';
+import { backupsOn } from '../admission/backups.ts';
+import { getObject } from '../admission/objects.ts';
+import type { ApiDeps } from '../deps.ts';
+import { ref } from './openapi.ts';
+import { presentList, presentObject } from './present.ts';
+import type { Call, Json, Route } from './routes.ts';
+
+const LIST_LIMIT: Millis = 4 * MINUTE;
+const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
+
+interface Entry extends DiscoveredBackup {
+  readonly namespace: string;
+  readonly existing: StoredObject | undefined;
+}
+
+export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
+  {
+    method: 'GET',
+    path: `${PATH}/contents`,
+    id: 'listBackupStorageContents',
+    tag: 'BackupStorage',
+    summary: 'List the successful backups on the storage',
+    role: 'viewer',
+    answers: { 200: { description: 'Backups that are not imported have no uid', schema: ref('BackupList') } },
+    handle: async (call) => presentList('Backup', (await scan(deps, call)).map(present), '', null),
+  },
+  {
+    method: 'POST',
+    path: `${PATH}/import`,
+    id: 'importBackups',
+    tag: 'BackupStorage',
+    summary: 'Create a Backup for each successful backup on the storage that has none',
+    role: 'operator',
+    answers: { 200: { description: 'The new Backups', schema: ref('BackupList') } },
+    handle: async (call) => presentList('Backup', await importAll(deps, await scan(deps, call)), '', null),
+  },
+];
+
+const present = ({ existing, namespace, name, spec, status }: Entry): Json =>
+  existing === undefined
+    ? { apiVersion: API_VERSION, kind: 'Backup', metadata: { namespace, name }, spec, status }
+    : presentObject(existing);
+
+async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
+  const { store, secrets, agents } = deps;
+  const key = { kind: 'BackupStorage', namespace: call.param('ns'), name: call.param('name') };
+  const { namespace, name } = key;
+  const spec = storageSpecOf(await getObject(deps, key));
+  const storages = new Storages(store, new UserSecrets(secrets), agents);
+  const storage = await storages.resolve(namespace, name, '');
+  const hosts = (await backupsOn(store, key)).flatMap((backup) => backupStatusOf(backup).source?.hosts ?? []);
+  const { found } = succeeded(await storages.run({ kind: 'list', storage }, [...new Set(hosts)], LIST_LIMIT));
+  const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
+  // Read after the listing, so that a backup that finished meanwhile is known.
+  const known = new Map(
+    (await backupsOn(store, key)).map((backup) => [idOf(backupStatusOf(backup)), backup]),
+  );
+  return found
+    .flatMap((folder) => discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder))
+    .map((backup) => ({ ...backup, namespace, existing: known.get(idOf(backup.status)) }));
+}
+
+/** Imported Backups have no finalizer, so deleting one leaves its files: another installation may still own them. */
+async function importAll({ store }: ApiDeps, entries: readonly Entry[]): Promise<readonly Json[]> {
+  const created: Json[] = [];
+  for (const { existing, ...backup } of entries) {
+    if (existing === undefined)
+      created.push(presentObject(await store.create({ kind: 'Backup', ...backup })));
+    // The oplog of an earlier import may have grown.
+    else if (backupStatusOf(existing).source?.uid === backup.status.source?.uid)
+      await store.commit({
+        status: [{ key: keyOf(existing), uid: existing.metadata.uid, value: backup.status }],
+      });
+  }
+  return created;
+}
