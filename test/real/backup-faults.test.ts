@@ -41,7 +41,8 @@ interface Site {
 function useSite(): Site {
   const site = {} as Site;
   beforeAll(async () => {
-    [site.s3, site.stack] = await Promise.all([startS3(), Stack.start({ env: await pbmEnvironment() })]);
+    site.s3 = await startS3();
+    site.stack = await Stack.start({ env: await pbmEnvironment() });
     await applyS3Storage(site.stack, site.s3, 'main');
     site.database = await Database.create(site.stack, 'orders', SPEC);
     site.backups = new Backups(site.database);
@@ -49,6 +50,17 @@ function useSite(): Site {
   });
   afterAll(() => Promise.all([site.stack?.stop(), site.s3?.close()]));
   return site;
+}
+
+/** Freezes the storage as soon as the backup has written to it, so that it cannot finish. */
+async function startAndStall({ stack, backups, s3 }: Site, name: string): Promise<void> {
+  const before = await s3.keys();
+  await backups.request(name);
+  await stack.until(
+    async () => (await s3.keys()).some((key) => key.includes('/orders/') && !before.includes(key)),
+    `${name} writes`,
+  );
+  s3.freeze(true);
 }
 
 async function expectComplete({ s3 }: Site, status: BackupStatus): Promise<void> {
@@ -91,8 +103,9 @@ describe.concurrent('killed during a backup:', () => {
 
   test('BKP-08 pbm-agent; the backup fails with the cause, and the next one succeeds', IN_ORDER, async () => {
     const { backups, database, s3 } = site;
-    await backups.start('pbm');
+    await startAndStall(site, 'pbm');
     for (const pid of await backups.agents()) kill(pid);
+    s3.freeze(false);
     const failed = await backups.finished('pbm');
     expect(failed.state).toBe('Failed');
     expect(await backups.condition('LastBackupFailed')).toMatch(/pbm-agent.*SIGKILL/);
@@ -104,7 +117,7 @@ describe.concurrent('killed during a backup:', () => {
 
   test('the storage; the backup fails, and the next one waits for the storage', IN_ORDER, async () => {
     const { backups, s3 } = site;
-    await backups.start('storage');
+    await startAndStall(site, 'storage');
     await s3.stop();
     expect(await backups.finished('storage')).toMatchObject({
       state: 'Failed',
@@ -125,12 +138,22 @@ describe.concurrent('mistakes:', () => {
   const site = useSite();
 
   test('A13.1 a running and a queued backup are cancelled', IN_ORDER, async () => {
-    const { backups } = site;
-    await backups.request('running');
+    const { stack, backups, database, s3 } = site;
+    await startAndStall(site, 'running');
     await backups.request('waiting');
     await backups.until('waiting', ({ message }) => message === 'waiting for backup running');
     await backups.cancel('waiting');
     await backups.cancel('running');
+    await database.withClient(
+      (client) =>
+        stack.until(
+          async () =>
+            (await client.db('admin').collection('pbmCmd').countDocuments({ cmd: 'cancelBackup' })) > 1,
+          'PBM is told to cancel',
+        ),
+      'backup',
+    );
+    s3.freeze(false);
     expect((await backups.finished('waiting')).state).toBe('Cancelled');
     expect((await backups.finished('running')).state).toBe('Cancelled');
     await expect(backups.cancel('running')).rejects.toThrow('has ended');

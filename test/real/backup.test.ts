@@ -20,7 +20,8 @@ const remove = (plural: string, name: string, query = {}): Promise<unknown> =>
   stack.server.api.request('DELETE', objectPath(plural, 'default', name), { query });
 
 beforeAll(async () => {
-  [s3, stack] = await Promise.all([startS3({ tls: true }), Stack.start({ env: await pbmEnvironment() })]);
+  s3 = await startS3({ tls: true });
+  stack = await Stack.start({ env: await pbmEnvironment() });
   database = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 1,

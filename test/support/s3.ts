@@ -35,6 +35,8 @@ export interface TestS3 {
   /** Kills the service. `start` brings it back with the same data and port. */
   stop(): Promise<void>;
   start(): Promise<void>;
+  /** While the service is frozen, requests hang. */
+  freeze(frozen: boolean): void;
   close(): Promise<void>;
 }
 
@@ -157,6 +159,7 @@ export async function startS3({ tls = false }: { readonly tls?: boolean } = {}):
       closeSync(output);
       return waitUntilWritable(storage(), child, log);
     },
+    freeze: (frozen) => void child?.kill(frozen ? 'SIGSTOP' : 'SIGCONT'),
     close: async () => {
       files.close?.();
       await s3.stop();

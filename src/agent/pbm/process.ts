@@ -1,4 +1,5 @@
 /** One member's pbm-agent process, and the CLI with the same connection settings. The process outlives the agent. */
+import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { appendFileSync, renameSync, statSync, truncateSync } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
@@ -57,6 +58,8 @@ export class PbmProcess {
   #installed: PbmBuild | null = null;
   #installing = false;
   #failures = 0;
+  /** Null for a process that an earlier agent started. */
+  #child: ChildProcess | null = null;
   #retryAt: Millis = 0;
 
   constructor(options: PbmProcessOptions, redactor: Redactor, closed: AbortSignal) {
@@ -84,10 +87,13 @@ export class PbmProcess {
   observe(): void {
     if (this.#process === null) return;
     if (!isAlive(this.#process)) {
+      // The exit status arrives a moment after the process ends.
+      if (this.#child?.exitCode === null && this.#child.signalCode === null) return;
       this.#process = null;
       const last = this.#drain().trim().split('\n').at(-1) ?? '';
       const reason = /Exit: (.*)/.exec(last)?.[1] ?? `see ${this.#path('pbm-agent.log')}`;
-      this.fail(`pbm-agent exited: ${reason}`);
+      const killed = this.#child?.signalCode;
+      this.fail(`pbm-agent ${killed ? `was killed by ${killed}` : 'exited'}: ${reason}`);
     } else if (this.#run === null || this.#run.listening) this.#drain();
     else if (readText(this.#path('output'))?.includes(LISTENING)) {
       this.#failures = 0;
@@ -164,6 +170,7 @@ export class PbmProcess {
     });
     child.once('error', (error) => this.fail(`cannot start pbm-agent: ${error.message}`));
     if (child.pid === undefined) return;
+    this.#child = child;
     this.#process = identify(child.pid) ?? { pid: child.pid, startTicks: '', bootId: '' };
     if (this.status.agent !== 'failed') this.status = { agent: 'starting', message: '' };
   }

@@ -4,11 +4,13 @@ import { createServer } from 'node:net';
 
 /** Below what the system gives to outgoing connections: one of those would take it between this look and the server's start. */
 const [FIRST, BEYOND] = [30_000, 32_768] as const;
+/** Ports are handed out in turn, because a caller may not have bound its earlier ones yet. */
+let turn = randomInt(BEYOND - FIRST);
 
 /** One that nobody listens on now, on any address. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = randomInt(FIRST, BEYOND);
+    const port = FIRST + (turn++ % (BEYOND - FIRST));
     if (await isFree(port)) return port;
   }
 }
