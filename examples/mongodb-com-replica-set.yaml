@@ -1,5 +1,5 @@
-# A document for the mongodb.com/v1 operator. It is accepted as it is: what has no meaning
-# outside Kubernetes is kept and reported (belay convert -f shows the result).
+# A replica set for the MongoDB Kubernetes operator. Belay converts it and warns about fields that have no effect.
+#   belay convert -f examples/mongodb-com-replica-set.yaml
 apiVersion: mongodb.com/v1
 kind: MongoDB
 metadata:

@@ -1,4 +1,4 @@
-# A sharded cluster as the mongodb.com/v1 operator takes it, accepted as it is.
+# A sharded cluster for the MongoDB Kubernetes operator. Belay converts it on apply.
 apiVersion: mongodb.com/v1
 kind: MongoDB
 metadata:

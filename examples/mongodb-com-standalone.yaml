@@ -1,4 +1,4 @@
-# A single server as the mongodb.com/v1 operator declares it; here it runs as a set of one member.
+# A standalone for the MongoDB Kubernetes operator. Belay runs it as a one-member replica set.
 apiVersion: mongodb.com/v1
 kind: MongoDB
 metadata:

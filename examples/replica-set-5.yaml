@@ -1,4 +1,4 @@
-# The set of replica-set.yaml with five members: apply that first, then look at
+# Scales replica-set.yaml to five members. Apply that file first, then:
 #   belay plan -f examples/replica-set-5.yaml
 apiVersion: belay.dev/v1
 kind: MongoDB

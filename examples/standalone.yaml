@@ -1,5 +1,5 @@
-# A single server, run as a set of one member, to which nothing can be added later;
-# a ReplicaSet with members: 1 can grow. Allowed lets it be restarted at all.
+# A one-member replica set that cannot grow; to scale later, use a ReplicaSet with members: 1.
+# "interruption: Allowed" permits restarts, which take the database down.
 apiVersion: belay.dev/v1
 kind: MongoDB
 metadata:

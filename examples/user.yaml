@@ -1,5 +1,5 @@
-# A user of the set in replica-set.yaml. Its password is generated; connection strings,
-# user name and password are kept in the secret named last.
+# A user for replica-set.yaml, with a generated password.
+#   belay connect orders --user orders-app --print
 apiVersion: belay.dev/v1
 kind: MongoDBUser
 metadata:

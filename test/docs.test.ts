@@ -20,7 +20,7 @@ import { ROOT } from './support/stack.ts';
 const NOT_RUN: Readonly<Record<string, string>> = {
   npm: 'run by CI itself; its scripts are looked up below',
   export: 'the test sets what these set',
-  git: 'gets the repository itself',
+  ssh: 'names machines that are only examples',
   scp: 'names machines that are only examples',
   openssl: 'another program, on files of the page before',
   sqlite3: 'another program, on files of the machine described',
