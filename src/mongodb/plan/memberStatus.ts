@@ -46,6 +46,8 @@ export function memberStatus(
   const lag = lagOf(view, all);
   const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
   const shown = shownState(view, all);
+  // The state is pushed and the progress is polled, so the progress can outlast the sync.
+  const syncPercent = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
   const message =
     holder !== null && health !== 'healthy' ? maintenanceText(holder) : memberMessage(view, plan);
   return {
@@ -73,7 +75,7 @@ export function memberStatus(
     ...(member.replacement === undefined ? {} : { replaces: member.replacement.of }),
     ...(message === null ? {} : { message }),
     ...(holder === null ? {} : { maintenance: maintenanceStatus(holder) }),
-    ...(database?.initialSyncPercent == null ? {} : { progressPercent: database.initialSyncPercent }),
+    ...(syncPercent == null ? {} : { progressPercent: syncPercent }),
     ...(facts === null && view.observed?.observedAt
       ? { lastSeen: new Date(view.observed.observedAt).toISOString() }
       : {}),

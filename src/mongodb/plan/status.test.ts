@@ -342,3 +342,13 @@ test('A7.5 a sentence about a member names it once, wherever in it that is', () 
     'reload of orders-2 keeps failing (99 times): it has become primary and must step down first',
   );
 });
+
+test('initial sync progress is shown only during the sync', () => {
+  const o = seen(state, d, ['PRIMARY', 'SECONDARY', 'STARTUP2']);
+  const members = o.members.map((m) =>
+    m.facts?.database?.kind === 'reachable'
+      ? { ...m, facts: { ...m.facts, database: { ...m.facts.database, initialSyncPercent: 40 } } }
+      : m,
+  );
+  expect(of({ ...o, members }).members.map((m) => m.progressPercent)).toEqual([undefined, undefined, 40]);
+});

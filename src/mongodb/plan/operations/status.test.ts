@@ -42,7 +42,7 @@ test('A13.1 it began when its turn came and ended when the last member was back,
     state: 'Running',
     startedAt: at(60_000),
     completedMembers: ['orders-2'],
-    currentMember: 'orders-0',
+    currentMember: 'orders-1',
     progressPercent: 33,
   });
   expect(told(set)).not.toHaveProperty('finishedAt');

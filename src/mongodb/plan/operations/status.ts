@@ -63,8 +63,8 @@ function running(
   const told = operationProgress(scene, operation);
   const left = members.filter((name) => !completed.includes(name));
   const underWay = state.members.find((m) => left.includes(m.name) && m.stage !== 'active');
-  const current = told.current ?? underWay?.name ?? left[0];
   const held = plan.act ?? plan.blocks[0] ?? plan.waits[0];
+  const current = told.current ?? underWay?.name ?? left.find((name) => concerns(held, name));
   const share = members.length === 0 ? 0 : Math.round((100 * completed.length) / members.length);
   const resting =
     state.phase === 'suspended'
@@ -86,6 +86,13 @@ function running(
     cancellable: told.keeps === null,
     startedAt: text(startedAt),
   };
+}
+
+function concerns(decision: Decision | undefined, member: string): boolean {
+  if (decision?.kind === 'wait') return decision.member === member;
+  return (
+    decision?.kind === 'act' && decision.steps.some((step) => 'member' in step && step.member === member)
+  );
 }
 
 /** A step that has nothing to say but whom it is about says what it does too. */
