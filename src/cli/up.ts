@@ -210,7 +210,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   terminal.out(`token           ${tokenFile}`);
   if (tls) terminal.out(`CA              ${caFile}`);
   terminal.out(
-    'next            belay apply -f examples/replica-set.yaml   belay get mongodb   belay describe mongodb orders',
+    `next            belay apply -f ${examplePath()}   belay get mongodb   belay describe mongodb orders`,
   );
   terminal.out(
     'Ctrl-C stops the control plane and the agent; databases keep running, and belay up resumes managing them',
@@ -251,4 +251,10 @@ export function untilSignal(): { readonly stopped: Promise<void>; readonly relea
     process.once('SIGTERM', stop);
   });
   return { stopped, release };
+}
+
+/** Outside a checkout, the example is in the installed package. */
+function examplePath(): string {
+  const relative = 'examples/replica-set.yaml';
+  return existsSync(relative) ? relative : fileURLToPath(new URL(`../../${relative}`, import.meta.url));
 }
