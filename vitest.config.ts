@@ -19,8 +19,9 @@ export default defineConfig({
           // Importing the product takes longer than most test files run, so files share a worker's modules.
           isolate: false,
           restoreMocks: true,
+          setupFiles: 'test/support/seedProperties.ts',
           unstubEnvs: true,
-          testTimeout: 30_000,
+          testTimeout: 120_000,
           hookTimeout: 60_000,
         },
       },

@@ -37,7 +37,7 @@ test('B1.2 A5.3 A7.4 a mongodb.com/v1 ShardedCluster becomes Ready, and clients 
   expect(await db.command({ hello: 1 })).toMatchObject({ msg: 'isdbgrid' });
 });
 
-test('A6.5 a shard is added under a writer', () =>
+test('A6.5 SHD-05 a shard is added under a writer', () =>
   db.underWrites(async () => {
     await stack.apply(document({ shardCount: 2 }));
     expect((await db.ready()).replicaSets).toMatchObject([

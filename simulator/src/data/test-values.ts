@@ -17,9 +17,6 @@ import fc from 'fast-check';
 import { type DataStore, type OpTime, ServerError, type WriteContext } from '../contracts.ts';
 import { plain } from './bson.ts';
 
-// One seed for all properties: a failure repeats.
-fc.configureGlobal({ seed: 20_240_229 });
-
 const numbers: fc.Arbitrary<unknown> = fc.oneof(
   fc.integer({ min: -3, max: 3 }).map((value) => new Int32(value)),
   fc.integer().map((value) => new Int32(value)),
@@ -60,11 +57,6 @@ export const values: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
     fc.dictionary(names, tie('value'), { maxKeys: 3 }).map((fields) => ({ ...fields })),
   ),
 })).value;
-
-/** Documents without `_id`. */
-export const documents: fc.Arbitrary<Document> = fc
-  .dictionary(names, values, { maxKeys: 4 })
-  .map((fields) => ({ ...fields }));
 
 /** A write context whose clock moves by one with every write. */
 export function contextWithClock(term = 1, start = 0): WriteContext & { last(): OpTime } {

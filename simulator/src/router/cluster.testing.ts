@@ -16,7 +16,7 @@ const selecting = ({ select = SELECT }: ClusterOptions): readonly string[] => [
   `defaultFindReplicaSetHostTimeoutMS=${select}`,
 ];
 
-/** A member that can be killed and started again on the same port and folder. */
+/** One process of a replica set. */
 export class Member {
   readonly folder: string;
   readonly #workshop: Workshop;
@@ -40,10 +40,6 @@ export class Member {
 
   get host(): string {
     return `127.0.0.1:${this.port}`;
-  }
-
-  kill(): Promise<number | string> {
-    return this.running.stop('SIGKILL');
   }
 }
 
@@ -86,27 +82,6 @@ export class ClusterSet {
     await client.db('admin').command({ replSetInitiate: config });
     await until(async () => (await client.db('admin').command({ hello: 1 }))['isWritablePrimary'] === true);
     await client.close();
-  }
-
-  /** Place of the member that is primary now. */
-  async primary(): Promise<number> {
-    let found = -1;
-    await until(async () => {
-      const asked = await Promise.all(
-        this.members.map(async (_, index) => {
-          const client = this.direct(index, { serverSelectionTimeoutMS: 500 });
-          const hello = await client
-            .db('admin')
-            .command({ hello: 1 })
-            .catch(() => null);
-          await client.close();
-          return hello?.['isWritablePrimary'] === true;
-        }),
-      );
-      found = asked.indexOf(true);
-      return found >= 0;
-    });
-    return found;
   }
 }
 

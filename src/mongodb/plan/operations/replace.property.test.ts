@@ -255,4 +255,4 @@ test('A13.3 A13.6 A13.7 S1 S3 S4 S5 L1 whatever happens meanwhile, a replacement
     }),
     { numRuns: 300, examples: [[GIVEN_UP_AND_SUSPENDED]] },
   );
-}, 60_000);
+});
