@@ -74,6 +74,16 @@ test('a restore of one sharded collection leaves the others alone', async () => 
   await expectCluster(db, { ...BACKED_UP, 'shop.stock': range(21) }, 'full');
 });
 
+test('one collection is not restored into a database that was recreated, but the whole database is', async () => {
+  await db.withClient((client) => client.db('shop').dropDatabase(), 'databaseAdmin');
+  await insert(db, 'shop.new', [1]);
+  await expect(restore(db, 'one', { backup: 'first', namespaces: ['shop.stock'] })).rejects.toThrow(
+    /another primary shard.*no data was changed/,
+  );
+  await restore(db, 'whole', { backup: 'first', namespaces: ['shop.*'] });
+  await expectCluster(db, BACKED_UP, 'full');
+});
+
 test('a restore to a time between two writes has only the first, and a stopped balancer stays stopped', async () => {
   await db.operate({ type: 'StopBalancer' });
   await restore(db, 'to-time', { backup: 'first', pointInTime });

@@ -89,9 +89,9 @@ export type DatabaseCommand =
       readonly invalidateCache?: boolean;
     }
   /** Revokes the roles of all users except the named ones in `admin`. */
-  | { readonly kind: 'suspendUsers'; readonly except: readonly string[] }
+  | { readonly kind: 'suspendUsers'; readonly as: Login; readonly except: readonly string[] }
   /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
-  | { readonly kind: 'dropData'; readonly namespaces: readonly string[] }
+  | { readonly kind: 'dropData'; readonly as: Login; readonly namespaces: readonly string[] }
   /** Like `reconcileUsers`, but logs in with the keyfile. */
   | {
       readonly kind: 'resetUsers';
@@ -100,6 +100,13 @@ export type DatabaseCommand =
       readonly drop: readonly { readonly user: string; readonly db: string }[];
     }
   | { readonly kind: 'clearPbmConfig' }
+  /** Through a router. Reports as `moved` the databases whose primary shard may have changed since that time. */
+  | {
+      readonly kind: 'findMovedDatabases';
+      readonly as: Login;
+      readonly names: readonly string[];
+      readonly since: number;
+    }
   | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
   /** The running process takes the certificates of this snapshot; done when it was seen to present them. */

@@ -9,7 +9,7 @@ import { jobId } from '../../plan/restore/stages.ts';
 import { recoverySecret, recoveryUserOf } from '../../plan/restore/state.ts';
 import type { ActiveRestore, BalancerSetting, RestoreStep, StageStep } from '../../plan/restore/types.ts';
 import type { Effect } from '../effect.ts';
-import { command } from '../steps/commands.ts';
+import { command, commandAs, runAs } from '../steps/commands.ts';
 import { setBalancer } from '../steps/sharding.ts';
 import { publish } from '../steps/snapshots.ts';
 import { invalidateRouterCaches } from '../steps/userCaches.ts';
@@ -49,7 +49,9 @@ const job = (
     command(work, via, { kind: 'pbmStart', requestId: jobId(restore), job: await build(work, restore) }),
   );
 
-const dropData = stage((work, via, { namespaces }) => command(work, via, { kind: 'dropData', namespaces }));
+const dropData = stage((work, via, { namespaces }) =>
+  commandAs(work, via, 'backup', (as) => ({ kind: 'dropData', as, namespaces })),
+);
 
 export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   queueClone,
@@ -70,10 +72,8 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     resync: true,
   })),
   suspendUsers: stage(async (work, via, restore) => {
-    const effect = await command(work, via, {
-      kind: 'suspendUsers',
-      except: [...SYSTEM_USERNAMES, recoveryUserOf(restore)],
-    });
+    const except = [...SYSTEM_USERNAMES, recoveryUserOf(restore)];
+    const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
     await invalidateRouterCaches(work, via);
     return effect;
   }),
@@ -170,9 +170,31 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
     throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
   const location = storageLocation(storage);
   if (work.desired.sharded === null) return done({ restore: { location } });
+  await checkPrimaryShards(work, via, restore);
   return done({
     restore: { location, balancer: work.state.restore?.hold?.balancer ?? (await readBalancer(work, via)) },
   });
+}
+
+/** With one collection PBM also restores its database's primary shard, which would hide the other unsharded collections. */
+async function checkPrimaryShards(
+  work: Work,
+  via: string,
+  { namespaces, source }: ActiveRestore,
+): Promise<void> {
+  const names = namespaces
+    .filter((name) => !name.endsWith('.*'))
+    .map((name) => name.slice(0, name.indexOf('.')));
+  if (names.length === 0) return;
+  const since = source.prefix === work.state.backupPrefix ? source.restoreTo : 0;
+  const reply = await runAs(work, via, 'backup', (as) => ({ kind: 'findMovedDatabases', as, names, since }));
+  if (reply.kind !== 'done') throw new BelayError('NoAnswer', reply.message);
+  const [moved] = reply.result['moved'] as readonly string[];
+  if (moved !== undefined)
+    throw new BelayError(
+      NOT_RESTORABLE,
+      `database ${moved} may have another primary shard than in the backup; restore ${moved}.* as a whole, or clone the backup and copy the collection`,
+    );
 }
 
 /** PBM turns the balancer off and then overwrites its settings with the backup's. */

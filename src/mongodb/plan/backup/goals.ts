@@ -59,7 +59,7 @@ export const planPbmGoals: Planner = (scene) => {
   return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits], false);
 };
 
-function hasAcknowledged(scene: Scene, { member, facts }: MemberView): boolean {
+export function hasAcknowledged(scene: Scene, { member, facts }: MemberView): boolean {
   const sent = backupState(scene.state).goals[member.name];
   return (
     sent?.hash === goalHash(scene) &&

@@ -1,13 +1,14 @@
 /** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
 import { MINUTE, type Millis } from '../../../base/units.ts';
-import { inventoryOf, pbmGoalsAcknowledged } from '../backup/goals.ts';
+import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import type { PbmRequest } from '../backup/pbm.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
-import { hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
+import { configRowOf, hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
 import type { Scene } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isRouter } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
+import { leavesMongodToPbm } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** A step to run. `via` is null while no member can take it. */
@@ -60,17 +61,18 @@ const onEndpoint = (scene: Scene): readonly Task[] =>
     : [{ target: scene.desired.name, via: workingRouter(scene.all) }];
 
 function pbmAgentsPending(scene: Scene): string | null {
-  const late = scene.all.find(({ member, facts }) => !isRouter(member) && facts?.pbm?.agent !== 'running');
-  if (late === undefined)
-    return pbmGoalsAcknowledged(scene) && inventoryOf(scene) !== null
-      ? null
-      : 'pbm-agent has not confirmed its settings';
+  // A delayed member gets a new user late, and never becomes the primary that runs a logical restore.
+  const takesPart = (view: MemberView): boolean =>
+    !isRouter(view.member) &&
+    (leavesMongodToPbm(scene.state) || !configRowOf(view, scene.all)?.secondaryDelaySecs);
+  const late = scene.all.find((view) => takesPart(view) && !hasAcknowledged(scene, view));
+  if (late === undefined) return inventoryOf(scene) === null ? 'PBM has not reported its state' : null;
   return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
 }
 
 export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   verifyBackup: {
-    description: "check the backup's files",
+    description: 'check the backup',
     needed: always,
     limit: MINUTE,
     tasks: onEndpoint,
