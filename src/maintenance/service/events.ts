@@ -1,11 +1,11 @@
-/** What happened to a task, as events of its object: who, what, and with which mode. */
+/** Events of maintenance tasks. */
 import type { Millis } from '../../base/units.ts';
 import type { NewEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import type { Action, Entry, Permission } from '../availability/index.ts';
 import { TASK_KIND, type TaskPlace } from './ledger.ts';
 
-/** Names in one message. */
+/** The maximum number of names in a message. */
 const SHOWN = 5;
 
 const nameOf = ({ scope }: Action): string => {
@@ -27,7 +27,7 @@ const listText = (held: readonly Pick<Permission, 'action'>[]): string => {
   return held.length > SHOWN ? `${names.join(', ')} and ${held.length - SHOWN} more` : names.join(', ');
 };
 
-/** New grants were switched off or on for everybody. */
+/** The event for disabling or enabling new locks. */
 export function switchEvent(off: boolean, by: string, at: Millis): NewEvent {
   const who = by === '' ? '' : ` by ${by}`;
   return {
@@ -43,8 +43,8 @@ export function switchEvent(off: boolean, by: string, at: Millis): NewEvent {
 }
 
 /**
- * Grants, ends and expiries between two states of an entry. Force is a warning: it asks for nobody's availability. `by`: who
- * asked for what happened; empty when nobody did, or it is not known.
+ * The events between two versions of an entry. A forced grant is a warning, because it skips availability checks. `by`
+ * is the requester, or empty if there is none or it is unknown.
  */
 export function eventsOf(
   place: TaskPlace,

@@ -1,6 +1,6 @@
 /**
- * Follows the feed of task documents: such that come by another way than `create` are decided on, once each, such that go take
- * their locks with them, and what other control planes decide is heard of. Who decides is told; here is only when.
+ * Watches MaintenanceTask objects, and notifies the service of applied documents, deletions and other control planes'
+ * decisions.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
@@ -8,15 +8,14 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import { TASK_KIND } from './ledger.ts';
 import { ADOPT_DELAY, SWEEP_RETRY } from './limits.ts';
 
-/** Who is told of what the feed brings. */
 export interface TaskListener {
-  /** Decides on a document that somebody has applied. */
+  /** Evaluates an applied document. */
   adopt(object: StoredObject): Promise<unknown>;
-  /** A document is gone. */
+  /** A document was deleted. */
   gone(object: StoredObject): Promise<void>;
-  /** A decision was written, here or elsewhere. */
+  /** This or another control plane stored a decision. */
   decided(): Promise<void>;
-  /** The feed broke and begins anew: what was written meanwhile is not told. */
+  /** The watch failed and restarts, so changes may have been missed. */
   missed(): void;
 }
 
@@ -24,14 +23,13 @@ export interface FeedOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Ends everything. */
   readonly signal: AbortSignal;
 }
 
 export class TaskFeed {
   readonly #options: FeedOptions;
   readonly #listener: TaskListener;
-  /** Names of documents this process is deciding on itself. */
+  /** The names of the documents that this process is evaluating. */
   readonly #making = new Set<string>();
 
   constructor(options: FeedOptions, listener: TaskListener) {
@@ -39,13 +37,13 @@ export class TaskFeed {
     this.#listener = listener;
   }
 
-  /** Whoever makes a document decides on it itself, until it calls what it gets. */
+  /** The feed skips this document until the returned function is called, so that its creator evaluates it. */
   claim(name: string): () => void {
     this.#making.add(name);
     return () => this.#making.delete(name);
   }
 
-  /** Goes on until the signal, over breaks of the feed as well. */
+  /** Watches until the signal aborts, restarting after failures. */
   async follow(since: string): Promise<void> {
     const { store, clock, log, signal } = this.#options;
     let from: string | undefined = since;
@@ -75,8 +73,8 @@ export class TaskFeed {
   }
 
   /**
-   * Documents that were found without a decision. Their maker may be about to decide on them, and right after a start the fleet
-   * is not known yet: they have a moment.
+   * Evaluates undecided documents after a delay: their creator may be about to, and the fleet is incomplete just after
+   * startup.
    */
   found(undecided: readonly StoredObject[]): void {
     const { clock } = this.#options;

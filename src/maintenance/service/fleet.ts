@@ -1,10 +1,10 @@
-/** Keeps the maintenance service's fleet up to its source: counters move where health changed, everything is laid out anew elsewhere. */
+/** Keeps the fleet in sync with its source. Health changes update counters; other changes rebuild the fleet. */
 import type { Millis } from '../../base/units.ts';
 import { Fleet, type FleetSpec, joinFleets, type NodeSpec } from '../availability/index.ts';
 import { SMALL_PART } from './limits.ts';
 import type { FleetSource } from './ports.ts';
 
-/** All of a part but health, as text. */
+/** Each part serialized without its health fields. */
 const shapes = new WeakMap<FleetSpec, string>();
 
 function shapeOf(part: FleetSpec): string {
@@ -22,7 +22,7 @@ export class LiveFleet {
   readonly #source: FleetSource;
   #parts: ReadonlyMap<string, FleetSpec> = new Map();
   fleet = new Fleet({ nodes: [] });
-  /** What is known of every node now, by key. */
+  /** The latest version of each node, by key. */
   #nodes = new Map<string, FleetSpec['nodes'][number]>();
   #overrides: ReadonlyMap<string, NodeSpec> = new Map();
 
@@ -30,7 +30,7 @@ export class LiveFleet {
     this.#source = source;
   }
 
-  /** True: there is a new fleet, and whoever worked with the old one has to move. */
+  /** Returns true if `fleet` was replaced. */
   refresh(now: Millis): boolean {
     const parts = this.#source.parts(now);
     const names = new Set([...parts.keys(), ...this.#parts.keys()]);
@@ -47,7 +47,7 @@ export class LiveFleet {
     return true;
   }
 
-  /** A node as it is known now; the fleet's own copy may be older where only its state changed. */
+  /** The latest version of a node. The fleet's own copy may have older health fields. */
   node(key: string): FleetSpec['nodes'][number] | undefined {
     return this.#nodes.get(key);
   }

@@ -1,16 +1,15 @@
-/** Tasks that wait until a primary has handed over: which do, and when what they asked for is looked at again. */
+/** Tasks that wait for a primary to step down. */
 import type { Millis } from '../../base/units.ts';
 import { type Desk, ENGINE_OWNER, type Entry, type Refusal } from '../availability/index.ts';
 
-/** It is told that a primary steps down first, and still wants what it asked for. */
 export const waitsForHandOver = (entry: Entry): boolean =>
   entry.stepDown === true &&
   entry.stale !== true &&
   entry.pending.some((p) => p.refusal?.reason === 'PrimaryStepsDown');
 
 /**
- * What was handed over is granted at once, before the member can be elected again. Until then everything stays as it was
- * told.
+ * Grants the task right after the step-down, before the member can be re-elected. Until then its stored reasons stay
+ * unchanged.
  */
 export function goOn(desk: Desk, entry: Entry, now: Millis): void {
   const tried = desk.check(entry.id, now, { dry: true });
@@ -20,7 +19,7 @@ export function goOn(desk: Desk, entry: Entry, now: Millis): void {
   if (tried.granted.length > 0 || !waits) desk.check(entry.id, now);
 }
 
-/** The control plane holds a member for it: that lock is no news to whoever waits for just this. */
+/** The task is blocked by Belay's own lock, as is expected during the step-down that it requested. */
 export const isHandingOver = (desk: Desk, entry: Entry, now: Millis): boolean => {
   const tried = desk.check(entry.id, now, { dry: true });
   return tried.granted.length === 0 && tried.pending.some(({ refusal }) => isOurs(refusal));

@@ -1,6 +1,6 @@
 /**
- * The maintenance service at run time. The engine asks `MaintenanceService.acquire` before it takes a member down and calls
- * `MaintenanceService.release` afterwards; people's tasks come in by `create`, `refresh`, `complete` and `drop`.
+ * The maintenance service. The engine calls `acquire` before it disrupts a member and `release` afterwards. Users'
+ * tasks use `create`, `refresh`, `complete` and `drop`.
  */
 
 export { TASK_KIND } from './ledger.ts';

@@ -1,7 +1,7 @@
 /**
- * What the maintenance service keeps in the store. Tasks are MaintenanceTask objects; everything else, and a counter that every
- * decision moves, is one state row. A decision is written only if the counter still is what it was when the decision was
- * made: of two maintenance services on one store one gets through, the other looks again (C1.6, S13).
+ * Persistence for the maintenance service. Tasks are MaintenanceTask objects; all other data is in one state row. Every
+ * decision updates that row with compare-and-swap, so of two concurrent control planes one succeeds and the other
+ * retries.
  */
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
@@ -17,7 +17,7 @@ import {
   statusDocument,
 } from '../availability/index.ts';
 
-/** Row of the state table. */
+/** The key of the state row. */
 const HEAD = 'maintenance';
 export const TASK_KIND = 'MaintenanceTask';
 
@@ -26,20 +26,19 @@ type TaskState = NonNullable<MaintenanceTask['status']>;
 
 interface Head {
   readonly schema: 1;
-  /** Moves with every decision. */
+  /** Incremented by every decision. */
   readonly decisions: number;
   readonly nextPermission: number;
   readonly nextRequest: number;
-  /** What the control plane holds and wants for itself. */
+  /** The control plane's own locks and pending requests. */
   readonly holds: readonly Entry[];
   readonly announcements: readonly Announcement[];
   readonly evicting: Book['evicting'];
   readonly disabled: boolean;
-  /** Who switched last; absent: nobody has yet. */
   readonly switched?: Switched;
 }
 
-/** Who switched new grants off or on, and when. */
+/** Who last disabled or enabled new locks, and when. */
 export interface Switched {
   readonly by: string;
   readonly at: Millis;
@@ -47,7 +46,7 @@ export interface Switched {
 
 const EMPTY_HEAD: Head = { schema: 1, decisions: 0, holds: [], disabled: false, ...EMPTY_BOOK };
 
-/** Where a task is kept. */
+/** Identifies a task's stored object. */
 export interface TaskPlace {
   readonly key: ObjectKey;
   readonly uid: string;
@@ -60,9 +59,9 @@ export interface Loaded {
   readonly switched: Switched | undefined;
   readonly version: number;
   readonly places: ReadonlyMap<string, TaskPlace>;
-  /** Documents nobody has decided on yet. */
+  /** Documents that have not been evaluated. */
   readonly undecided: readonly StoredObject[];
-  /** Tasks that hold and want nothing any more, and whose objects nobody has taken away. */
+  /** Finished tasks whose objects have yet to be deleted. */
   readonly ended: readonly ObjectKey[];
 }
 
@@ -77,13 +76,13 @@ export class Ledger {
     this.#store = store;
   }
 
-  /** Whether somebody else has decided something since this ledger last read or wrote. */
+  /** False if another control plane has stored a decision since the last read or write. */
   async isCurrent(): Promise<boolean> {
     const state = await this.#store.loadState(HEAD);
     return (state?.version ?? 0) === this.#version;
   }
 
-  /** Reads everything. The counter is read first: what comes in later makes the next write fail and be decided anew. */
+  /** Reads the state row first, so that a concurrent decision makes the next commit fail and retry. */
   async load(): Promise<Loaded> {
     const state = await this.#store.loadState(HEAD);
     this.#version = state?.version ?? 0;
@@ -122,14 +121,14 @@ export class Ledger {
     return objects;
   }
 
-  /** A task of this identity that nobody has decided on yet; null: there is none. */
+  /** The unevaluated document with this task uid, or null. */
   async undecided(uid: string): Promise<StoredObject | null> {
     const isIt = ({ metadata, spec, status }: StoredObject): boolean =>
       status === null && ((spec as TaskDocument).uid ?? metadata.name) === uid;
     return (await this.#tasks()).find(isIt) ?? null;
   }
 
-  /** A document of this identity that was refused for good; null: there is none. */
+  /** The permanently rejected document with this task uid, or null. */
   async refused(uid: string): Promise<StoredObject | null> {
     const isIt = ({ metadata, spec, status }: StoredObject): boolean =>
       (status as TaskState | null)?.phase === 'Failed' &&
@@ -137,7 +136,7 @@ export class Ledger {
     return (await this.#tasks()).find(isIt) ?? null;
   }
 
-  /** Writes a decision. `StateConflict`: somebody else decided meanwhile, nothing was written. */
+  /** Stores a decision. Throws `StateConflict`, writing nothing, if another decision came first. */
   async commit(
     book: Book,
     holds: readonly Entry[],
@@ -173,12 +172,12 @@ export class Ledger {
     this.#version = stateVersion ?? 0;
   }
 
-  /** A place for a new task. `AlreadyExists`. */
+  /** Creates a task's object. Throws `AlreadyExists`. */
   async place(name: string, spec: TaskDocument): Promise<TaskPlace> {
     return placeOf(await this.#store.create({ ...taskKey(name), spec }));
   }
 
-  /** Takes a task's object away; one that is gone already is fine. */
+  /** Deletes a task's object, if it exists. */
   async remove(key: ObjectKey): Promise<void> {
     try {
       await this.#store.update(key, { delete: true });
@@ -202,10 +201,10 @@ export class Ledger {
   }
 }
 
-/** Nothing is held or wanted any more: what is left of a task until its object is gone. */
+/** The status of a finished task until its object is deleted. */
 const ENDED = { phase: 'Ready', message: 'no actions remain', conditions: [], warnings: [], actions: [] };
 
-/** One that was refused for good stays, and says why. */
+/** A rejected task is kept, so that its status shows the reason. */
 const isEnded = ({ status }: StoredObject): boolean =>
   status !== null && (status as TaskState).phase !== 'Failed';
 

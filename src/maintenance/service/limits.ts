@@ -1,17 +1,17 @@
-/** Numbers of this room, each with its reason. */
+/** The maintenance service's limits and intervals. */
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
-/** How often a decision is made anew because another control plane was faster; each time one of them gets through. */
+/** Attempts at a decision that conflicts with other control planes. One of them succeeds in each round. */
 export const ATTEMPTS = 20;
-/** A wish of the engine that nobody repeats for so long is given up: whoever had it is gone or wants something else. */
+/** The engine's pending lock request is dropped as abandoned unless it is repeated within this time. */
 export const WISH_PATIENCE: Millis = 2 * MINUTE;
-/** A wish that waits is written again at most this often: only its being alive changes. */
+/** The minimum interval between writes that only refresh a pending lock request. */
 export const WISH_REFRESH: Millis = 30 * SECOND;
-/** A task that was found without a decision is decided on after this. */
+/** The delay before evaluating an undecided task found in the store. */
 export const ADOPT_DELAY: Millis = 5 * SECOND;
-/** When the store was not to be reached, deadlines are tried again after this. */
+/** The retry delay after a store failure. */
 export const SWEEP_RETRY: Millis = 5 * SECOND;
-/** Parts of a fleet up to so many nodes are compared by content, so that a change of health moves counters only. */
+/** Fleet parts up to this many nodes are compared by content, so that a health change needs no rebuild. */
 export const SMALL_PART = 500;
 /** An observation confirms a grant for this long; a decision that had to wait longer for its turn observes again. */
 export const CONFIRMATION_AGE: Millis = 5 * SECOND;

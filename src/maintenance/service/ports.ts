@@ -3,8 +3,8 @@ import type { FreshHealth } from '../../mongodb/plan/index.ts';
 import type { FleetSpec, HandOver } from '../availability/index.ts';
 
 /**
- * Where the maintenance service's picture of the fleet comes from: one part per topology or database. A part that has not changed is
- * the same object as before, so that looking costs nothing when nothing happened.
+ * Supplies the fleet as one part per topology or database. An unchanged part keeps its identity, so detecting changes
+ * is cheap.
  */
 export interface FleetSource {
   parts(now: Millis): ReadonlyMap<string, FleetSpec>;
@@ -13,7 +13,7 @@ export interface FleetSource {
    * left out. A source whose parts are always current does not need it.
    */
   observe?(database: string): Promise<ReadonlyMap<string, FreshHealth>>;
-  /** Something changed; the parts are asked for when they are needed. */
+  /** Only notifies; the parts are read on demand. */
   onChange(listener: () => void): () => void;
 }
 

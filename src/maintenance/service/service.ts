@@ -1,7 +1,6 @@
 /**
- * The one maintenance service at run time: durable, shared by all control planes on a store, and the only place that
- * grants (C1.6, C3.2, S13). Decisions are made by the pure desk one at a time; each is written under a counter that two
- * control planes cannot both move, and made anew by the one that comes second.
+ * Grants all maintenance locks, durably, for all control planes on a store. The pure `Desk` makes one decision at a
+ * time, which is stored with compare-and-swap and repeated after a conflict.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -89,14 +88,14 @@ export class MaintenanceService {
   #desk: Desk;
   #disabled = false;
   #switched: Switched | undefined;
-  /** False: what is in memory may not be what is in the store. */
+  /** False if the in-memory state may differ from the store. */
   #loaded = false;
   #places = new Map<string, TaskPlace>();
   #turn: Promise<unknown> = Promise.resolve();
   #cancelTimer: (() => void) | null = null;
   #following: Promise<void> = Promise.resolve();
   #stopSource: () => void = () => {};
-  /** A look at hand-overs, or at what others decided, is to come. */
+  /** A recheck of the tasks that wait for a step-down is queued. */
   #looking = false;
 
   constructor(options: MaintenanceServiceOptions) {
@@ -118,7 +117,7 @@ export class MaintenanceService {
     );
   }
 
-  /** Reads what stands and follows what others do from now on. */
+  /** Loads the stored state and starts watching for changes. */
   async open(): Promise<void> {
     const { resourceVersion } = await this.#options.store.list({ kind: TASK_KIND, limit: 1 });
     await this.#transact(() => undefined);
@@ -134,7 +133,7 @@ export class MaintenanceService {
     await this.#turn.catch(() => undefined);
   }
 
-  /** Something was granted, given back or asked for, here or elsewhere. */
+  /** Notifies when a lock is requested, granted or released on any control plane. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -142,7 +141,7 @@ export class MaintenanceService {
 
   // ── tasks ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** A new task. Nothing is left behind unless the answer is SUCCESS. An empty identity is given one. */
+  /** Stores the task only if the reply is SUCCESS. Generates a uid if it is empty. */
   async create(asked: TaskSpec, topology: string | undefined, options: TaskOptions = {}): Promise<TaskReply> {
     const uid = asked.uid === '' ? `m-${crypto.randomUUID().slice(0, 8)}` : asked.uid;
     const spec = { ...asked, uid };
@@ -156,13 +155,13 @@ export class MaintenanceService {
     let place: TaskPlace | null = null;
     try {
       return await this.#transact(async (desk, now) => {
-        // Made by us a moment ago, and decided on by another control plane meanwhile.
+        // An earlier attempt created the object, and another control plane has evaluated it.
         const ours = desk.task(uid);
         if (place !== null && ours !== undefined && this.#places.get(ours.id)?.uid === place.uid)
           return getTask(desk, uid, now);
         const reply = createTask(desk, spec, now, options);
         if (reply.entry === null) return reply;
-        // The object is made before the decision is written, empty: whoever sees it first decides on it, and once only.
+        // The object is created without a status first. The first control plane to commit evaluates it, exactly once.
         place ??= await this.#place(name, specDocument(spec, topology, name, options.compat === ORIGINAL));
         if (place === null) {
           desk.drop(reply.entry.id);
@@ -173,7 +172,7 @@ export class MaintenanceService {
         return reply;
       }).then(async (reply) => {
         if (reply.entry === null && place !== null) await this.#ledger.remove(taskKey(name));
-        // The identity is taken by a task that nobody has decided on yet: an earlier try, whose answer was lost.
+        // An unevaluated task has this uid, left by an earlier attempt whose reply was lost.
         const taken = reply.entry === null && place === null && (await this.#ledger.undecided(uid)) !== null;
         return taken ? { ...reply, issues: [`Maintenance task already exists: ${uid}`] } : reply;
       });
@@ -214,7 +213,7 @@ export class MaintenanceService {
     ).then((reply) => this.#orUndecided(uid, reply));
   }
 
-  /** One that is not known may be a document nobody has decided on yet: whoever made it got no answer. */
+  /** An unknown task may be a rejected document, or an unevaluated one whose creation was interrupted. */
   async #orUndecided(uid: string, reply: TaskReply): Promise<TaskReply> {
     if (reply.entry !== null) return reply;
     const object = await this.#ledger.undecided(uid);
@@ -227,14 +226,14 @@ export class MaintenanceService {
     return (await this.adopt(object)) ?? this.#transact((desk, now) => getTask(desk, uid, now));
   }
 
-  /** Of one owner, or of all when it is empty. The engine's own holds are no tasks; `holds`: they are listed as well. */
+  /** An empty owner matches all tasks. `holds` includes the engine's own locks. */
   list(owner: string, { holds = false } = {}): Promise<readonly string[]> {
     return this.#transact((desk, now) =>
       listTasks(desk, owner, now).filter((uid) => holds || !uid.startsWith('hold:')),
     );
   }
 
-  /** `by`: who asks, for the record. */
+  /** `by` is the requester, for events. */
   async drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
     const reply = await this.#transact((desk, now) => dropTask(desk, uid, now, options), { by });
     if (reply.status === 'SUCCESS') return reply;
@@ -244,7 +243,7 @@ export class MaintenanceService {
     return { ...reply, status: 'SUCCESS', issues: [] };
   }
 
-  /** One task as it stands; null: there is none. A document that nobody has decided on yet stays undecided. */
+  /** Unlike `get`, does not evaluate an undecided document. */
   find(uid: string): Promise<Entry | null> {
     return this.#transact((desk, now) => {
       desk.expire(now);
@@ -256,40 +255,39 @@ export class MaintenanceService {
     return this.#transact((desk, now) => completeActions(desk, ids, now), { by });
   }
 
-  /** Granted actions are held for so long from now on; SUCCESS, or BAD_REQUEST when one of them is not held any more. */
+  /** Holds granted actions for `duration` from now. BAD_REQUEST if one is no longer held. */
   extend(ids: readonly string[], duration: Millis): Promise<TaskStatus> {
     return this.#transact((desk, now) => extendActions(desk, ids, duration, now));
   }
 
-  /** What a task waits for is not wanted any more; what it holds stays held. */
+  /** Drops the task's pending actions and keeps its locks. */
   withdraw(uid: string, by = ''): Promise<TaskReply> {
     return this.#transact((desk, now) => withdrawPending(desk, uid, now), { by });
   }
 
-  /** How far the drain of an action is, in percent; null: it has ended. */
+  /** Sets a drain's progress; null means that it has ended. */
   progress(id: string, percent: number | null): Promise<void> {
     return this.#transact((desk) => desk.progress(id, percent));
   }
 
-  /** Switches new grants off or on for everybody; what is held stays held. */
+  /** Disables or enables new locks. Existing locks are kept. */
   async setDisabled(disabled: boolean, by = ''): Promise<void> {
     await this.#transact((_, at) => {
       if (this.#disabled === disabled) return;
       this.#disabled = disabled;
       this.#switched = { by, at };
     });
-    // Documents that came while it was off are decided on now.
+    // Reload to evaluate the documents applied while locks were disabled.
     if (disabled) return;
     this.#loaded = false;
     await this.#transact(() => undefined);
   }
 
-  /** Whether new grants are switched off, and who switched last; undefined: nobody has. */
   switchState(): Promise<{ readonly disabled: boolean; readonly switched: Switched | undefined }> {
     return this.#transact(() => ({ disabled: this.#disabled, switched: this.#switched }));
   }
 
-  /** Topology a task's nodes belong to, by their keys; undefined: managed databases. */
+  /** The Topology of the task's nodes; undefined for managed databases. */
   topologyOf(reply: TaskReply): string | undefined {
     for (const { action } of reply.groups.flat()) {
       const { scope } = action;
@@ -305,16 +303,16 @@ export class MaintenanceService {
     return undefined;
   }
 
-  /** Name of the object a task is kept in. */
+  /** The name of the task's stored object. */
   nameOf(entry: Entry): string | null {
     return this.#places.get(entry.id)?.key.name ?? null;
   }
 
-  // ── the engine's own work ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── the engine's locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * May this member be taken down now? Granted: until it is released or its deadline has passed. Refused: the wish is
-   * remembered and goes before less urgent ones, as long as it is repeated within two minutes.
+   * Locks a member until release or expiry. A refused request stays queued ahead of lower priorities while it is
+   * repeated within `WISH_PATIENCE`.
    */
   async acquire(ask: LockRequest): Promise<Admission> {
     return this.#transact((desk, now) => {
@@ -328,31 +326,31 @@ export class MaintenanceService {
     });
   }
 
-  /** Only asks; nothing is locked and nothing remembered. */
+  /** A dry run of `acquire`. */
   mayTake(ask: LockRequest): Promise<Admission> {
     return this.#transact((desk, now) => admitMember(desk, ask, now, { dry: true }), { readOnly: true });
   }
 
-  /** The work is done, or is not wanted any more. */
+  /** Releases the lock or drops the pending request. */
   release(id: string): Promise<void> {
     return this.#transact((desk) => releaseMember(desk, id));
   }
 
-  /** Ids of what the engine holds or waits for, of those that begin so. From memory: as this process last knew it. */
+  /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
   holds(prefix: string): readonly string[] {
     return [...this.#desk.entries()]
       .filter((entry) => isHold(entry) && entry.uid?.startsWith(`hold:${prefix}`))
       .map((entry) => String(entry.uid).slice('hold:'.length));
   }
 
-  /** Members that are to hand over before a person's task gets them. From memory: as this process last knew it. */
+  /** The primaries that must step down for a task. Cached, so possibly stale. */
   handOvers(): readonly HandOver[] {
     return this.#desk.handOvers();
   }
 
   // ── views ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Every node with its holder, deadline and waiting tasks; of one topology or database when it is named. */
+  /** The nodes with their lock holders, optionally of one topology or database. */
   nodes(cluster?: string): Promise<readonly NodeView[]> {
     return this.#transact((desk, now) => {
       desk.expire(now);
@@ -367,7 +365,7 @@ export class MaintenanceService {
     });
   }
 
-  /** Who holds something of this topology, each permission once. */
+  /** One holder for each lock in the topology. */
   topologyHolders(topology: string): Promise<readonly TopologyHolder[]> {
     return this.#transact((desk, now) => {
       desk.expire(now);
@@ -375,7 +373,7 @@ export class MaintenanceService {
     });
   }
 
-  /** Which person's task holds a node, by key; null: none. From memory: as this process last knew it. */
+  /** The user's task that has locked the node. Cached, so possibly stale. */
   holderOf(key: string): Holder | null {
     return nodeHolder(this.#desk, key, this.#options.clock.now());
   }
@@ -384,14 +382,14 @@ export class MaintenanceService {
     return taskWaitingForBackup(this.#desk, sets);
   }
 
-  /** Which person's task holds a host as a whole; null: none. From memory: as this process last knew it. */
+  /** The user's task that has locked the whole host. Cached, so possibly stale. */
   hostHolderOf(host: string): Holder | null {
     for (const [held, holder] of hostHolders(this.#desk, this.#options.clock.now()))
       if (held === host) return holder;
     return null;
   }
 
-  /** Hosts that people's tasks hold as a whole. From memory, too. */
+  /** The hosts locked by users' tasks. Cached, so possibly stale. */
   heldHosts(): ReadonlyMap<string, Holder> {
     return new Map(hostHolders(this.#desk, this.#options.clock.now()));
   }
@@ -402,7 +400,7 @@ export class MaintenanceService {
     return this.#live.part(name);
   }
 
-  // ── one decision at a time ─────────────────────────────────────────────────────────────────────────────────────────
+  // ── transactions ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** `readOnly`: the work grants nothing, so it may answer from the statuses alone. */
   async #transact<T>(work: Work<T>, { by = '', readOnly = false } = {}): Promise<T> {
@@ -440,8 +438,7 @@ export class MaintenanceService {
         await this.#write(before, disabled !== this.#disabled, by);
         return result;
       } catch (failure) {
-        // Whatever was decided in memory is not known to be written: only the store tells. Until it does, what was known stands:
-        // a hold that was given back in vain is given back again.
+        // The decision may not have been stored. Roll back until the next load, so that a failed release is repeated.
         if (!(failure instanceof Unconfirmed)) this.#loaded = false;
         this.#desk.replaceBook(book);
         const raced = failure instanceof BelayError && failure.code === 'StateConflict';
@@ -450,7 +447,7 @@ export class MaintenanceService {
     }
   }
 
-  /** Memory as the store and the source have it. */
+  /** Syncs the in-memory state with the store and the fleet source. */
   async #catchUp(): Promise<void> {
     const { clock } = this.#options;
     if (!this.#loaded || !(await this.#ledger.isCurrent())) {
@@ -471,7 +468,7 @@ export class MaintenanceService {
     this.#desk.takeChanges();
   }
 
-  /** Whoever ended this task did not come to take its object away. */
+  /** Deletes a finished task's leftover object, retrying on failure. */
   #clear(key: TaskPlace['key']): void {
     if (this.#abort.signal.aborted) return;
     this.#ledger.remove(key).catch(() => {
@@ -499,7 +496,7 @@ export class MaintenanceService {
     await this.#ledger.commit(this.#desk.book(), holds, changed, events, this.#disabled, this.#switched);
     for (const { place, entry } of changed) {
       if (entry !== null) continue;
-      // Its locks are gone with the commit; that the object lingers for a moment means nothing.
+      // The commit released the locks, so a delayed deletion is harmless.
       await this.#ledger.remove(place.key).catch(() => this.#clear(place.key));
     }
     for (const id of real) if (this.#desk.entry(id) === undefined) this.#places.delete(id);
@@ -512,9 +509,9 @@ export class MaintenanceService {
     this.#lookSoon();
   }
 
-  // ── hand-overs ─────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── step-downs ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Somebody waits for a hand-over and something moved: once for everything that moves now. */
+  /** Rechecks the tasks that wait for a step-down. Concurrent changes share one check. */
   #lookSoon(): void {
     if (this.#looking || this.#abort.signal.aborted || this.#desk.handOvers().length === 0) return;
     this.#looking = true;
@@ -528,7 +525,7 @@ export class MaintenanceService {
     });
   }
 
-  // ── time and others ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── expiry and external changes ────────────────────────────────────────────────────────────────────────────────────
 
   #schedule(): void {
     this.#cancelTimer?.();
@@ -539,7 +536,7 @@ export class MaintenanceService {
     this.#cancelTimer = clock.at(Math.max(next, clock.now()), () => this.#sweep());
   }
 
-  /** Deadlines that have passed and wishes nobody repeats. */
+  /** Removes expired locks and abandoned requests. */
   #sweep(): void {
     if (this.#abort.signal.aborted) return;
     const swept = this.#transact((desk, now) => {
@@ -559,7 +556,7 @@ export class MaintenanceService {
     );
   }
 
-  /** Another control plane may have decided something that matters to those who listen here. */
+  /** Loads other control planes' decisions and notifies the listeners. */
   async #hear(): Promise<void> {
     const current = this.#loaded && (await this.#ledger.isCurrent().catch(() => true));
     if (current || this.#abort.signal.aborted) return;
@@ -577,8 +574,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Decides on a document that somebody has applied. One that can never be granted says so in its status and stays; while grants
-   * are switched off nothing is decided.
+   * Evaluates an applied document. One that can never be granted is kept with a Failed status. While new locks are
+   * disabled it stays undecided.
    */
   async adopt(object: StoredObject): Promise<TaskReply | null> {
     const spec = object.spec as TaskDocument;

@@ -1,4 +1,4 @@
-/** The fleet out of the store's feed: topologies with pushed health, managed databases with their statuses, and hosts. */
+/** Builds the fleet from the informer: Topologies with pushed health, managed databases and hosts. */
 
 import type { Millis } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
@@ -9,25 +9,24 @@ import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../availability/index.ts';
 import type { FleetSource } from './ports.ts';
 
-/** Kinds the fleet is made from; the informer must keep them. */
+/** The kinds that the informer must cache. */
 export const FLEET_KINDS = ['MongoDB', 'Host', 'Topology'] as const;
 
 const HOSTS = 'hosts';
 
-/** Name of an object's part of the fleet. */
 export const partName = (kind: string, namespace: string, name: string): string =>
   kind === 'Topology' ? `topology/${name}` : `mongodb/${namespace}/${name}`;
 
-/** See the head of this file. Call `close` when nobody looks any more. */
+/** Call `close` to unsubscribe. */
 export class InformerFleet implements FleetSource {
   readonly #informer: Pick<Informer, 'all' | 'onChange'>;
   readonly #agents: Pick<Agents, 'host' | 'observe' | 'onChange'>;
   readonly #listeners = new Set<() => void>();
   readonly #stop: readonly (() => void)[];
   #parts: ReadonlyMap<string, FleetSpec> = new Map();
-  /** Objects whose part has to be made anew, by name of the part; null: all of them. */
+  /** The parts to rebuild, by name; null means all. */
   #dirty: Map<string, StoredObject | null> | null = null;
-  /** When pushed health gets too old, by name of the part. */
+  /** When pushed health expires, by part name. */
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
 
@@ -123,7 +122,7 @@ export class InformerFleet implements FleetSource {
       spec: spec as MongoDBSpec,
       status: status as MongoDBStatus | null,
     };
-    // A host this process has never heard of may be another control plane's: then the status alone is believed.
+    // An unknown host may be connected to another control plane, so the status alone decides.
     return managedFleet(database, (host) => this.#agents.host(host)?.connected !== false);
   }
 

@@ -1,9 +1,9 @@
-/** Which people's tasks hold nodes and hosts, as a desk knows it: whoever reads it from memory reads what was last known. */
+/** Finds the users' tasks that have locked nodes and hosts, from the in-memory state. */
 import type { Millis } from '../../base/units.ts';
 import { type Desk, ENGINE_OWNER, entryName, isHold } from '../availability/index.ts';
 import type { Holder } from './ports.ts';
 
-/** Which person's task holds a node, by key; null: none. */
+/** The user's task that has locked the node, or null. */
 export function nodeHolder(desk: Desk, key: string, now: Millis): Holder | null {
   const n = desk.fleet.node(key);
   if (n === undefined) return null;
@@ -15,7 +15,7 @@ export function nodeHolder(desk: Desk, key: string, now: Millis): Holder | null 
   return null;
 }
 
-/** Hosts that people's tasks hold as a whole, each with its holder. */
+/** The hosts that users' tasks have locked as a whole. */
 export function* hostHolders(desk: Desk, now: Millis): Iterable<readonly [string, Holder]> {
   for (const entry of desk.entries()) {
     if (isHold(entry)) continue;

@@ -1,4 +1,4 @@
-/** Nodes and hosts as people look at them: state, holder, deadline, who waits, and what to be careful about (C6.4). */
+/** Views of nodes and hosts for display: state, lock holders, waiting tasks and warnings. */
 import { DAY, formatDuration, type Millis } from '../../base/units.ts';
 import {
   canHandOver,
@@ -10,7 +10,7 @@ import {
   resolve,
 } from '../availability/index.ts';
 
-/** A task that has waited or been held for so long is probably forgotten. */
+/** A task not refreshed for this long is probably abandoned. */
 const STALE: Millis = DAY;
 
 export interface Holder {
@@ -22,14 +22,13 @@ export interface Holder {
 
 export interface NodeView {
   readonly node: NodeSpec;
-  /** `Maintenance`: locked and not up, so nobody has to worry; `Up` may be locked as well. */
+  /** `Maintenance`: locked and not up. An `Up` node may be locked too. */
   readonly state: 'Up' | 'Down' | 'Unknown' | 'Maintenance';
   readonly holders: readonly Holder[];
-  /** It is primary, and another member could lead. */
+  /** The node is primary, and another member is electable. */
   readonly canHandOver: boolean;
 }
 
-/** Who holds something of a topology. */
 export interface TopologyHolder extends Holder {
   readonly nodes: readonly NodeSpec[];
 }
@@ -39,13 +38,13 @@ export interface HostView {
   readonly nodes: readonly NodeView[];
   readonly state: 'Up' | 'Down' | 'Partly' | 'Maintenance' | 'Empty';
   readonly holders: readonly Holder[];
-  /** Tasks that wait for this host or something on it. */
+  /** Tasks that wait for this host, or for its nodes or disks. */
   readonly waiting: readonly {
-    /** Its name; of the control plane's own work, what it does. */
+    /** The task name, or a description of the control plane's own work. */
     readonly task: string;
     readonly owner: string;
     readonly priority: number;
-    /** Nobody has asked for it again in time: it holds nobody back. */
+    /** Not refreshed in time, so it does not block other tasks. */
     readonly stale: boolean;
   }[];
   readonly warnings: readonly string[];
@@ -77,14 +76,14 @@ function holdersOf(desk: Desk, item: Parameters<Desk['fleet']['refs']>[0]): read
   });
 }
 
-/** Who holds something of a topology, and the nodes it is on: nodes or disks, each permission once. */
+/** One holder for each node or disk lock in the topology, with the affected nodes. */
 export function topologyHolders(desk: Desk, topology: string): readonly TopologyHolder[] {
   const { fleet } = desk;
   return [...desk.entries()].flatMap((entry) =>
     entry.held.flatMap(({ id, owner, action, deadline }): readonly TopologyHolder[] => {
       const nodes = itemsOf(fleet, resolve(fleet, action)).flatMap(({ kind, index }) => {
         const node = fleet.nodes[index];
-        // Of a node that is set aside nothing is down. A disk's node is among them, as its device.
+        // An `aside` lock takes no node down. A disk lock includes its node as a `device`.
         const isHeld = (kind === 'node' || kind === 'device') && node?.cluster === topology;
         return isHeld ? [node] : [];
       });
@@ -115,7 +114,7 @@ function hostView(
 ): HostView {
   const views = nodes.map((node) => nodeView(desk, node));
   const h = desk.fleet.hostAt(host);
-  // One that carries nothing is held itself.
+  // A host without nodes is locked directly.
   const itself = h === undefined ? [] : holdersOf(desk, { kind: 'host', index: h });
   const holders = new Map([...itself, ...views.flatMap((v) => v.holders)].map((p) => [p.permission, p]));
   const up = views.filter((v) => v.node.state === 'up').length;
@@ -133,7 +132,7 @@ function hostView(
   return { host, nodes: views, state, holders: [...holders.values()], waiting, warnings };
 }
 
-/** Two members of one set on one machine fall together. */
+/** Warns about members of one replica set that share this host. */
 function coLocation(desk: Desk, nodes: readonly NodeSpec[]): readonly string[] {
   const bySet = new Map<string, string[]>();
   for (const node of nodes) {

@@ -1,4 +1,4 @@
-/** Connection strings with a user in them. One encoder for all of them (URI-02, CRD-03). */
+/** Connection strings with credentials. */
 import { type Secret, secret } from '../../base/secret.ts';
 import { EXTERNAL_DB } from '../../model/index.ts';
 import { connectionString, type Desired, type State } from '../plan/index.ts';
@@ -9,11 +9,11 @@ export interface ConnectionUser {
   readonly password: Secret<string> | null;
 }
 
-/** RFC 3986: everything but unreserved characters is encoded, once; a blank is %20, never +. */
+/** Percent-encodes all but the unreserved characters of RFC 3986. A space is %20, never +. */
 export const encodeUserInfo = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Null until every member has its place. Users kept outside log in by their certificate. */
+/** Null until the members have addresses. `$external` users authenticate with X.509. */
 export function userConnectionString(
   state: State,
   desired: Desired,

@@ -1,6 +1,6 @@
 /**
- * The secrets of one cluster: keyfile, system users' passwords, owner key, member certificates. Everything is made once
- * and then only read (two callers get the same value), so a step that was interrupted can simply be done again.
+ * A cluster's secrets: keyfile, system passwords, owner key and member certificates. Creation is idempotent, so an
+ * interrupted step can be repeated.
  */
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
@@ -31,33 +31,31 @@ import {
 } from './names.ts';
 import { type SystemUsername, USER_ADMIN } from './users.ts';
 
-/** Bytes of the keyfile before base64: 1008 characters, the server takes 6 to 1024. */
+/** 1008 characters in base64; the server accepts 6 to 1024. */
 const KEYFILE_BYTES = 756;
 const PASSWORD_BYTES = 24;
 const PROOFS_KEPT = 10_000;
-/** Members' certificates live this long; they are renewed a month before (A9.4). */
 const CERTIFICATE_LIFE: Millis = 365 * DAY;
 
-/** Makes a password: URL-safe text, though nothing relies on that (CRD-02). */
+/** Passwords are URL-safe, but callers must not rely on that. */
 export const newPassword = (): string => randomBytes(PASSWORD_BYTES).toString('base64url');
 
-/** A member's certificate as stored. */
 export interface MemberCertificate {
   readonly pem: Secret<string>;
-  /** The bundle that goes with it. */
+  /** The CA bundle to send with it. */
   readonly caPem: string;
   readonly given: GivenCertificate;
-  /** Not its member's yet: `promote` it when the member has it. */
+  /** Call `promote` once the member has accepted the certificate. */
   readonly staged: boolean;
 }
 
-/** See the head of this file. One per control plane; keeps no secret. */
+/** One instance per control plane. It caches no secrets. */
 export class Credentials {
   readonly #secrets: Secrets;
   readonly #cas: DatabaseCas;
-  /** Markers whose proof was right, with the cluster they were looked at for: every look would ask again. */
+  /** Verified markers with their cluster uid, to avoid checking them on every observation. */
   readonly #genuine = new WeakMap<OwnerMarker, string>();
-  /** Proofs by what they prove. A cluster's owner key is made once and never another one (CRD-08). */
+  /** Proofs by signed text. They stay valid because an owner key never changes. */
   readonly #proofs = new Map<string, string>();
 
   constructor(secrets: Secrets, cas: DatabaseCas) {
@@ -65,10 +63,9 @@ export class Credentials {
     this.#cas = cas;
   }
 
-  /** A4.1. */
   async ensure(uid: string): Promise<void> {
     await this.#cas.ensure(uid);
-    // At once: the store makes one write of them.
+    // Concurrent, so that the store batches them into one write.
     await Promise.all([
       this.#secrets.ensure(keyFileSecret(uid), () => randomBytes(KEYFILE_BYTES).toString('base64')),
       this.#secrets.ensure(ownerKeySecret(uid), () => randomBytes(32).toString('base64')),
@@ -89,18 +86,18 @@ export class Credentials {
     return { user, db: 'admin', password: await this.#existing(systemPasswordSecret(uid, user)) };
   }
 
-  /** A13.4: new passwords, made once and kept beside those in use until they replace them. */
+  /** Generates new passwords once, and stores them beside the current ones. */
   async stage(uid: string, users: readonly string[]): Promise<void> {
     await Promise.all(users.map((user) => this.#secrets.ensure(stagedPasswords(uid) + user, newPassword)));
   }
 
-  /** The login to come; null: none is on its way. */
+  /** Null if no password is staged. */
   async stagedLogin(uid: string, user: SystemUsername): Promise<Login | null> {
     const password = await this.#secrets.get(stagedPasswords(uid) + user);
     return password === null ? null : { user, db: 'admin', password };
   }
 
-  /** Every replica set has them: the staged passwords become the cluster's. Done twice is done once (S10). */
+  /** Makes the staged passwords current, after every replica set has them. Idempotent. */
   async keep(uid: string, users: readonly string[]): Promise<void> {
     await Promise.all(
       users.map(async (user) => {
@@ -110,13 +107,13 @@ export class Credentials {
     );
   }
 
-  /** The certificate a member was given, whatever is to become of it; the bundle is the present one. */
+  /** The member's current certificate, even if due for renewal, with the current CA bundle. */
   async certificateInUse(uid: string, member: string): Promise<MemberCertificate> {
     const ca = await this.#cas.read(uid);
     return this.#given(ca, read(await this.#existing(memberCertificateSecret(uid, member))), false);
   }
 
-  /** CRD-08: a secret of a cluster that was made is never made again under a running database. */
+  /** A missing secret is never regenerated, because it would not match the database. */
   async #existing(name: string): Promise<Secret<string>> {
     const value = await this.#secrets.get(name);
     if (value !== null) return value;
@@ -141,10 +138,9 @@ export class Credentials {
   }
 
   /**
-   * The certificate for a member's next snapshot: the one it has while that is good (names of A9.7, life, issuer), else one
-   * that was staged for it, else a new one, staged. `successor`: the one it runs with is not to be used again. What was
-   * staged takes the old one's place when its member was given it (`promote`). However often it is asked, there is one
-   * successor (S10). Subject O and OU are equal on all members of a cluster, as the server asks of member certificates.
+   * The certificate for the member's next config: the current one if its names, expiry and issuer are acceptable,
+   * otherwise a staged one, issued if necessary. `successor` excludes the certificate in use. Repeated calls return the
+   * same staged certificate until `promote`. All members share the subject's O and OU, as MongoDB requires.
    */
   async certificate(
     desired: Desired,
@@ -161,7 +157,7 @@ export class Credentials {
     const good = current !== null && !again && this.#isGood(ca, current, names, now);
     if (good && !successor) return this.#given(ca, current, false);
     const staged = await this.#stored(stagedCertificateSecret(uid, member.name));
-    // Somebody died between the two halves of taking the old one's place: what is left of it is put in order too.
+    // A leftover staged certificate means that `promote` was interrupted and must run again.
     if (good) return this.#given(ca, current, staged !== null);
     if (current === null) {
       const first = await this.#issue(ca, desired, uid, member, names);
@@ -180,7 +176,7 @@ export class Credentials {
     return pem === null ? null : read(pem);
   }
 
-  /** Its member has it on disk: from now on it is the member's certificate. */
+  /** Makes a staged certificate current, after the agent has stored it. */
   async promote(uid: string, member: string, { pem, staged }: MemberCertificate): Promise<void> {
     if (!staged) return;
     await this.#secrets.put(memberCertificateSecret(uid, member), pem);
@@ -212,7 +208,7 @@ export class Credentials {
     now: Millis,
   ): boolean {
     const ends = certificate.validToDate.getTime();
-    // One of an authority that ends soon itself is as good as any (TLS-05).
+    // Renewal cannot extend a certificate that expires with its CA.
     const lasting = ends - now > CERTIFICATE_RENEWAL || ca.authority.notAfter - ends < DAY;
     return (
       lasting &&
@@ -236,14 +232,13 @@ export class Credentials {
 
   // ── ownership ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** A4.3: what a service of ours carries. */
   async marker(installation: string, uid: string, member: string, hostname: string): Promise<OwnerMarker> {
     const key = await this.#existing(ownerKeySecret(uid));
     const proof = this.#proof(key, installation, uid, member, hostname);
     return { installation, clusterUid: uid, member, hostname, proof };
   }
 
-  /** Whether a marker that names this cluster was made by it; one without its proof is somebody else's. */
+  /** Verifies the marker's proof with the cluster's owner key. */
   async isGenuine(uid: string, marker: OwnerMarker): Promise<boolean> {
     if (this.#genuine.get(marker) === uid) return true;
     const key = await this.#secrets.get(ownerKeySecret(uid));
@@ -266,13 +261,12 @@ export class Credentials {
     return made;
   }
 
-  /** Names of everything of one cluster that is sealed. */
   prefix(uid: string): string {
     return clusterSecrets(uid);
   }
 }
 
-/** Every name a member is reached by: its service, its address, this machine, and what the spec adds. */
+/** The subject alternative names of a member's certificate. */
 export function certificateNames(desired: Desired, member: MemberState): readonly string[] {
   const hostname = serviceHostname(desired, member.name);
   const all = [
@@ -292,10 +286,10 @@ const covers = (certificate: X509Certificate, name: string): boolean =>
     ? certificate.checkIP(name) !== undefined
     : certificate.checkHost(name, { wildcards: false, subject: 'never' }) !== undefined;
 
-/** A certificate with its key as it is sealed, and what it says. */
+/** A stored key and certificate, parsed. */
 interface Stored {
   readonly pem: Secret<string>;
-  /** The certificate alone. */
+  /** The certificate without the key. */
   readonly part: string;
   readonly certificate: X509Certificate;
 }
@@ -305,9 +299,9 @@ function read(pem: Secret<string>): Stored {
   return { pem, part, certificate: parsed(part) };
 }
 
-/** Equal certificates are parsed once: every snapshot of a member asks for what it has. */
+/** Memoized, because every member config needs its certificate. */
 const parsed = remembered(1000, (part) => new X509Certificate(part));
 
-/** SHA-256 over the certificate, hex without colons: what agents report too. */
+/** The SHA-256 fingerprint in the agents' format: hex without colons. */
 const printOf = ({ certificate }: Stored): string =>
   certificate.fingerprint256.replaceAll(':', '').toLowerCase();

@@ -1,4 +1,4 @@
-/** The provider room: turns the pure brain into readings and effects through the engine's ports. */
+/** The MongoDB provider: observations and effects for the pure planner. */
 
 export { encodeUserInfo, userConnectionString } from './connection.ts';
 export { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';

@@ -1,4 +1,4 @@
-/** The provider of kind MongoDB: joins the pure brain with readings and effects. */
+/** Implements the engine's Provider for the kind MongoDB. */
 
 import type { LockRequest } from '../../base/lock.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
@@ -49,24 +49,24 @@ import type { UserObject } from './userObjects.ts';
 import { userStatus, userWarnings } from './userStatus.ts';
 
 export interface MongoDBProvider extends Provider<Desired, State, Reading, Step, StepResult> {
-  /** A reading for plans and admission: hosts that carry nothing yet are part of it. */
+  /** An observation for previews and admission, which includes hosts without members. */
   readonly look: (cluster: Cluster) => Promise<Reading>;
-  /** The question to the maintenance service before a member of this object is taken down. */
+  /** The maintenance lock request for a disruption. */
   readonly askOf: (metadata: StoredObject['metadata'], disruption: Disruption) => LockRequest;
 }
-/** How urgent our own work is unless the installation says otherwise: people's tasks, usually 0, come first (C3.2). */
+/** The default priority of Belay's own locks. Users' tasks, usually 0, come first. */
 const ENGINE_PRIORITY = 100;
 
-/** As urgent as all our work is set to be, or as what it is done for where that is more urgent. */
+/** A smaller number is a higher priority. */
 export const urgency = (wanted: number | undefined, own: number): number =>
   wanted === undefined ? own : Math.min(wanted, own);
-/** A member that is not back after this is down in everybody's eyes, with or without our lock. */
+/** The default lock duration. A member that has not recovered by then counts as down without the lock. */
 const HOLD: Millis = 15 * MINUTE;
 
 export type MongoDBDeps = ObserveDeps & EffectDeps & { readonly maintenancePriority?: number };
 type Cluster = Subject<Desired, State>;
 
-/** Makes the provider. `seen` is told what each pass knows, so that events can be led to clusters. */
+/** `seen` receives the cluster on every reconcile, so that events can be routed to it. */
 export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => void): MongoDBProvider {
   const askOf: MongoDBProvider['askOf'] = (
     { uid, namespace, name },
@@ -119,7 +119,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
   };
 }
 
-/** Objects never change, so each is translated once. */
+/** Memoized, because stored objects are immutable. */
 function desiredOf(object: StoredObject): Desired {
   const known = translated.get(object);
   if (known !== undefined) return known;
@@ -210,7 +210,7 @@ function report(
   };
 }
 
-/** A deleted document goes when the database has dropped its user, or when the whole cluster goes (B3.5). */
+/** The finalizer is removed when the database user is dropped or the cluster is being deleted. */
 const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
   user.desired.deleting &&
   user.object.metadata.finalizers.includes(USER_FINALIZER) &&

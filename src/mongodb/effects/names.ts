@@ -1,8 +1,8 @@
-/** Names of sealed secrets, finalizers and annotations: the one place where they are spelled. */
+/** Names of secrets, finalizers, labels and annotations. */
 
-/** Held on a MongoDB until nothing is left of it on any platform. */
+/** Held on a MongoDB until its platform resources are deleted. */
 export const CLUSTER_FINALIZER = 'belay.dev/cluster';
-/** Held on a MongoDBUser until the database no longer knows the user (B3.5). */
+/** Held on a MongoDBUser until the database user is dropped. */
 export const USER_FINALIZER = 'belay.dev/database-user';
 /** Held on an Operation until it has ended, so that deleting one that runs stops it first. */
 export const OPERATION_FINALIZER = 'belay.dev/operation';
@@ -10,15 +10,15 @@ export const OPERATION_FINALIZER = 'belay.dev/operation';
 export const BACKUP_FINALIZER = 'belay.dev/backup-files';
 /** Held on a RestoreDrill until its scratch database is deleted. */
 export const DRILL_FINALIZER = 'belay.dev/scratch-database';
-/** Label on an Operation: name of the MongoDB it is about, to list by. */
+/** Label on an Operation: the name of its target MongoDB. */
 export const OPERATION_TARGET_LABEL = 'belay.dev/mongodb';
-/** Annotation on an Operation: name of the token it was asked for with. */
+/** Annotation on an Operation: the name of the token that created it. */
 export const REQUESTED_BY_ANNOTATION = 'belay.dev/requested-by';
-/** Annotation on an Operation: somebody wants it stopped. */
+/** Annotation on an Operation: cancellation was requested. */
 export const CANCEL_ANNOTATION = 'belay.dev/cancel-requested';
-/** On a cluster whose runtimes were removed by `belay delete --keep-volumes` (A14.2); gone when it is resumed. */
+/** Set by `belay delete --keep-volumes`, and removed when the cluster resumes. */
 export const KEPT_ANNOTATION = 'belay.dev/kept-by-delete';
-/** Annotation with a JSON list of sentences found at admission; they are repeated in the status. */
+/** A JSON array of admission warnings, which the status repeats. */
 export const WARNINGS_ANNOTATION = 'belay.dev/warnings';
 
 /** Prefix of a cluster's secrets, except its CA. */
@@ -27,29 +27,28 @@ export const clusterSecrets = (uid: string): string => `clusters/${uid}/`;
 export const DATABASE_CAS = 'database-cas/';
 export const databaseCaSecrets = (uid: string): string => `${DATABASE_CAS}${uid}/`;
 export const keyFileSecret = (uid: string): string => `clusters/${uid}/keyfile`;
-/** HMAC key behind the owner markers (A4.3). */
+/** HMAC key behind the owner markers. */
 export const ownerKeySecret = (uid: string): string => `clusters/${uid}/owner-key`;
 export const systemPasswordSecret = (uid: string, user: string): string => `clusters/${uid}/users/${user}`;
-/** Passwords on their way, below here; gone when they are the cluster's (A13.4). */
+/** Prefix of the passwords staged during a rotation. */
 export const stagedPasswords = (uid: string): string => `clusters/${uid}/next-users/`;
 
-/** Everything secret of one member; the slash at the end keeps `orders-1` from meaning `orders-10` too. */
+/** Prefix of a member's secrets. The trailing slash keeps `orders-1` from matching `orders-10`. */
 export const memberSecrets = (uid: string, member: string): string => `clusters/${uid}/members/${member}/`;
-/** Key and certificate of one member as one PEM (A2.6). */
+/** Key and certificate of one member as one PEM. */
 export const memberCertificateSecret = (uid: string, member: string): string =>
   `${memberSecrets(uid, member)}certificate`;
 
-/** The one that is to follow it: made and kept before anybody is given it (A9.4). */
+/** The member's next certificate, stored before it is sent. */
 export const stagedCertificateSecret = (uid: string, member: string): string =>
   `${memberSecrets(uid, member)}next-certificate`;
 
-/** Below here lie the secrets that people name in documents. */
+/** Prefix of the secrets that documents refer to by name. */
 export const NAMED_SECRETS = 'users/';
-/** Secrets that people name in documents: `users/<namespace>/<secret>/<key>`. */
 export const namedSecret = (namespace: string, secret: string, key: string): string =>
   `users/${namespace}/${secret}/${key}`;
 export const namedSecretPrefix = (namespace: string, secret: string): string =>
   `users/${namespace}/${secret}/`;
 
-/** Key of the HMAC by which a changed password is noticed without keeping anything that could be guessed from. */
+/** The HMAC key for password fingerprints, which keeps them from being used to guess a password. */
 export const FINGERPRINT_KEY = 'installation/fingerprint-key';

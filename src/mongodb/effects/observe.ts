@@ -1,6 +1,6 @@
 /**
- * One reading of the world around a cluster. Members come from memory; operations, services and users each from their
- * own source, side by side and bounded (A7.1): a source that does not answer spoils nothing of the others.
+ * Observes a cluster. Member reports come from memory. Operations, services and users are read in parallel, and
+ * platform reads have timeouts, so that an unresponsive source does not affect the others.
  */
 
 import { DAY, type Millis } from '../../base/units.ts';
@@ -35,7 +35,7 @@ import {
   userObjects,
 } from './userObjects.ts';
 
-/** The planner's reading, and the documents behind its users. */
+/** The planner's observation with its source documents. */
 export interface Reading extends Observed {
   readonly userObjects: readonly UserObject[];
   /** Documents behind `requests`. */
@@ -53,10 +53,7 @@ export interface ObserveDeps extends PlatformDeps, BackupDeps {
 
 type Cluster = Subject<Desired, State>;
 
-/**
- * Takes the reading. `fresh`: nothing that decides about an effect comes from a cache. `everywhere`: hosts without a member
- * are looked at too, for plans of what is not asked for yet.
- */
+/** `fresh` bypasses the caches, for guards. `everywhere` includes hosts without members, for previews. */
 export async function observe(
   deps: ObserveDeps,
   cluster: Cluster,
@@ -93,8 +90,8 @@ export async function observe(
 }
 
 /**
- * Until when an agent that carries a member is still expected back after a start. What is said of the cluster before would
- * take silence for absence. An agent that came and went again is not waited for.
+ * After startup, defers the reconcile while a member's agent has yet to reconnect, so that it is not reported as
+ * unreachable. An agent that connected and disconnected again is not waited for.
  */
 export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null {
   const until = deps.returning.until;
@@ -103,8 +100,8 @@ export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null 
 }
 
 /**
- * All that a reading of a cluster at rest is made of, by identity: reports, documents, fingerprints. Null: a reading would
- * have to ask somebody. It costs a few microseconds, which is what makes ten thousand clusters at rest cheap.
+ * The cached inputs of `observe`, compared by reference to skip an unchanged reconcile, which keeps idle clusters
+ * cheap. Null if observing needs I/O.
  */
 export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
@@ -123,7 +120,7 @@ export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] |
     ...asked,
     ...certificateBasis(deps, state),
     JSON.stringify([handOversOf(deps, cluster), maintenanceOf(deps, cluster)]),
-    // It ends by itself, and that is said.
+    // An override expires without an event, and the status must show that.
     activeOverride(cluster.desired, state, deps.clock.now()) !== null,
   );
   for (const user of deps.userIndex.of(object.metadata)) {
@@ -134,7 +131,7 @@ export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] |
   return parts;
 }
 
-/** Those of this cluster's members whom a person's maintenance task waits for. */
+/** The members that must step down for a maintenance task. */
 function handOversOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly HandOverRequest[] {
   const all = gate?.handOvers() ?? [];
   if (all.length === 0) return [];
@@ -145,7 +142,7 @@ function handOversOf({ gate }: ObserveDeps, { desired, state }: Cluster): readon
   });
 }
 
-/** Those of its members that a person's task holds. */
+/** The members locked by a user's maintenance task. */
 function maintenanceOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly InMaintenance[] {
   if (gate === undefined) return [];
   return state.members.flatMap(({ name }) => {
@@ -154,7 +151,7 @@ function maintenanceOf({ gate }: ObserveDeps, { desired, state }: Cluster): read
   });
 }
 
-/** Time passes without anybody saying so: what of it matters to certificates, in days (A9.4). */
+/** No event signals an approaching expiry, so the inputs include the days left once renewal is due. */
 function certificateBasis({ credentials, clock }: ObserveDeps, state: State): readonly unknown[] {
   const authority = credentials.cachedAuthority(state.uid);
   if (authority === null) return [null];

@@ -1,4 +1,4 @@
-/** Operation documents: which of them are about a cluster and have not ended. */
+/** Indexes unfinished Operations by cluster. */
 
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -6,23 +6,20 @@ import { isOperationOver, type Operation } from '../../model/index.ts';
 import type { OperationRequest } from '../plan/index.ts';
 import { CANCEL_ANNOTATION, REQUESTED_BY_ANNOTATION } from './names.ts';
 
-/** The cluster an operation is about. */
 export function operationTarget(operation: StoredObject): ObjectKey {
   const { name, namespace } = (operation.spec as Operation['spec']).mongodbResourceRef;
   return { kind: 'MongoDB', namespace: namespace ?? operation.metadata.namespace, name };
 }
 
-/** Whether an operation is about this cluster, by name. */
+/** Whether the operation targets this cluster, by name. */
 export function isAbout(operation: StoredObject, cluster: StoredObject): boolean {
   const { namespace, name } = operationTarget(operation);
   return namespace === cluster.metadata.namespace && name === cluster.metadata.name;
 }
 
-/** Whether it is over, by its document. */
 export const hasEnded = (operation: StoredObject): boolean =>
   isOperationOver((operation.status as Operation['status'])?.state);
 
-/** What the document asks for, in the planner's terms. */
 export function requestOf(operation: StoredObject): OperationRequest {
   const { uid, name, creationTimestamp, annotations, deletionTimestamp } = operation.metadata;
   return {
@@ -35,13 +32,12 @@ export function requestOf(operation: StoredObject): OperationRequest {
   };
 }
 
-/** The part of an operation's status that only its document knows: who asked for it. */
 export function askedBy(operation: StoredObject): { readonly requestedBy?: string } {
   const who = operation.metadata.annotations[REQUESTED_BY_ANNOTATION];
   return who === undefined ? {} : { requestedBy: who };
 }
 
-/** Finds the operations of a cluster without asking anybody; those that ended are not kept. */
+/** An in-memory index of unfinished operations. */
 export class OperationIndex {
   readonly #byCluster = new Map<string, Map<string, StoredObject>>();
 
@@ -50,7 +46,7 @@ export class OperationIndex {
     for (const object of informer.all('Operation')) this.#learn({ before: null, after: object });
   }
 
-  /** Oldest first. An operation older than the cluster was about another one of the same name. */
+  /** Oldest first. An operation older than the cluster targeted an earlier one with the same name. */
   open(cluster: StoredObject): readonly StoredObject[] {
     const { namespace, name, creationTimestamp } = cluster.metadata;
     const all = [...(this.#byCluster.get(`${namespace}/${name}`)?.values() ?? [])];

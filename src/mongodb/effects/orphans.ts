@@ -1,6 +1,6 @@
 /**
- * MongoDBUser documents whose MongoDB is not there: they say so, and their deletion is not held up (B3.5). A user whose
- * cluster exists is part of that cluster's reconcile; here the cluster is only woken.
+ * Reconciles MongoDBUsers whose MongoDB does not exist: reports that, and lets them be deleted. Other users are
+ * reconciled with their cluster, which is only requeued here.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -15,7 +15,6 @@ import { USER_FINALIZER } from './names.ts';
 import { clusterKeyOf, type UserSecrets } from './userObjects.ts';
 import { orphanStatus } from './userStatus.ts';
 
-/** See the head of this file. */
 export function orphanedUsers(
   deps: { readonly store: Store; readonly clock: Clock; readonly userSecrets: UserSecrets },
   { informer, leases, wake }: EngineParts,

@@ -1,19 +1,18 @@
 /**
- * Agents that come back after this control plane started. They try every five seconds; of two thousand, the last are
- * served a while after the first. As long as they keep coming, one that is still missing is on its way and not away.
+ * The grace period for agents to reconnect after the control plane starts. Agents retry every five seconds, but a large
+ * fleet takes longer to accept, so the period extends while they keep arriving.
  */
 
 import type { Clock } from '../../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
-/** An agent that can reach us has tried in this time. */
+/** Every reachable agent retries within this time. */
 const FIRST: Millis = 10 * SECOND;
-/** After the last one that came. */
+/** The extension after each new connection. */
 const GAP: Millis = 3 * SECOND;
-/** However many there are. */
+/** The maximum grace period. */
 const LONGEST: Millis = 2 * MINUTE;
 
-/** See the head of this file. */
 export class Returning {
   readonly #clock: Clock;
   readonly #startedAt: Millis;
@@ -26,17 +25,17 @@ export class Returning {
     this.#until = this.#startedAt + FIRST;
   }
 
-  /** Until when agents are expected, as it looks now; it lies in the past once all is told. */
+  /** The current end of the grace period, which may be in the past. */
   get until(): Millis {
     return this.#clock.now() + this.#until - this.#steady();
   }
 
-  /** A clock that is set back must not hold up a whole control plane. */
+  /** Monotonic, so that setting the clock back does not stall the control plane. */
   #steady(): Millis {
     return this.#clock.monotonic?.() ?? this.#clock.now();
   }
 
-  /** A host's channel was opened; one that was heard of before is not coming back any more. */
+  /** Records a connection. Only a host's first one extends the period. */
   heard(host: string): void {
     const now = this.#steady();
     if (now >= this.#until || this.#hosts.has(host)) return;

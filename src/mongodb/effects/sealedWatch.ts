@@ -1,6 +1,6 @@
 /**
- * Notices named secrets that another control plane on the same store wrote: one look at the marks of all rows now and
- * then. Without it every pass of every cluster would read its users' passwords again.
+ * Polls for secrets changed by another control plane on the same store, so that reconciles need not reread every
+ * password.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -10,7 +10,6 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { Store } from '../../engine/store.ts';
 import { NAMED_SECRETS } from './names.ts';
 
-/** A password written elsewhere is noticed this late at the latest. */
 const LOOK_EVERY: Millis = 30 * SECOND;
 
 export interface SealedWatchOptions {
@@ -19,13 +18,13 @@ export interface SealedWatchOptions {
   readonly prefix?: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** Told of every name that came, changed or went since the look before. */
+  /** Called for each secret created, changed or deleted since the last poll. */
   readonly changed: (name: string) => void;
-  /** The first look is done: what was read before it may be of any age. */
+  /** Called after the first poll. Values cached before it may be stale. */
   readonly ready: () => void;
 }
 
-/** Starts looking; returns a stopper. */
+/** Returns a function that stops polling. */
 export function watchSealed(options: SealedWatchOptions): () => void {
   const { store, clock, log, changed, ready } = options;
   let known: ReadonlyMap<string, string> | null = null;

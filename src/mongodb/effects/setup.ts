@@ -1,4 +1,4 @@
-/** Adds the provider to an engine and leads events to the clusters they are about. */
+/** Registers the provider with an engine and routes events to the affected clusters. */
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
@@ -36,20 +36,20 @@ export interface ProviderOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly installation: string;
-  /** Who grants what takes a member down (C3.2). */
+  /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;
-  /** How urgent our own work is beside people's tasks; a smaller number is more urgent. */
+  /** The priority of Belay's own locks relative to users' tasks. Smaller is higher. */
   readonly maintenancePriority?: number;
 }
 
 export interface RunningProvider {
-  /** For looking without acting: `belay plan` reads the world through it. */
+  /** For read-only use, such as `belay plan`. */
   readonly provider: MongoDBProvider;
-  /** Members a host carries, as `namespace/name` of the member's cluster and its own name: `default/orders-0`. */
+  /** The members on a host, as `namespace/member`. */
   membersOn(host: string): readonly string[];
-  /** A sealed secret was written or removed by somebody else: users that refer to it are looked at. */
+  /** Requeues the users that refer to a changed or deleted secret. */
   secretChanged(name: string): void;
-  /** Another bundle or issuer of certificates: every cluster is looked at. */
+  /** Requeues all clusters after a change of the CA bundle or issuer. */
   authorityChanged(): void;
   close(): void;
 }
@@ -153,7 +153,7 @@ function clustersOf(change: AgentChange, places: Places): Iterable<string> {
   return change.clusterUid === null ? places.on(change.host) : [places.objectOf(change.clusterUid)];
 }
 
-/** A user's document changed: its cluster has work. A cluster came or went: its users' standing changes. */
+/** Requeues the cluster when a user changes, and the users when their cluster is created or deleted. */
 function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChanged): void {
   const object = change.after ?? change.before;
   if (object?.kind === 'MongoDBUser' && needsReconcile(change)) wakeCluster(engine, object);
@@ -161,7 +161,7 @@ function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChange
   for (const user of userIndex.of(object.metadata)) engine.wake('MongoDBUser', user.metadata.uid);
 }
 
-/** An operation was asked for, or is to be cancelled. */
+/** Requeues the cluster when an operation is created or cancelled. */
 function wakeForOperations(engine: Engine, change: ObjectChanged): void {
   const object = change.after ?? change.before;
   if (object?.kind !== 'Operation' || !needsReconcile(change)) return;
@@ -180,7 +180,7 @@ interface Placed {
   readonly name: string;
 }
 
-/** Which clusters are on which hosts, and which look for a place: so that an event of a host wakes those it matters to. */
+/** Tracks the clusters on each host and those awaiting placement, so that a host event requeues only those. */
 class Places {
   readonly #byHost = new Map<string, Set<string>>();
   readonly #hosts = new Map<string, readonly string[]>();
@@ -199,7 +199,7 @@ class Places {
     );
     if (state.members.some((member) => member.stage === 'planned')) this.#looking.add(uid);
     else this.#looking.delete(uid);
-    // A host that comes back wakes those who left something there; its document may go all the same.
+    // Retired members count here, so that reconnecting triggers their cleanup. They do not prevent deleting the Host.
     const hosts = [
       ...new Set(
         everyMember(state)
@@ -234,7 +234,7 @@ class Places {
     return here.filter((member) => member.host === host).map((member) => member.name);
   }
 
-  /** Clusters with a member, `namespace/name`, that people's tasks are about now, or were at the last look. */
+  /** Clusters with a member (`namespace/name`) that matches now or matched in the previous call. */
   moved(isAbout: (member: string) => boolean): readonly string[] {
     const touched = new Set<string>();
     for (const [uid, placed] of this.#members) if (placed.some(({ name }) => isAbout(name))) touched.add(uid);
@@ -243,7 +243,7 @@ class Places {
     return [...moved];
   }
 
-  /** Ports of a host that other clusters' members have in their sets, whether or not they run just now. */
+  /** The ports assigned to other clusters' members on this host, running or not. */
   portsOn(host: string, except: string): readonly { readonly port: number; readonly by: string }[] {
     return [...this.on(host)]
       .filter((uid) => uid !== except)
@@ -261,7 +261,7 @@ class Places {
     return new Set([...this.on(host), ...this.#looking]);
   }
 
-  /** The object behind a cluster's stable uid; they are equal unless the object was made anew over kept data. */
+  /** The object uid for a cluster uid. They differ only if the object was recreated over retained data. */
   objectOf(uid: string): string {
     return this.#objects.get(uid) ?? uid;
   }

@@ -1,6 +1,6 @@
 /**
- * MongoDBUser documents: which belong to a cluster, what they ask for, how they stand, and the secret with connection
- * strings that each of them gets (B3). Their passwords are sealed secrets; only a keyed fingerprint leaves here.
+ * Indexes and validates MongoDBUsers, and manages their connection string secrets. The planner gets only a keyed
+ * fingerprint of each password.
  */
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../base/secret.ts';
@@ -15,29 +15,29 @@ import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from './names.ts';
 
 type UserSpec = MongoDBUser['spec'];
 
-/** Key of the row that says which user a connection-string secret belongs to (B3.4). */
+/** The key in a connection string secret that holds its owner's uid. */
 const OWNER_KEY = '.owner';
 
-/** A document and what is known of it besides its own words. */
+/** A MongoDBUser with derived data. */
 export interface UserObject {
   readonly object: StoredObject;
   readonly spec: UserSpec;
   readonly desired: DesiredUser;
-  /** Why it is not applied at all, in one sentence; null when nothing speaks against it. */
+  /** Why the user cannot be applied, or null. */
   readonly refused: { readonly reason: string; readonly message: string } | null;
-  /** Rows of the sealed store that go with it; known only of one that is being deleted. */
+  /** The secrets to delete with the user. Empty unless it is being deleted. */
   readonly ownedRows: readonly string[];
 }
 
 export const userSpec = (object: StoredObject): UserSpec => object.spec as UserSpec;
 
-/** Key of the MongoDB a user refers to; its own namespace unless it names another (B3.1). */
+/** The key of the user's MongoDB. The namespace defaults to the user's. */
 export function clusterKeyOf(user: StoredObject): ObjectKey {
   const { name, namespace } = userSpec(user).mongodbResourceRef;
   return { kind: 'MongoDB', namespace: namespace ?? user.metadata.namespace, name };
 }
 
-/** Where connection strings of a user are kept: the name asked for, or (null) `<cluster>-<user>-<db>` fit for DNS. */
+/** Defaults to `<cluster>-<user>-<db>`, reduced to DNS characters. */
 export function connectionSecretName(
   user: StoredObject,
   asked: string | null = userSpec(user).connectionStringSecretName ?? null,
@@ -47,7 +47,7 @@ export function connectionSecretName(
   return asked ?? made.toLowerCase().replace(/[^a-z0-9-]/g, '');
 }
 
-/** Where the user's password is kept; null for users whose identity is kept outside. */
+/** The name of the password secret; null for `$external` users. */
 export function passwordSecret(user: StoredObject): string | null {
   const spec = userSpec(user);
   if (spec.db === EXTERNAL_DB) return null;
@@ -74,7 +74,7 @@ export function plannedUser({ desired, refused }: UserObject): readonly DesiredU
   return refused.reason === 'SecretNotOurs' ? [{ ...desired, skipped: true }] : [];
 }
 
-/** Finds the users of a cluster without asking anybody. */
+/** An in-memory index of users by cluster. */
 export class UserIndex {
   readonly #byCluster = new Map<string, Map<string, StoredObject>>();
 
@@ -103,14 +103,14 @@ function clusterText(user: StoredObject): string {
   return `${namespace}/${name}`;
 }
 
-/** Reads and writes what belongs to users in the sealed store. */
+/** Reads and writes users' passwords and connection string secrets. */
 export class UserSecrets {
   readonly #secrets: Secrets;
-  /** By reference, until somebody tells of a change: reading a password again costs more than the rest of a pass. */
+  /** Cached by secret name until `changed`: reading a password costs more than the rest of a reconcile. */
   readonly #fingerprints = new Map<string, string | null>();
-  /** Grows with every change, so that what was read while one happened is not kept. */
+  /** Counts invalidations, so that a value read during one is not cached. */
   #changes = 0;
-  /** Users whose connection-string secret is known to be theirs: that never changes. */
+  /** Confirmed owners of connection string secrets. Ownership never changes. */
   readonly #owners = new Set<string>();
   #key: Promise<Secret<string>> | null = null;
 
@@ -118,20 +118,20 @@ export class UserSecrets {
     this.#secrets = secrets;
   }
 
-  /** A named secret, or all that begin so, was written or removed: look at it again. */
+  /** Invalidates the fingerprints of the secrets with this prefix. */
   changed(name: string): void {
     this.#changes++;
     for (const known of this.#fingerprints.keys())
       if (known.startsWith(name)) this.#fingerprints.delete(known);
   }
 
-  /** The fingerprint that `desired` would give without asking anybody; undefined: it would have to ask. */
+  /** The cached password fingerprint; undefined if it must be read. */
   known(user: StoredObject): string | null | undefined {
     const reference = passwordSecret(user);
     return reference === null ? null : this.#fingerprints.get(reference);
   }
 
-  /** The user as the planner knows it. Without a reference a password is made here, once. */
+  /** Generates a password, once, if the document refers to none. */
   async desired(user: StoredObject, fresh: boolean): Promise<DesiredUser> {
     const spec = userSpec(user);
     const reference = passwordSecret(user);
@@ -178,14 +178,14 @@ export class UserSecrets {
 
   #hmacKey(): Promise<Secret<string>> {
     this.#key ??= this.#secrets.ensure(FINGERPRINT_KEY, newPassword).catch((failure: unknown) => {
-      // A store that was down for a moment must not be remembered for ever.
+      // Do not cache a transient store failure.
       this.#key = null;
       throw failure;
     });
     return this.#key;
   }
 
-  /** Whether the name of a user's connection-string secret is free or its own (B3.4). */
+  /** Whether the connection string secret is unused or belongs to this user. */
   async ownsConnectionSecret(user: StoredObject, name = connectionSecretName(user)): Promise<boolean> {
     const { uid, namespace } = user.metadata;
     if (this.#owners.has(`${uid}/${name}`)) return true;
@@ -197,7 +197,7 @@ export class UserSecrets {
     return true;
   }
 
-  /** URI-04: written as soon as the user is confirmed usable. Values that are there already are not written again. */
+  /** Writes the changed keys of the connection string secret. Call it once the database user is confirmed. */
   async publishConnection(user: StoredObject, desired: Desired, state: State): Promise<void> {
     const spec = userSpec(user);
     const reference = passwordSecret(user);
@@ -218,7 +218,7 @@ export class UserSecrets {
     }
   }
 
-  /** DEL-01: rows of the secret that held the connection strings before they moved; only one that says that it is ours. */
+  /** The rows of the previous connection string secret after a rename, if this user owns it. */
   async formerRows(user: StoredObject, asked: string | null): Promise<readonly string[]> {
     const name = connectionSecretName(user, asked);
     if (name === connectionSecretName(user)) return [];
@@ -226,7 +226,7 @@ export class UserSecrets {
     return owner?.reveal() === user.metadata.uid ? this.ownedRows(user, name) : [];
   }
 
-  /** Names of rows that go with a user: those of its own connection-string secret, never a password somebody gave. */
+  /** The rows to delete with the user: its connection string secret, but never a supplied password. */
   async ownedRows(user: StoredObject, name = connectionSecretName(user)): Promise<readonly string[]> {
     const prefix = namedSecretPrefix(user.metadata.namespace, name);
     if (!(await this.ownsConnectionSecret(user, name))) return [];
@@ -237,8 +237,8 @@ export class UserSecrets {
 }
 
 /**
- * The users of a cluster with what speaks against each. Two users must not fight over one name (B3.5): the older one
- * has it. Names of system users are never touched.
+ * The cluster's users, each with any reason to reject it. The older of two documents with the same username wins.
+ * System usernames are reserved.
  */
 export async function userObjects(
   index: UserIndex,
@@ -281,7 +281,7 @@ function refusal(spec: UserSpec, other: StoredObject | undefined): UserObject['r
   };
 }
 
-/** A name that another document had before is free only when the database has dropped it. */
+/** A name that another document used is free only after that database user is dropped. */
 function notDropped(user: StoredObject, state: Pick<State, 'users'>): UserObject['refused'] {
   const { username, db } = userSpec(user);
   const holder = state.users.find(

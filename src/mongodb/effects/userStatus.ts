@@ -1,4 +1,4 @@
-/** How a MongoDBUser stands, from the cluster's pass it is part of (USR-11: always a reason, never a final-looking wait). */
+/** The status of a MongoDBUser, computed in its cluster's reconcile. Every wait has a reason. */
 
 import type { StoredObject } from '../../engine/store.ts';
 import { EXTERNAL_DB } from '../../model/index.ts';
@@ -13,7 +13,6 @@ import {
 } from '../plan/index.ts';
 import { connectionSecretName, type UserObject } from './userObjects.ts';
 
-/** The cluster a user belongs to. */
 export interface UserCluster {
   readonly state: State;
   readonly desired: Desired;
@@ -25,7 +24,7 @@ interface Standing {
   readonly message: string;
 }
 
-/** The status of one user document; `lastTransitionTime` is the engine's. */
+/** The engine adds `lastTransitionTime`. */
 export function userStatus(
   user: UserObject,
   cluster: UserCluster,
@@ -96,7 +95,7 @@ export const userWarnings = (users: readonly UserObject[], state: State): readon
     return problem === null ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${problem.message}`];
   });
 
-/** The status of a user whose MongoDB is not there. */
+/** The status of a user whose MongoDB does not exist. */
 export const orphanStatus = (user: StoredObject, message: string): Readonly<Record<string, unknown>> =>
   statusOf(user, { phase: 'Pending', reason: 'ClusterNotFound', message }, null, null);
 

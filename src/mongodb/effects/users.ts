@@ -1,4 +1,4 @@
-/** The five system users, the roles they need and how a cluster's own users are handed to an agent (A5.2, percona operator's set). */
+/** The five system users, which match the Percona operator's, and the roles that Belay manages. */
 
 import type { Secret } from '../../base/secret.ts';
 import { inheritanceOrder, majorOf, type SYSTEM_USERNAMES } from '../../model/index.ts';
@@ -6,7 +6,7 @@ import type { Desired, ManagedRole, ManagedUser } from '../plan/index.ts';
 
 export type SystemUsername = (typeof SYSTEM_USERNAMES)[number];
 
-/** The only user that the localhost exception allows to create, and the login that keeps all others right. */
+/** Created through the localhost exception, and then used to manage all other users. */
 export const USER_ADMIN: SystemUsername = 'userAdmin';
 
 type RoleRef = { readonly role: string; readonly db: string };
@@ -17,7 +17,6 @@ const onAdmin = (...roles: readonly string[]): readonly RoleRef[] =>
 const direct = (version: string): readonly RoleRef[] =>
   (majorOf(version) ?? 0) >= 8 ? onAdmin('directShardOperations') : [];
 
-/** Roles of one system user in the given version. */
 export function systemRoles(user: SystemUsername, version: string): readonly RoleRef[] {
   switch (user) {
     case 'userAdmin':
@@ -40,7 +39,7 @@ export function systemRoles(user: SystemUsername, version: string): readonly Rol
   }
 }
 
-/** Roles that system users refer to; made before them. */
+/** Custom roles of the system users, created before them. */
 const SYSTEM_ROLES: readonly ManagedRole[] = [
   {
     role: 'explainRole',
@@ -69,7 +68,6 @@ const SYSTEM_ROLES: readonly ManagedRole[] = [
   },
 ];
 
-/** All roles a set must have: those of system users, then the spec's own. */
 export const managedRoles = (desired: Pick<Desired, 'roles'>): readonly ManagedRole[] => [
   ...SYSTEM_ROLES,
   // Roles in a cycle come last, for the server to reject.
@@ -85,7 +83,6 @@ export function removedRoles(usersHash: string | null, desired: Pick<Desired, 'r
     .map(({ role, db }) => ({ role, db }));
 }
 
-/** One system user with its password. */
 export const systemUser = (user: SystemUsername, version: string, password: Secret<string>): ManagedUser => ({
   user,
   db: 'admin',

@@ -1,4 +1,4 @@
-/** From an admitted document to the planner's terms, and what of the language this version cannot carry out yet. */
+/** Converts an admitted document to `Desired`, and lists the spec fields that are not supported. */
 
 import type { Problem } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
@@ -21,7 +21,6 @@ import { desiredBackup, keepsBackups } from './backup/desired.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
 import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './types.ts';
 
-/** What of an object's metadata counts. */
 export interface DesiredSource {
   readonly metadata: {
     readonly uid: string;
@@ -79,14 +78,14 @@ export function desiredFrom(source: DesiredSource): Desired {
   };
 }
 
-/** A Standalone is run as a one-member set, to which members can be added later (B1.2). */
+/** A Standalone is run as a one-member set, to which members can be added later. */
 function membersOf(spec: MongoDBSpec): readonly DesiredMember[] {
   if (spec.type === 'ShardedCluster') return [];
   if (spec.type !== 'ReplicaSet') return [memberSettings(undefined)];
   return Array.from({ length: spec.members }, (_, i) => memberSettings(spec.memberConfig[i]));
 }
 
-/** Parts of a sharded cluster; what a part does not set for itself is the cluster's. */
+/** A component inherits the settings that it omits, except that routers do not inherit mongod options. */
 function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): DesiredShards | null {
   if (spec.type !== 'ShardedCluster') return null;
   const component = (count: number, part: ShardedPart): DesiredComponent => {
@@ -110,7 +109,7 @@ function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): Desire
 
 type ShardedPart = ShardedClusterSpec['mongos'];
 
-/** Nested settings laid over others, leaf by leaf. */
+/** Deep merge. */
 function merged(
   under: Readonly<Record<string, unknown>>,
   over: Readonly<Record<string, unknown>>,
@@ -123,7 +122,7 @@ function merged(
   return result;
 }
 
-/** Days and a time of day are a cron line too. */
+/** Converts days and a start time to a cron expression. */
 function windowOf(window: MaintenanceWindow): DesiredWindow {
   const { days = [], start = '00:00', timeZone } = window;
   const [hour, minute] = start.split(':').map(Number);
@@ -138,7 +137,7 @@ function windowOf(window: MaintenanceWindow): DesiredWindow {
   };
 }
 
-/** Quantities were checked at admission; a wrong one cannot get here. */
+/** Admission has already validated the quantity. */
 function bytes(text: string | undefined): Bytes | null {
   if (text === undefined) return null;
   const parsed = parseBytes(text);
@@ -152,8 +151,8 @@ function cpus(text: string | undefined): number | null {
 }
 
 /**
- * Parts of the language that no planner carries out yet: refused at admission, so that nothing is promised and ignored
- * (A4.9, CFG-02). Works on unfinished specs too: whatever is not right is left out.
+ * Fields that admission rejects because they would otherwise be ignored. Tolerates an invalid spec, and skips its
+ * malformed values.
  */
 export function unsupportedFeatures(spec: Loose): readonly Problem[] {
   const problems: Problem[] = [];

@@ -1,4 +1,4 @@
-/** What happened between two statuses (A7.5). A warning is something that nobody asked for. */
+/** Derives events from two consecutive statuses. Unplanned changes are warnings. */
 import { formatDuration, type Millis } from '../../base/units.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 
@@ -8,7 +8,7 @@ export interface EventDraft {
   readonly message: string;
 }
 
-/** What happened between two statuses, in sentences for `belay events`. `ours`: members it was our doing for (`causedByUs`). */
+/** `ours`: the members in a planned disruption (`causedByUs`). */
 export function eventsFor(
   before: MongoDBStatus | null,
   after: MongoDBStatus,
@@ -30,7 +30,7 @@ export function eventsFor(
     events.push({ type: 'Warning', reason: 'DiskSpaceLow', message: space.message });
   events.push(...operationEvents(before, after), ...overrideEvents(before, after));
   events.push(...memberEvents(before, after, ours));
-  // What it amounts to comes last: events are read from above, causes before their sum.
+  // The phase change comes last, so that it follows its causes.
   if (before?.phase !== after.phase && after.phase !== undefined) {
     const bad = after.phase === 'Degraded' || after.phase === 'Failed';
     const took = after.phase === 'Ready' && before !== null ? readyAfter(before, now) : '';
@@ -44,14 +44,14 @@ export function eventsFor(
 }
 
 /**
- * A13.1: an operation begins, and how it ended, with who asked for it. Known by its uid and by how it stood in the status before,
- * which is written along with the event: once each, whichever control plane looks.
+ * Events are committed with the status that they are derived from, so each is emitted once, even with several control
+ * planes.
  */
 function operationEvents(before: MongoDBStatus | null, after: MongoDBStatus): readonly EventDraft[] {
   return (after.operations ?? []).flatMap((operation): EventDraft[] => {
     const { uid, name, type, state, message, requestedBy } = operation;
     const was = before?.operations?.find((o) => o.uid === uid)?.state;
-    // What an override lets happen, and until when, is an event of its own.
+    // Reported by `overrideEvents`.
     if (was === state || (type === 'OverrideWindows' && state === 'Succeeded')) return [];
     const who = requestedBy === undefined ? '' : ` (requested by ${requestedBy})`;
     const what = `${type} ${name}${who}`;
@@ -62,7 +62,7 @@ function operationEvents(before: MongoDBStatus | null, after: MongoDBStatus): re
   });
 }
 
-/** C7.1: changes go on outside the windows, who wanted that and why; and they do so no more. */
+/** The start and end of a maintenance window override. */
 function overrideEvents(before: MongoDBStatus | null, after: MongoDBStatus): readonly EventDraft[] {
   const [was, is] = [before?.windowOverride, after.windowOverride];
   if (is !== undefined && is.operation !== was?.operation) {
@@ -86,12 +86,12 @@ function memberEvents(
   ours: ReadonlySet<string>,
 ): EventDraft[] {
   const events: EventDraft[] = [];
-  // Members that end because the set is being deleted end as they should.
+  // Members are expected to stop during deletion.
   if (after.phase === 'Deleting') return events;
   for (const member of after.members) {
     const old = before?.members.find((m) => m.name === member.name);
     events.push(...replacementEvents(old, member, after));
-    // A member that leaves ends because it is to.
+    // A member being removed is expected to stop.
     if (old === undefined || old.health === member.health || member.stage === 'removing') continue;
     if (member.health === 'healthy')
       events.push({ type: 'Normal', reason: 'MemberHealthy', message: `${member.name} is ${member.state}` });
@@ -108,10 +108,10 @@ function memberEvents(
   return events;
 }
 
-/** Most sentences about a member name it already, `restart of orders-1 waits` for one. */
+/** Whether the message already contains the member's name. */
 const names = (said: string, member: string): boolean => said.split(/[\s,:;()]+/).includes(member);
 
-/** A13.3: a member is on its way to another's place, and it has it. */
+/** The start and end of a member replacement. */
 function replacementEvents(
   old: MemberStatus | undefined,
   member: MemberStatus,

@@ -1,6 +1,6 @@
 /**
- * Raw facts: what agents and platforms report about the world, before anyone judges it. Agents produce them, the channel
- * carries them unchanged, `interpret` turns them into `Observed`. No secret may ever be in here (S8).
+ * Raw reports from agents and platforms. The channel carries them unchanged, and `interpret.ts` derives health from
+ * them. They must never contain a secret.
  */
 
 import type { Bytes, Millis } from '../../base/units.ts';
@@ -16,7 +16,7 @@ export type ProcessFacts =
       readonly pid: number;
       readonly since: Millis;
       readonly adopted: boolean;
-      /** It was told to end, and may answer for some time yet. */
+      /** The process is shutting down, but may still respond. */
       readonly stopping?: true;
     }
   | {
@@ -26,11 +26,11 @@ export type ProcessFacts =
       readonly signal: string | null;
       /** Consecutive failed starts. */
       readonly failures: number;
-      /** Next start by the agent itself; null when it waits for a new snapshot. */
+      /** When the agent restarts the process; null if it waits for a new config. */
       readonly nextStartAt: Millis | null;
       /** Last error lines of the process, one sentence, no secrets. */
       readonly message: string;
-      /** Why it was not started, as one of our own error codes; absent: it was, or nobody named a reason. */
+      /** The Belay error code, if the agent did not start the process. */
       readonly code?: string;
     };
 
@@ -53,12 +53,12 @@ export interface PeerFacts {
   readonly host: string;
   readonly state: MemberStateName;
   readonly healthy: boolean;
-  /** Behind the primary's last applied operation, null when unknown. Reported in steps of a second, so that an idle set reports nothing. */
+  /** Replication lag; null if unknown. In whole seconds, so that an idle replica set sends no updates. */
   readonly lagMillis: Millis | null;
   readonly message: string | null;
 }
 
-/** One member of the replica-set configuration as stored in the set. */
+/** One entry of `members` in the replica set configuration. */
 export interface ConfigMember {
   readonly _id: number;
   readonly host: string;
@@ -71,7 +71,7 @@ export interface ConfigMember {
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** The set's configuration; unknown fields are kept (STK-09) and given back on reconfig. */
+/** The replica set configuration. Unknown fields are preserved on reconfiguration. */
 export interface ReplSetConfig {
   readonly _id: string;
   readonly version: number;
@@ -81,18 +81,18 @@ export interface ReplSetConfig {
   readonly [other: string]: unknown;
 }
 
-/** What the database process answers on loopback. */
+/** The database's status, read over loopback. */
 export type DatabaseFacts =
   | { readonly kind: 'unreachable'; readonly message: string }
   | {
       readonly kind: 'reachable';
-      /** buildInfo.version of the process really running, Percona's suffix included when it gives one (`8.0.32-14`). */
+      /** `buildInfo.version` of the running process, including any Percona suffix (`8.0.32-14`). */
       readonly binaryVersion: string;
       readonly featureCompatibilityVersion: string | null;
-      /** Not a member of an initiated set yet. */
+      /** Whether the member has a replica set configuration; null if unknown. */
       readonly initiated: boolean | null;
       readonly setName: string | null;
-      /** settings.replicaSetId as hex: two different ids under one cluster are a critical condition (INI-06). */
+      /** `settings.replicaSetId` in hex. Conflicting ids within a replica set block reconciliation. */
       readonly replicaSetId: string | null;
       readonly state: MemberStateName | null;
       readonly term: number | null;
@@ -101,7 +101,7 @@ export type DatabaseFacts =
       readonly primary: string | null;
       readonly peers: readonly PeerFacts[];
       readonly config: ReplSetConfig | null;
-      /** Time of the newest write it holds; told only while the set has no primary, since it changes with every write. */
+      /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
       readonly lastAppliedAt?: Millis;
       /** Initial sync progress in percent while it runs. */
       readonly initialSyncPercent: number | null;
@@ -109,27 +109,27 @@ export type DatabaseFacts =
       readonly authenticated: boolean | null;
       /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
       readonly usersExist: boolean | null;
-      /** What a router (mongos) tells; absent for a mongod, which has all of the above instead. */
+      /** Present only for a mongos. */
       readonly router?: RouterFacts;
     };
 
-/** What a router answers on loopback. Everything above that a router cannot know is null there. */
+/** The status of a mongos. The replica set fields of its `DatabaseFacts` are empty. */
 export interface RouterFacts {
-  /** It got an answer from a majority of the config servers, so what follows is of now. */
+  /** A majority of the config servers responded, so the other fields are current. */
   readonly configReachable: boolean;
-  /** Shards as registered: names are those of their replica sets. Null: not known (no login yet, config servers away). */
+  /** Registered shards by replica set name. Null before authentication or while the config servers are unreachable. */
   readonly shards:
     | readonly { readonly name: string; readonly host: string; readonly draining: boolean }[]
     | null;
-  /** `off`: somebody stopped the balancer. Null: not known. */
+  /** Null if unknown. */
   readonly balancer: 'full' | 'off' | null;
-  /** A migration is under way: a stopped balancer still finishes it. */
+  /** A migration is in progress. A stopped balancer still finishes it. */
   readonly balancing: boolean;
-  /** Whether the AutoMerger may merge chunks where the balancer runs; absent: nobody ever said, or an agent that cannot tell. */
+  /** The AutoMerger setting. Absent if it was never set, and for older agents. */
   readonly autoMerge?: boolean;
 }
 
-/** A router of which nothing is known yet, or that reaches no majority of the config servers. */
+/** The status of a router that has not reached a majority of the config servers. */
 export const ROUTER_UNREACHED: RouterFacts = {
   configReachable: false,
   shards: null,
@@ -139,19 +139,19 @@ export const ROUTER_UNREACHED: RouterFacts = {
 
 export interface VolumeFacts {
   readonly id: string;
-  /** Of the file system it is on. */
+  /** The size of the underlying file system. */
   readonly totalBytes: Bytes;
   readonly freeBytes: Bytes;
-  /** What the volume itself holds, counted now and then; absent: not counted yet. */
+  /** The volume's own usage, measured periodically. Absent before the first measurement. */
   readonly usedBytes?: Bytes;
 }
 
-/** Everything an agent knows of one service. Sent when it changes, not when it is merely read again. */
+/** An agent's report on one service. Sent when it changes. */
 export interface MemberFacts {
   readonly serviceId: string;
-  /** Version of the snapshot the agent has written to disk and the process runs with; 0: none. */
+  /** The config version that is on disk and in effect; 0 if none. */
   readonly configVersion: number;
-  /** A snapshot the agent could not take over: why, in one sentence. */
+  /** Why the agent could not apply the latest config. */
   readonly configError: string | null;
   readonly process: ProcessFacts;
   readonly database: DatabaseFacts | null;
@@ -160,8 +160,8 @@ export interface MemberFacts {
   /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
   readonly enforced?: { readonly authenticationModes: boolean; readonly resourceLimits: boolean };
   /**
-   * Newest release series (`8.0`) whose process has answered with the data of this member's volume; null: none has. Absent:
-   * an agent that cannot tell, for which nothing is proven (S7).
+   * The newest release series (`8.0`) that has served this volume's data; null if none has. Absent for older agents,
+   * which means unknown.
    */
   readonly newestRun?: string | null;
   /** The binary and config on the agent's disk, for a control plane restored from a backup. */
@@ -176,7 +176,10 @@ export interface MemberFacts {
   readonly pbm?: PbmFacts;
 }
 
-/** What binds a service or a volume to a member of ours (A4.3). `proof` is an HMAC by the cluster's owner key over the rest; not a secret. */
+/**
+ * Binds a service or volume to a member. `proof` is an HMAC of the other fields under the cluster's owner key, and is
+ * not secret.
+ */
 export interface OwnerMarker {
   readonly installation: string;
   readonly clusterUid: string;
@@ -189,11 +192,11 @@ export interface OwnerMarker {
 export interface ServiceFacts {
   readonly id: string;
   readonly hostname: string;
-  /** Which machine carries it, where the platform tells. */
+  /** Null if the platform does not report it. */
   readonly host: string | null;
   readonly kind: 'runtime' | 'volume';
   readonly owner: OwnerMarker | null;
-  /** The platform hides variables and the marker can't be read (A4.7). */
+  /** The platform hides variables and the marker can't be read. */
   readonly masked: boolean;
   readonly deployed: boolean;
   readonly port: number | null;
@@ -201,10 +204,10 @@ export interface ServiceFacts {
   readonly sizeBytes: Bytes | null;
 }
 
-/** What an agent says of its machine when it joins and when it changes. */
+/** An agent's report on its host, sent on connecting and after changes. */
 export interface HostFacts {
   readonly name: string;
-  /** How other machines and clients reach members here: a name, never a literal IP outside a single local host. */
+  /** The address for peers and clients. A host name, except in a single local installation. */
   readonly address: string;
   readonly agentVersion: string;
   readonly os: string;
@@ -212,7 +215,7 @@ export interface HostFacts {
   readonly memoryBytes: Bytes;
   readonly diskTotalBytes: Bytes;
   readonly diskFreeBytes: Bytes;
-  /** Machine identity for failure domains, best effort (A15.1). */
+  /** Machine identity for failure domains, best effort. */
   readonly fingerprint: string | null;
   /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
   readonly executables: Readonly<Record<string, readonly string[]>>;
@@ -221,19 +224,19 @@ export interface HostFacts {
   /** Absent for older agents, which know no PBM or storage commands. */
   readonly backups?: 'supported' | 'simulated';
   readonly labels: Readonly<Record<string, string>>;
-  /** The agent's own certificate and whom it trusts; absent: an agent that cannot tell (S12). */
+  /** The agent's certificate and CA bundle. Absent for older agents. */
   readonly identity?: HostIdentity;
 }
 
 export interface HostIdentity {
   readonly notAfter: Millis;
-  /** Fingerprint of the trusted authority that issued it; null: none of them did. */
+  /** Fingerprint of the issuing CA; null if it is not a trusted one. */
   readonly issuer: string | null;
   /** As `Authority.trust`. */
   readonly trust: string;
 }
 
-/** How an infrastructure operation stands. `unknown`: the platform has no memory of it (A4.6). */
+/** The status of a platform operation. `unknown`: the platform has no record of it. */
 export type OperationFacts =
   | { readonly kind: 'running'; readonly detail: string }
   | { readonly kind: 'succeeded'; readonly result: Readonly<Record<string, string | number>> }

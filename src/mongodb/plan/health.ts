@@ -16,7 +16,7 @@ import { lostQuorum, quorumLost } from './membership/quorum.ts';
 import { type Planner, type Scene, soon, verdict, wait } from './planner.ts';
 import { isRouter, stayingMembers, wantedMembers } from './topology.ts';
 
-/** A running set is converged only when every member is known to be healthy (S15): what is missing is waited for by name. */
+/** A running cluster has converged only when every member is known to be healthy. Reports a wait for each that is not. */
 export const planHealth: Planner = (scene) => {
   if (scene.desired.deleting !== null || scene.desired.suspend) return null;
   const decisions: Decision[] = [];
@@ -48,7 +48,7 @@ export const planHealth: Planner = (scene) => {
   return verdict(decisions, false);
 };
 
-/** What a member is waited for; empty for one that is healthy, or of which nothing is known. */
+/** Empty for a healthy or unreachable member. */
 function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberView[]): readonly Decision[] {
   if (view.database === null || isHealthy(view, members)) return [];
   const { name, stage } = view.member;
@@ -68,7 +68,7 @@ function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberV
     return [wait('InitialSync', soon(scene), `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
-  // A secondary is healthy by its distance to the primary, so without one it needs another word than its state.
+  // The state alone does not explain why a secondary is unhealthy, so report its lag.
   const lag = lagOf(view, members);
   return waiting(
     lag === null

@@ -1,4 +1,4 @@
-/** The provider's brain: pure decisions about one cluster. */
+/** The MongoDB planner: pure decisions about one cluster. */
 
 export type * from './decisions.ts';
 export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';

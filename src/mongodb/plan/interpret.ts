@@ -1,7 +1,4 @@
-/**
- * Judging raw facts. Every "is it healthy?" of planners, guard and status is answered here, with one rule above all:
- * unknown is never healthy.
- */
+/** Derives health and quorum from raw reports, for planners, guards and status. Unknown is never healthy. */
 import { SECOND } from '../../base/units.ts';
 import type {
   ConfigMember,
@@ -17,23 +14,23 @@ import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } fr
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-/** A member as far as it is known right now. */
+/** A member's persisted state joined with its latest report. */
 export interface MemberView {
   readonly member: MemberState;
   readonly observed: ObservedMember | null;
-  /** Facts we may rely on: reported over a channel that is open. */
+  /** Null unless the agent is connected. */
   readonly facts: MemberFacts | null;
   readonly database: Reachable | null;
 }
 
-/** What was asked for last, and the answer: a pass asks the same a dozen times, and lists are replaced, never changed. */
+/** Caches the last result of `views`. A reconcile calls it many times, and its inputs are immutable. */
 let last: {
   readonly members: State['members'];
   readonly seen: Observed['members'];
   readonly all: readonly MemberView[];
 } | null = null;
 
-/** All members of a state with what is known of each. Equal lists give the same answer, so that what is worked out of it is kept. */
+/** Returns the same array for the same inputs, so that derived results can be cached by reference. */
 export function views({ members }: State, { members: seen }: Observed): readonly MemberView[] {
   if (last?.members !== members || last.seen !== seen) {
     const byName = new Map(seen.map((m) => [m.name, m]));
@@ -48,7 +45,7 @@ export function view(member: MemberState, observed: ObservedMember | null): Memb
   return { member, observed, facts, database };
 }
 
-/** The process runs with the snapshot it was given and answers. */
+/** The process runs its assigned config and responds. */
 export function runsItsSnapshot(view: MemberView): boolean {
   const wanted = view.member.activated?.configVersion ?? 0;
   return (
@@ -59,23 +56,23 @@ export function runsItsSnapshot(view: MemberView): boolean {
   );
 }
 
-/** It was sent a snapshot and nobody knows whether it has it: what it runs with may be another than is remembered. */
+/** A config was sent without a reply, so the member may run a newer one than `activated`. */
 export const isUnanswered = ({ unanswered = [], activated }: MemberState): boolean =>
   unanswered.some((version) => version > (activated?.configVersion ?? 0));
 
-/** It votes and has been given a snapshot that it has not taken over yet, so it restarts any moment (S2). */
+/** A voting member has not applied its assigned config yet, so it is about to restart. */
 export function takesOver(view: MemberView, all: readonly MemberView[]): boolean {
   const given = view.member.activated?.configVersion ?? 0;
   return view.facts !== null && view.facts.configVersion < given && configRowOf(view, all)?.votes === 1;
 }
 
-/** Its agent says that no process of it runs: what it could give to others it does not give now. */
+/** The agent reports that the process is not running. */
 export const hasEnded = ({ facts }: MemberView): boolean =>
   facts !== null && (facts.process.kind === 'exited' || facts.process.kind === 'absent');
 
 /**
- * S2: it was given a change, or may have been, and still runs without it: it goes down any moment, however well it looks.
- * Who is down already, or unknown, is counted on by nobody anyway.
+ * The member may have been sent a change that it has not applied, so it can go down at any moment even if it looks
+ * healthy. Members that are down or unknown already count as unavailable.
  */
 export function isAboutToRestart({ member, facts, database }: MemberView, state: State): boolean {
   if (state.pending.some((p) => p.member === member.name && TAKES_DOWN.has(p.action))) return true;
@@ -85,22 +82,22 @@ export function isAboutToRestart({ member, facts, database }: MemberView, state:
   return member.stage === 'reloading' && (behind || isUnanswered(member));
 }
 
-/** Operations that end the process of their member, at any moment until they are over. */
+/** Platform operations that may stop the process at any time while they are pending. */
 const TAKES_DOWN: ReadonlySet<string> = new Set(['upgrade', 'deleteRuntime']);
 
-/** State as the member itself gives it; null when unknown. */
+/** The member's self-reported state; null if unknown. */
 export const stateOf = (view: MemberView): MemberStateName | null => view.database?.state ?? null;
 
-/** What the members of one set say together. */
+/** The combined reports of one replica set. */
 interface SetView {
   readonly members: readonly MemberView[];
   readonly primary: MemberView | null;
-  /** The primary's own words about the others, by `host:port`. */
+  /** The primary's view of its peers, by `host:port`. */
   readonly peers: ReadonlyMap<string, PeerFacts>;
   readonly rows: ReadonlyMap<string, ConfigMember>;
 }
 
-/** Worked out once for each list: asked for every member, it would make a decision cost the square of their number. */
+/** Cached per list, because computing it for each member would be quadratic. */
 const known = new WeakMap<readonly MemberView[], Map<string, SetView>>();
 
 function setOf(view: MemberView, all: readonly MemberView[]): SetView {
@@ -123,7 +120,7 @@ function setView(members: readonly MemberView[]): SetView {
   };
 }
 
-/** The member's lag behind its primary as the set sees it; null when unknown. The primary has none. `all` may hold other sets' members too. */
+/** Replication lag, preferably as the primary reports it; null if unknown. `all` may include other replica sets. */
 export function lagOf(view: MemberView, all: readonly MemberView[]): number | null {
   if (stateOf(view) === 'PRIMARY') return 0;
   const host = memberHost(view.member);
@@ -133,7 +130,7 @@ export function lagOf(view: MemberView, all: readonly MemberView[]): number | nu
   return view.database?.peers.find((p) => p.host === host)?.lagMillis ?? null;
 }
 
-/** Its agent is ending it: it answers as before for a while, and is not counted on any more. */
+/** The agent is stopping the process. It may still respond, but counts as unavailable. */
 export const isStopping = ({ facts }: MemberView): boolean =>
   facts?.process.kind === 'running' && facts.process.stopping === true;
 
@@ -159,7 +156,7 @@ function reportsHealthy(view: MemberView, all: readonly MemberView[]): boolean {
   return lag !== null && lag <= LAG_LIMIT + delayOf(view, all);
 }
 
-/** A member that is to be behind, and does not vote, is well at its distance; a voter's acknowledgement would come too late. */
+/** The configured delay is tolerated only for non-voting members: a delayed voter acknowledges writes too late. */
 function delayOf(view: MemberView, all: readonly MemberView[]): number {
   const row = configRowOf(view, all);
   return row === null || row.votes === 1 ? 0 : (row.secondaryDelaySecs ?? 0) * SECOND;
@@ -175,7 +172,7 @@ export function doubterOf(view: MemberView, all: readonly MemberView[]): MemberV
   return host === null ? null : (found.get(host)?.find((peer) => peer !== view) ?? null);
 }
 
-/** By the doubted member's `host:port`, those that call it unhealthy. */
+/** By `host:port`, the peers that report that member as unhealthy. */
 type Doubts = ReadonlyMap<string, readonly MemberView[]>;
 const doubted = new WeakMap<readonly MemberView[], Doubts>();
 
@@ -225,23 +222,20 @@ export function primaryOf(members: readonly MemberView[]): MemberView | null {
   return best;
 }
 
-/**
- * S3: a secondary that may lead by now: nobody says that he leads, nor does anybody name somebody who may. An election is on,
- * or was, and readings that are still to come tell of it.
- */
+/** This secondary may have been elected since its report: no member reports being primary or names an unobserved one. */
 export function mayLeadByNow(view: MemberView, members: readonly MemberView[]): boolean {
   if (stateOf(view) !== 'SECONDARY' || members.length === 1 || primaryOf(members) !== null) return false;
   const following = new Set(members.filter((v) => v.database !== null).map((v) => memberHost(v.member)));
   return members.every((v) => !v.database?.primary || following.has(v.database.primary));
 }
 
-/** The set's configuration as its primary has it. */
+/** The replica set configuration that the primary reports. */
 export const configOf = (members: readonly MemberView[]): ReplSetConfig | null =>
   primaryOf(members)?.database?.config ?? null;
 
 /**
- * The reading is from before the set took its last configuration: who votes by it may not vote any more (S1). One that was
- * lost with its primary is known by the term, which never goes back; a forced one has none.
+ * The observation predates the last reconfiguration, so its votes may be outdated. A newer term is never stale, because
+ * that reconfiguration may have been lost with its primary. Forced configurations have no term.
  */
 export function isBehind(
   { reconfigured }: Pick<ReplicaSetState, 'reconfigured'>,
@@ -254,22 +248,22 @@ export function isBehind(
   return term !== null && reconfigured.term !== null && term < reconfigured.term;
 }
 
-/** A member's row in its set's configuration; null when it is not in the set (yet, or any more) or that is not known. */
+/** The member's entry in the primary's configuration; null if it has none or the primary is unknown. */
 export function configRowOf(view: MemberView, all: readonly MemberView[]): ConfigMember | null {
   const host = memberHost(view.member);
   return host === null ? null : (setOf(view, all).rows.get(host) ?? null);
 }
 
 /**
- * Out of the configuration as the primary has it, and not by a reading from before the last change of it; before the set was initiated nobody is in. A member without a snapshot
- * may still be in: it was suspended (S4).
+ * The replica set is uninitiated, or the primary's current configuration omits the member. Having no member config is
+ * no proof, because suspension also removes it.
  */
 export function isOut(
   { all, state }: { readonly all: readonly MemberView[]; readonly state: State },
   member: MemberState,
 ): boolean {
   const set = state.replicaSets.find((r) => r.name === member.replicaSet);
-  // Routers are in no configuration: clients go to the others.
+  // Routers belong to no replica set.
   if (set === undefined || untouched(set)) return true;
   const members = all.filter((v) => v.member.replicaSet === member.replicaSet);
   const config = configOf(members);
@@ -277,10 +271,7 @@ export function isOut(
   return config !== null && !isBehind(set, members) && !config.members.some((row) => row.host === host);
 }
 
-/**
- * A member of a running set that does not count yet: not in the configuration, or without its vote. Nothing is lost when its
- * process restarts, so changes reach it directly; the roller leaves it alone.
- */
+/** A joining member without a vote. Restarting it is harmless, so it gets changes directly instead of through a rollout. */
 export function isNewcomer(view: MemberView, all: readonly MemberView[]): boolean {
   const { stage } = view.member;
   if (stage !== 'deployed' && stage !== 'healthy' && stage !== 'syncing') return false;
@@ -290,10 +281,9 @@ export function isNewcomer(view: MemberView, all: readonly MemberView[]): boolea
   return row === null || row.votes === 0;
 }
 
-/** Votes needed for a majority of this many voters. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
-/** Without it and with a substitute that has no vote yet, nobody could be primary. */
+/** `old` is the only electable member, not counting its replacement. */
 export function isIrreplaceable(
   config: ReplSetConfig,
   old: ConfigMember,
@@ -310,9 +300,9 @@ export interface Quorum {
   readonly needed: number;
 }
 
-/** Voters of the committed configuration and how many of them are healthy. Without a configuration: the state's members. */
+/** Counts the voters and the healthy voters. If the configuration is unknown, every member counts as a voter. */
 export function quorumOf(all: readonly MemberView[]): Quorum {
-  // Routers hold no votes: one that works keeps the cluster reachable.
+  // Routers do not vote; one healthy router keeps the cluster reachable.
   if (all.length > 0 && all.every((v) => v.member.role === 'router'))
     return { voters: all.length, healthyVoters: all.filter((v) => isHealthy(v, all)).length, needed: 1 };
   const config =
@@ -323,13 +313,13 @@ export function quorumOf(all: readonly MemberView[]): Quorum {
   return { voters, healthyVoters: voting.filter((v) => isHealthy(v, all)).length, needed: majority(voters) };
 }
 
-/** The set was initiated as far as any member tells: true as soon as one says so, false only when all say no. */
+/** True if any member is initiated, false if all report that they are not, otherwise null. */
 export function initiated(all: readonly MemberView[]): boolean | null {
   if (all.some((v) => v.database?.initiated === true)) return true;
   return all.length > 0 && all.every((v) => v.database?.initiated === false) ? false : null;
 }
 
-/** Different replica-set ids seen under one cluster (INI-06); more than one means a stray set. */
+/** The distinct replica set ids. More than one means that a member belongs to another replica set. */
 export function replicaSetIds(all: readonly MemberView[], recorded: string | null): readonly string[] {
   const ids = new Set<string>(recorded === null ? [] : [recorded]);
   for (const v of all) if (v.database?.replicaSetId) ids.add(v.database.replicaSetId);

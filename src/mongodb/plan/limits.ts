@@ -1,40 +1,39 @@
-/** The provider's numbers, each with its reason. Times in milliseconds. */
+/** The planner's limits and intervals. */
 import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
-/** A3.2: the first retry of a failed infrastructure action. */
+/** The initial backoff of a failed infrastructure step. */
 export const RETRY_FIRST: Millis = 30 * SECOND;
-/** A3.2: doubled up to here and then for ever at this pace. */
+/** The maximum backoff. Retries continue indefinitely at this interval. */
 export const RETRY_CAP: Millis = 10 * MINUTE;
-/** A3.3: from this many consecutive failures on, the status says that the action keeps failing. */
+/** Consecutive failures after which the status reports KeepsFailing. */
 export const RETRY_KEEPS_FAILING = 10;
-/** A5.4: repair of system users starts here … */
+/** The initial backoff of other steps, such as the repair of system users. */
 export const REPAIR_FIRST: Millis = 1 * SECOND;
-/** … and doubles up to here. */
+/** The maximum backoff of those steps. */
 export const REPAIR_CAP: Millis = 1 * MINUTE;
-/** A7.2: the slowest a cluster with pending work is looked at. Events come much sooner. */
+/** The requeue interval with pending work. Events usually trigger a reconcile sooner. */
 export const REQUEUE_PENDING: Millis = 5 * SECOND;
-/** A7.2: the slowest a converged cluster is looked at. */
+/** The requeue interval of a converged cluster. */
 export const REQUEUE_CONVERGED: Millis = 30 * SECOND;
-/** S1, A6.3: a secondary further behind does not count as healthy. */
+/** A secondary with more replication lag is unhealthy. */
 export const LAG_LIMIT: Millis = 10 * SECOND;
-/** A9.4: certificates of ours are renewed when no more than this is left of their life. */
+/** Certificates are renewed this long before they expire. */
 export const CERTIFICATE_RENEWAL: Millis = 30 * DAY;
 
-/** A disk with less than this share free is reported: at usual growth it leaves days, not minutes. */
+/** Warn below this fraction of free disk space, which at typical growth leaves days to react. */
 export const SPACE_WARNING = 0.1;
-/** A6.3: the earliest second look at a member that was seen caught up once. */
+/** The minimum interval between the two observations that confirm that a member has caught up. */
 export const SECOND_LOOK: Millis = 1 * SECOND;
 /** MongoDB's default port; the first the platform tries. */
 export const FIRST_PORT = 27017;
-/** The last that there is. */
 export const LAST_PORT = 65_535;
-/** Drivers' default `heartbeatFrequencyMS`: how often they look for a member that was away. */
+/** The drivers' default `heartbeatFrequencyMS`: the time they need to rediscover a restarted member. */
 export const CLIENTS_LOOK: Millis = 10 * SECOND;
-/** How long an election after a hand-over of ours may take before a set without a primary is called degraded. */
+/** How long the election after a planned step-down may take before the cluster is Degraded. */
 export const ELECTION_PATIENCE: Millis = 15 * SECOND;
-/** The six hex digits of a hash shown to people are enough to tell snapshots apart; stored ones are whole. */
+/** MongoDB's limit on voting members in a replica set. */
 export const MAX_VOTERS = 7;
-/** In place of an applied user's hash: the database may know it or not; it is dropped with its document all the same (USR-08). */
+/** The hash of a user that may or may not have been created. It is still dropped with its document. */
 export const UNCONFIRMED = '';
-/** A router that was not asked itself tells within this what was done to the balancer through another one. */
+/** The time within which all routers report a balancer change made through one of them. */
 export const BALANCER_KNOWN: Millis = 30 * SECOND;

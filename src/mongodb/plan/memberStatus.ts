@@ -1,4 +1,4 @@
-/** What is said in the status of each member and of each replica set, and where clients reach them. */
+/** The status of members and replica sets, and client endpoints. */
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Plan, Step } from './decisions.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from './facts.ts';
@@ -26,7 +26,7 @@ interface Scene {
   readonly plan: Plan;
 }
 
-/** Roles as people say them. */
+/** Role names in the API. */
 const ROLES = {
   replicaSet: 'replica',
   shardServer: 'shard',
@@ -34,7 +34,6 @@ const ROLES = {
   router: 'router',
 } as const;
 
-/** A member as it is recorded, and as it was last seen. */
 export function memberStatus(
   view: MemberView,
   all: readonly MemberView[],
@@ -93,12 +92,12 @@ function shownState(view: MemberView, all: readonly MemberView[]): string | null
   return isRouter(member) ? 'ROUTER' : 'STARTUP';
 }
 
-/** From the transaction of the intent on: admission must know of it before anything is there (A6.5). */
+/** True from the transaction that stores the intent, because admission must know before the service exists. */
 const isPlaced = ({ name }: MemberState, state: State, plan: Plan): boolean =>
   pendingOf(state, name)?.action === 'import' ||
   plan.act?.steps.some((s) => (s.kind === 'import' || s.kind === 'adopt') && s.member === name) === true;
 
-/** A volume that is growing counts as grown: what was asked of its host may be there at any moment. */
+/** A pending expansion counts as done, because it may complete at any moment. */
 function volumeSize(state: State, { name, volumeId, volumeBytes }: MemberState): Partial<MemberStatus> {
   const growing = pendingOf(state, name)?.volumeBytes ?? 0;
   const size = Math.max(growing, volumeBytes ?? 0);
@@ -108,7 +107,6 @@ function volumeSize(state: State, { name, volumeId, volumeBytes }: MemberState):
 const startedAt = (process: ProcessFacts | undefined): Partial<MemberStatus> =>
   process?.kind === 'running' ? { startedAt: new Date(process.since).toISOString() } : {};
 
-/** What a row of the set's configuration says; tags and delay where there are any. */
 function settingsOf({ votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} }: ConfigMember) {
   return {
     votes,
@@ -119,7 +117,7 @@ function settingsOf({ votes, priority, hidden = false, secondaryDelaySecs = 0, t
   };
 }
 
-/** It was given its vote, or is now, and no reading shows it: whoever asks what the set can spare must know (C5.3). */
+/** The member may get its vote before an observation shows it. Availability checks must account for that. */
 function getsVote(member: MemberState, plan: Plan): boolean {
   const votes = (step: Step): boolean =>
     step.kind === 'reconfig' &&
@@ -133,7 +131,7 @@ const maintenanceStatus = ({ task, owner, until }: InMaintenance): MemberStatus[
   ...(until === null ? {} : { until: new Date(until).toISOString() }),
 });
 
-/** Without a primary: its row in the newest configuration that any member of its set shows. */
+/** Without a primary, uses the newest configuration that any member reports. */
 function shownRow({ member }: MemberView, all: readonly MemberView[]): ConfigMember | undefined {
   const configs = all
     .filter((v) => v.member.replicaSet === member.replicaSet)
@@ -153,7 +151,6 @@ function memberMessage(view: MemberView, plan: Plan): string | null {
   return view.member.replacement === undefined ? null : `replaces ${view.member.replacement.of}`;
 }
 
-/** A set as its primary shows it, and what it can spare. */
 export function replicaSetStatus(set: ReplicaSetState, all: readonly MemberView[]): ReplicaSetStatus {
   const { name, stage, role, registered } = set;
   const members = all.filter((v) => v.member.replicaSet === name);
@@ -177,7 +174,7 @@ export function replicaSetStatus(set: ReplicaSetState, all: readonly MemberView[
   };
 }
 
-/** Where clients reach a member; none: it has no place yet. */
+/** Empty until the member has an address. */
 export function endpoint(
   view: MemberView,
 ): { kind: 'private'; member: string; host: string; port: number }[] {

@@ -1,25 +1,25 @@
 /**
- * Groups of a sharded cluster are services of their own: `events-cfg`, `events-s0`, `events-mongos`. A cluster of such a
- * name beside it would want the same service names; both would wait for ever, so the second is refused.
+ * The components of a sharded cluster have derived names: `events-cfg`, `events-s0`, `events-mongos`. Another database
+ * with such a name would need the same service names and block, so admission rejects the later one.
  */
 import { MAX_SHARDS } from '../../model/index.ts';
 import { type Loose, numberAt, textAt } from '../../model/paths.ts';
 
-/** A MongoDB as its document has it, finished or not. Two that are compared are of one namespace. */
+/** The spec may be invalid. Only databases in the same namespace are compared. */
 export interface NamedSpec {
   readonly name: string;
   readonly spec: Loose;
 }
 
-/** Names that are a group of a sharded cluster: its own name, and which group. */
+/** Matches a component name and captures the cluster name. */
 const GROUP = /^(.+)-(?:cfg|mongos|s(?:0|[1-9]\d*))$/;
 
 const isSharded = (spec: Loose): boolean => textAt(spec, 'type') === 'ShardedCluster';
 
-/** The sharded cluster a name would be a group of, if it is there; null: no name of that form. */
+/** The sharded cluster that would have a component with this name, or null. */
 export const clusterOfGroup = (name: string): string | null => GROUP.exec(name)?.[1] ?? null;
 
-/** Names of the groups of a sharded cluster; none for what is not sharded. */
+/** Empty unless the cluster is sharded. */
 export function groupNames({ name, spec }: NamedSpec): readonly string[] {
   if (!isSharded(spec)) return [];
   const count = numberAt(spec, 'shardCount') ?? 0;
@@ -27,7 +27,7 @@ export function groupNames({ name, spec }: NamedSpec): readonly string[] {
   return [`${name}-cfg`, ...Array.from({ length: shards }, (_, i) => `${name}-s${i}`), `${name}-mongos`];
 }
 
-/** Why one cannot be beside another that is there already, in one sentence; null: it can. */
+/** Describes the conflict with the existing database `there`; null if there is none. */
 export function nameClash(one: NamedSpec, there: NamedSpec): string | null {
   if (isSharded(there.spec) && clusterOfGroup(one.name) === there.name)
     return `${one.name} is already used by a component of sharded cluster ${there.name}; choose another name`;

@@ -1,7 +1,7 @@
-/** Records that older versions wrote (UPG-06): a new control plane goes on with them as if nothing had happened. */
+/** Migrates cluster state written by older versions. */
 import type { ActivatedSnapshot, MemberState, ReplicaSetState, State } from './types.ts';
 
-/** What a record had before operations, sharded clusters and remembered certificates. */
+/** The format before operations, sharded clusters and recorded certificates. */
 interface OlderState {
   readonly [key: string]: unknown;
   readonly nextMemberIndex: number | State['nextMemberIndex'];
@@ -11,8 +11,8 @@ interface OlderState {
 type Older<T> = Partial<T> & Pick<T, 'name' & keyof T>;
 
 /**
- * The record as this version knows it; the very same when nothing is missing. Nothing is changed that would be a new reason
- * to touch a member: a certificate that was not remembered counts as the one the member has.
+ * Returns the same object if it is current. A migration must not restart a member, so an unrecorded certificate counts
+ * as current.
  */
 export function recordOf(value: unknown): State {
   const stored = value as OlderState;

@@ -1,14 +1,13 @@
 /**
- * What was refused for good is not asked again and again: it stands as a block, in the refuser's words, until the spec or
- * the world looks different. Not every cure can be seen from here (a password set back in the database), so it is also
- * asked again at the slowest pace of A3.2.
+ * A permanently rejected step blocks until the spec or the observation changes. Some fixes cannot be observed, such as
+ * a password reset in the database, so the step is also retried after `RETRY_CAP`.
  */
 import { hash } from '../../base/rng.ts';
 import type { DatabaseFacts } from './facts.ts';
 import { stable } from './snapshotInputs.ts';
 import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
 
-/** The record with refusals bound to what is seen now, or freed because it is seen to have changed. */
+/** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */
 export function learnRefusals(state: State, desired: Desired, observed: Observed): State {
   if (!state.retries.some((r) => r.refused !== undefined)) return state;
   const now = markOf(desired, observed);
@@ -22,7 +21,7 @@ function bound(retry: RetryState, now: number): RetryState {
   return refused.on === null ? { ...rest, refused: { on: now } } : { ...rest, nextTryAt: 0 };
 }
 
-/** What a refusal may have been about: the spec, the documents of users, and each member's place and mind. */
+/** A fingerprint of the possible causes of a rejection: the spec, the users and the members' reports. */
 const markOf = ({ generation, deleting }: Desired, { members, users }: Observed): number =>
   hash(stable([generation, deleting, users, members.map(memberMark)]));
 

@@ -1,6 +1,6 @@
 /**
- * What an agent is given for one member: everything it needs to run it alone, for ever, when nobody answers (fail-static).
- * Secrets are `Secret` values here; the channel and the agent's 0600 cache are the only places that reveal them.
+ * Member configs and commands sent to agents. A config is enough to run the member indefinitely without a control
+ * plane. Its secrets are revealed only on the channel and in the agent's 0600 files.
  */
 
 import type { Secret } from '../../base/secret.ts';
@@ -17,11 +17,11 @@ export interface Login {
   readonly password: Secret<string>;
 }
 
-/** Individually activated goal of one member (A9.1). Equal `configVersion` means equal content. */
+/** The complete config of one member. Equal `configVersion` means equal content. */
 export interface MemberSnapshot {
   readonly configVersion: number;
   readonly clusterUid: string;
-  /** `namespace/name` of the cluster, for people. */
+  /** `namespace/name`, for display. */
   readonly cluster: string;
   readonly member: string;
   readonly replicaSet: string;
@@ -37,25 +37,25 @@ export interface MemberSnapshot {
   readonly bindIp: readonly string[];
   readonly tlsMode: TlsMode;
   readonly cacheGb: number;
-  /** The user's own mongod configuration, nested; managed keys lose against ours by the shared policy (A9.5). */
+  /** The user's mongod options, nested. Options that Belay manages take precedence. */
   readonly userConfig: Readonly<Record<string, unknown>>;
   readonly limits: { readonly memoryBytes: Bytes | null; readonly cpus: number | null };
   readonly caPem: string;
-  /** Key and certificate in one PEM; written atomically (A2.6). */
+  /** Key and certificate in one PEM; written atomically. */
   readonly certificatePem: Secret<string>;
   readonly keyFile: Secret<string>;
-  /** clusterMonitor: the agent's own reading of status. */
+  /** The clusterMonitor credentials with which the agent reads the status. */
   readonly monitor: Login;
-  /** While passwords change: the one to come, taken when the other is refused (A13.4). */
+  /** During a rotation, the new credentials, used when the current ones are rejected. */
   readonly nextMonitor: Login | null;
   readonly hash: string;
-  /** Another value than before: the process restarts even if nothing else changed (A13.2). Null: never asked for. */
+  /** A changed value restarts the process even if nothing else changed. */
   readonly restartToken: string | null;
-  /** Other certificates than those the process runs with reach it by `rotateCertificates`, not by a restart (A9.4). */
+  /** Changed certificates are loaded with `rotateCertificates` instead of a restart. */
   readonly certificatesOnline: boolean;
 }
 
-/** Users and roles a set must have; passwords travel only inside the command. */
+/** A database user that Belay manages. Its password is sent only within the command. */
 export interface ManagedUser {
   readonly user: string;
   readonly db: string;
@@ -72,7 +72,7 @@ export interface ManagedRole {
   readonly authenticationRestrictions?: readonly unknown[];
 }
 
-/** What an agent can be asked to do with its member's database, over loopback with the official driver. All are idempotent. */
+/** Idempotent commands that an agent runs on its member over loopback. */
 export type DatabaseCommand =
   | CheckDataCommand
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
@@ -109,34 +109,34 @@ export type DatabaseCommand =
     }
   | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
-  /** The running process takes the certificates of this snapshot; done when it was seen to present them. */
+  /** Loads this config's certificates. Succeeds when the process presents them. */
   | { readonly kind: 'rotateCertificates'; readonly as: Login; readonly configVersion: number }
   | {
       readonly kind: 'reconfig';
       readonly as: Login;
       readonly config: ReplSetConfig;
       readonly maxTimeMillis: number;
-      /** Without a majority, because a person acknowledged what that may cost (S5). */
+      /** Reconfigures without a majority. A user must have acknowledged the possible data loss. */
       readonly force?: true;
     }
   | {
-      /** Through a router. Done when the set is a shard already. */
+      /** Runs on a router. Succeeds if the shard is already registered. */
       readonly kind: 'addShard';
       readonly as: Login;
       /** `set/host:port,…` */
       readonly shard: string;
     }
-  /** Through a router: on, or off with the end of a migration waited for. */
+  /** Runs on a router. Stopping waits for the current migration. */
   | {
       readonly kind: 'setBalancer';
       readonly as: Login;
       readonly enabled: boolean;
       readonly maxTimeMillis: number;
-      /** What the AutoMerger is afterwards; left out: on or off like the balancer. */
+      /** By default the AutoMerger follows the balancer. */
       readonly autoMerge?: boolean;
     }
   | {
-      /** X.Y; confirmed where the binary asks for it (A8.5). */
+      /** `version` is X.Y. The agent adds `confirm` if the server requires it. */
       readonly kind: 'setFcv';
       readonly as: Login;
       readonly version: string;
@@ -150,7 +150,7 @@ export type DatabaseCommand =
 
 export type MemberCommand = DatabaseCommand | PbmCommand;
 
-/** A command's answer. `unknown`: it was sent and no answer came; observe. */
+/** `unknown` means sent without a reply; observe before retrying. */
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: Readonly<Record<string, unknown>> }
   | {
@@ -159,7 +159,10 @@ export type CommandOutcome =
       readonly code: number | null;
       readonly codeName: string;
       readonly message: string;
-      /** transient: election, stepdown, network, timeout · credentials: authentication or privileges · permanent: anything else (A5.4). */
+      /**
+       * `transient`: election, step-down, network or timeout. `credentials`: authentication or authorization.
+       * `permanent`: any other error.
+       */
       readonly class: 'transient' | 'credentials' | 'permanent';
     }
   | { readonly kind: 'unknown'; readonly message: string };

@@ -1,4 +1,4 @@
-/** What goes into a member's snapshot besides secrets, and the fingerprint by which a change of it is seen. */
+/** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 import { type Bytes, GIB } from '../../base/units.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
 import { loginsNow } from './operations/rotateUsers.ts';
@@ -14,16 +14,13 @@ import type {
   State,
 } from './types.ts';
 
-/** A9.6: max(0.25, 0.5·(maxRAM − 0.5)) GB, to two decimals. Without a memory limit: the smallest, so that many members fit one machine. */
+/** The WiredTiger cache size. Without a memory limit it is the minimum, so that many members fit on one host. */
 export function cacheGb(desired: { readonly memoryBytes: Bytes | null }): number {
   if (desired.memoryBytes === null) return 0.25;
   return Math.max(0.25, Math.floor(0.5 * (desired.memoryBytes / GIB - 0.5) * 100) / 100);
 }
 
-/**
- * A6.1, A6.2: changes of resources, config and TLS count; the number of members does not, so that a change of scale alone
- * reloads nobody, and the version has its own way (A8.1). Key order does not count.
- */
+/** Excludes the member count, so that scaling restarts no member, and the version, which is rolled out separately. */
 export function configFingerprint(
   desired: Pick<Desired, 'tlsMode' | 'mongodConfig' | 'certificateDomains' | 'memoryBytes' | 'cpus'>,
 ): string {
@@ -57,8 +54,8 @@ export function stable(value: unknown): string {
 }
 
 /**
- * The mode all members go to next on the way to the spec's. Members stand at most one step apart; while they do, they are
- * brought together first, onward or back, so that every pair always has a common way to talk (S12).
+ * The next TLS mode on the way to `wanted`. Members are at most one mode apart, and reach the same mode before the next
+ * step, so that any two can always connect.
  */
 export function nextTlsMode(current: readonly TlsMode[], wanted: TlsMode): TlsMode {
   if (current.length === 0) return wanted;
@@ -69,9 +66,9 @@ export function nextTlsMode(current: readonly TlsMode[], wanted: TlsMode): TlsMo
 }
 
 /**
- * What all members are to run now. Before the set is initiated the spec's mode is reached directly (STK-11). Afterwards the
- * next phase begins only when no member is under way in this one, unless that member is down and the way may lead back
- * (`stuck`, STK-04). `settling`: a member of the set was given this phase and does not run with it yet (S12).
+ * The current goal. Before initiation the spec's TLS mode applies directly. Afterwards the next TLS phase waits until
+ * no member is restarting or still applying its config (`settling`), unless a restarted member is down and the change
+ * may need reverting (`stuck`).
  */
 export function goalOf(
   state: Pick<State, 'members' | 'replicaSets'>,
@@ -96,7 +93,7 @@ export function goalOf(
   };
 }
 
-/** A2.2, A6.2: what a role's own settings and, for routers, the list of config servers come to. */
+/** The routers' fingerprint includes the list of config servers. */
 function roleHashes(
   state: Pick<State, 'members' | 'replicaSets'>,
   desired: Desired,
@@ -109,7 +106,7 @@ function roleHashes(
   };
 }
 
-/** A role's fingerprint. Every pass asks for it, and a spec read once never changes: it is worked out once. */
+/** Memoized, because every reconcile needs it and `desired` is immutable. */
 function hashOf(desired: Desired, role: MemberRole, tlsMode: TlsMode): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
@@ -123,20 +120,19 @@ function hashOf(desired: Desired, role: MemberRole, tlsMode: TlsMode): string {
 }
 const hashes = new WeakMap<Desired, Map<string, string>>();
 
-/** What a member of this role is to run by the goal. */
 export const goalHash = (goal: Goal, role: MemberRole): string =>
   (role === 'replicaSet' ? undefined : goal.roles?.[role]) ?? goal.hash;
 
 /**
- * `cfg/host:port,…`: where routers find the config servers that are full members (A5.3). Null: none yet. One that takes
- * another's place is listed instead of it, so that routers restart once for a replacement (A13.3).
+ * The routers' `configDB` (`cfg/host:port,…`); null if there are no config servers yet. A replacement member is swapped
+ * for the old one in one change, so that routers restart only once.
  */
 export function configServerList(state: Pick<State, 'members'>): string | null {
   const servers = stayingMembers(state).filter((m) => m.role === 'configServer');
   const settled = servers.filter(
     (m) =>
       m.replacement !== undefined ||
-      // One whose runtime is made anew beside its volume is a member all the while.
+      // A member stays listed while its runtime is recreated on its volume.
       ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing'),
   );
   const hosts = settled.map(memberHost).filter((h) => h !== null);
@@ -144,7 +140,7 @@ export function configServerList(state: Pick<State, 'members'>): string | null {
   return name === undefined || hosts.length === 0 ? null : `${name}/${hosts.sort().join(',')}`;
 }
 
-/** What is remembered of a snapshot once its member has it. */
+/** The summary of an accepted config that is persisted in the state. */
 export function activatedSnapshot(
   state: State,
   desired: Desired,
@@ -165,7 +161,7 @@ export function activatedSnapshot(
   };
 }
 
-/** The token a member's next snapshot carries: that of a restart it is part of, else the one it has (A13.2). */
+/** The restart token for the member's next config. Only a Restart operation changes it. */
 export function restartToken(state: Pick<State, 'operation'>, member: MemberState | null): string | null {
   const { operation } = state;
   if (operation?.work.kind === 'Restart' && member !== null && operation.members.includes(member.name))
@@ -178,7 +174,7 @@ export type SnapshotInputs = Omit<
   'caPem' | 'certificatePem' | 'keyFile' | 'monitor' | 'nextMonitor'
 >;
 
-/** The snapshot of one member without its secrets. The member must have been placed. */
+/** A member's config without secrets. The member must have been placed. */
 export function snapshotInputs(
   state: State,
   desired: Desired,

@@ -1,4 +1,4 @@
-/** Room on disks, said before it is used up (STO-06): a full disk stops every member of the set at much the same time. */
+/** Warns about low disk space early, because the members of a replica set fill their disks at about the same time. */
 import { formatBytes } from '../../base/units.ts';
 import type { MemberView } from './interpret.ts';
 import { SPACE_WARNING } from './limits.ts';
@@ -17,9 +17,8 @@ export interface SpaceVerdict {
 }
 
 /**
- * Data volumes of members and, apart from them, the disks of their hosts, where logs are (STO-07). Said in whole percent,
- * so that a disk that fills slowly is no stream of writes. Nothing is done about it: a restart or a hand-over would only
- * move the load to members that are just as full.
+ * Checks the data volumes and the hosts' disks, which hold the logs. Whole percentages limit status writes. Belay only
+ * warns: a restart or step-down would move the load to members that are just as full.
  */
 export function spaceOf(all: readonly MemberView[], observed: Observed): SpaceVerdict {
   const disks = [...volumes(all), ...hosts(all, observed)];
@@ -36,7 +35,7 @@ export function spaceOf(all: readonly MemberView[], observed: Observed): SpaceVe
   return { status: 'False', reason: 'Low', message: `${said.join(', ')}; ${advice}` };
 }
 
-/** Volumes that were promised more than their disks hold: a promise that a larger disk has to keep. */
+/** Warns about volumes whose requested size exceeds their disk's capacity. */
 export function promisedTooMuch(all: readonly MemberView[], observed: Observed): string[] {
   if (observed.capabilities.volumesOnHostDisk !== true) return [];
   return all.flatMap(({ member, facts }) => {

@@ -1,6 +1,6 @@
 /**
- * The durable record of a cluster and the small changes it is made of. A change replaces every field it owns (A2.5, A7.5) and
- * keeps foreign keys. What steps do to the record is told in `steps.ts`, what readings do to it in `learn.ts`.
+ * Basic updates of a cluster's persisted state, all of which preserve unknown keys. See `steps.ts` for updates from
+ * steps, and `advance` for updates from observations.
  */
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
@@ -16,7 +16,6 @@ import type {
   State,
 } from './types.ts';
 
-/** A new cluster's record: uid, prefix and topology plan, nothing touched yet (A4.1). */
 export function initialState(desired: Desired): State {
   const groups = groupsOf(desired);
   return {
@@ -41,7 +40,7 @@ export function initialState(desired: Desired): State {
   };
 }
 
-/** The record of a set that nothing was done for yet; null for routers, which form none. */
+/** The initial state of a replica set; null for the router group. */
 export function plannedSet({ name, role, shardIndex }: Omit<Group, 'component'>): ReplicaSetState | null {
   if (role === 'router') return null;
   return {
@@ -56,7 +55,6 @@ export function plannedSet({ name, role, shardIndex }: Omit<Group, 'component'>)
   };
 }
 
-/** A member that nothing was done for yet. */
 export function plannedMember(group: Omit<Group, 'component'>, index: number): MemberState {
   return {
     name: memberName(group.name, index),
@@ -76,9 +74,9 @@ export function plannedMember(group: Omit<Group, 'component'>, index: number): M
   };
 }
 
-// ── small pieces ───────────────────────────────────────────────────────────────────────────────────────────────────
+// ── updates and lookups ────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The state with one member changed, be it retired already. */
+/** Updates a member, which may be retired. */
 export function withMember(state: State, name: string, change: Partial<MemberState>): State {
   check(memberOf(state, name) !== null, 'A2.2', `no member ${name}`);
   const changed = (members: readonly MemberState[]): readonly MemberState[] =>
@@ -87,7 +85,7 @@ export function withMember(state: State, name: string, change: Partial<MemberSta
   return { ...state, members: changed(state.members), ...retired };
 }
 
-/** Takes a member that is out of its set for good out of the list of members: what is left of it is in nobody's way. */
+/** Moves a member that has left its replica set to `retired`, so that its cleanup does not delay other changes. */
 export function retire(state: State, name: string): State {
   const member = state.members.find((m) => m.name === name);
   check(member !== undefined, 'A2.2', `no member ${name}`);
@@ -100,7 +98,7 @@ export function retire(state: State, name: string): State {
   };
 }
 
-/** Among the members again, and to leave: its set has it in its configuration after all. */
+/** Reverts `retire` for a member that is still in the replica set configuration. It stays marked for removal. */
 export function unretire(state: State, name: string): State {
   const member = state.retired?.find((m) => m.name === name);
   check(member !== undefined, 'A2.2', `no retired member ${name}`);
@@ -108,7 +106,7 @@ export function unretire(state: State, name: string): State {
   return { ...kept, pending: state.pending, members: [...kept.members, member] };
 }
 
-/** The state without these members and everything kept about them. */
+/** Removes the members with their pending operations and retries. */
 export function forgetMembers(state: State, names: ReadonlySet<string>): State {
   const retired = state.retired?.filter((m) => !names.has(m.name)) ?? [];
   const { retired: _, ...rest } = state;
@@ -121,11 +119,10 @@ export function forgetMembers(state: State, names: ReadonlySet<string>): State {
   };
 }
 
-/** All whose runtimes and volumes are ours: members and retired ones. */
+/** Includes retired members. */
 export const everyMember = (state: Pick<State, 'members' | 'retired'>): readonly MemberState[] =>
   state.retired === undefined ? state.members : [...state.members, ...state.retired];
 
-/** The state with one replica set changed. */
 export function withReplicaSet(state: State, name: string, change: Partial<ReplicaSetState>): State {
   return { ...state, replicaSets: state.replicaSets.map((r) => (r.name === name ? { ...r, ...change } : r)) };
 }
@@ -136,31 +133,29 @@ export const memberOf = (state: State, name: string): MemberState | null =>
 export const pendingOf = (state: State, member: string): PendingOperation | null =>
   state.pending.find((p) => p.member === member) ?? null;
 
-/** Its runtime is being removed for a suspension that was taken back: it goes, however well it looks, and comes back (S2). */
+/** A cancelled suspension is still deleting the runtime, so the member will go down even if it looks healthy. */
 export const losesItsRuntime = (state: State, { name, stage }: MemberState): boolean =>
   stage !== 'removing' && pendingOf(state, name)?.action === 'deleteRuntime';
 
 export const retryOf = (state: State, action: string, target: string): RetryState | null =>
   state.retries.find((r) => r.action === action && r.member === target) ?? null;
 
-/** The state without what is under way for a member. */
 export const withoutPending = (state: State, member: string): State => ({
   ...state,
   pending: state.pending.filter((p) => p.member !== member),
 });
 
-/** The state with the failures of an action forgotten. */
 export const withoutRetry = (state: State, action: string, target: string): State =>
   retryOf(state, action, target) === null
     ? state
     : { ...state, retries: state.retries.filter((r) => r.action !== action || r.member !== target) };
 
-/** A3.2: the wait before try number `failures + 1`. */
+/** The delay before attempt `failures + 1`. */
 export function backoff(failures: number, first: Millis, cap: Millis): Millis {
   return Math.min(cap, first * 2 ** Math.min(failures - 1, 20));
 }
 
-/** A3.1: one failure more, and when the next try is. */
+/** Counts a failure and schedules the retry. */
 export function withFailure(
   state: State,
   action: string,
@@ -175,7 +170,7 @@ export function withFailure(
   const wait = repair
     ? backoff(failures, REPAIR_FIRST, REPAIR_CAP)
     : backoff(failures, RETRY_FIRST, RETRY_CAP);
-  // A3.2: infrastructure is tried without end; only what a database or an agent refuses for good waits for a change.
+  // Only a database or an agent can reject permanently; infrastructure steps are always retried.
   const refused = repair && retry === 'never';
   // A user is often refused only because its role or password is applied a moment later.
   const refusedWait = isUserAction(action) ? backoff(failures, REPAIR_FIRST, RETRY_CAP) : RETRY_CAP;
@@ -204,7 +199,7 @@ const INFRASTRUCTURE: ReadonlySet<string> = new Set<InfrastructureAction>([
   'deleteVolume',
 ]);
 
-/** Kinds of steps that are under way as long as the record has them pending. */
+/** Infrastructure steps are in progress while they are in `state.pending`. */
 export const isInfrastructure = (kind: string): boolean => INFRASTRUCTURE.has(kind);
 
 /** Steps on one MongoDBUser. Their failures belong to that user's status, not the database's. */

@@ -1,4 +1,4 @@
-/** Status, phase, message and conditions: computed here from one reading and one plan, never set by a step (A7.4). */
+/** Computes the status from one observation and one plan. Steps never set it. */
 
 import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
@@ -33,23 +33,20 @@ export interface StatusInput {
   readonly state: State;
   readonly plan: Plan;
   readonly now: Millis;
-  /** Warnings found at admission (deprecated version, ignored front-door fields). */
+  /** Warnings from admission, such as a deprecated version, and from MongoDBUsers. */
   readonly warnings: readonly string[];
-  /** The status before, for transition times. */
+  /** The previous status, for transition times. */
   readonly before: MongoDBStatus | null;
 }
 
-/**
- * A status read back, when it has the shape of one; else null: one that another version wrote differently is simply
- * written anew (STA-03).
- */
+/** Null if the stored status has another shape, as another version's may. It is then overwritten. */
 export function knownStatus(value: unknown): MongoDBStatus | null {
   const status = value as Partial<MongoDBStatus> | null | undefined;
   const listed = [status?.conditions, status?.members].every((list) => Array.isArray(list));
   return listed && status?.conditions?.every((c) => c?.type !== undefined) ? (value as MongoDBStatus) : null;
 }
 
-/** The whole status of a MongoDB. Equal inputs but for `now` give an equal status, so that a quiet cluster writes nothing. */
+/** Contains no elapsed times, so that an idle cluster causes no writes. */
 export function status(input: StatusInput): MongoDBStatus {
   const { desired, state, plan } = input;
   const all = views(state, input.observed);
@@ -109,25 +106,25 @@ function overrideStatus({ desired, state, now }: StatusInput): Pick<MongoDBStatu
 const fcvOf = (members: readonly MemberView[]): string | null =>
   primaryOf(members)?.database?.featureCompatibilityVersion ?? null;
 
-/** INI-06: a member that shows another set's id is listed for no client. */
+/** A member with another replica set's id is left out of the endpoints. */
 const isStray = ({ member, database }: MemberView, state: State): boolean => {
   const known = state.replicaSets.find((r) => r.name === member.replicaSet)?.replicaSetId ?? null;
   const shown = database?.replicaSetId ?? null;
   return known !== null && shown !== null && known !== shown;
 };
 
-/** STA-01: the members the spec asks for, by identity; those that leave are listed with their stage and count for nothing. */
+/** The members that the spec asks for. Members being removed are listed but not counted. */
 const counted = (all: readonly MemberView[], state: State, desired: Desired): readonly MemberView[] =>
   all.filter((v) => !isSubstitute(state, v.member) && wantedMember(state, desired, v.member) !== null);
 
-/** It is to go, and its set does without it already, or is just learning to: that it ends is no loss. */
+/** The member is being removed and has left the replica set, so its shutdown is not a fault. */
 const isOnItsWayOut = (view: MemberView, all: readonly MemberView[]): boolean =>
   view.member.stage === 'removing' && (configRowOf(view, all) === null || view.database?.state === 'REMOVED');
 
 /** Stages before a member first ran. */
 const STARTING: ReadonlySet<string> = new Set(['planned', 'imported', 'deployed']);
 
-/** Stages in which a member is not well because of us, and costs the set no vote it had. */
+/** Stages in which a member is expected to be unhealthy: restarting or joining. */
 const UNDER_WAY: ReadonlySet<string> = new Set(['reloading', 'upgrading', 'healthy', 'syncing']);
 
 // ── phase and message ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -139,32 +136,29 @@ function phaseOf(input: StatusInput, all: readonly MemberView[]): Phase {
   const restoring = restorePhase(input);
   if (restoring !== null) return restoring;
   if (plan.converged && !desired.suspend) return 'Ready';
-  // Who is on the way to a place that is still taken changes nothing of how the set is.
+  // A replacement does not affect the phase while the old member is still present.
   const own = all.filter((v) => !isSubstitute(state, v.member));
   const ran =
     state.replicaSets.every((r) => r.stage === 'ready') && own.every((v) => !STARTING.has(v.member.stage));
   if (ran) {
     if (isPlannedOutage(state, desired) && plan.blocks.length === 0) return 'Reconciling';
     if (isLeaderless(input, all)) return 'Degraded';
-    // A member that restarts because we asked for it is work in progress, unless it does not come back.
+    // A planned restart counts as progress unless the plan is blocked.
     const sick = own.filter((v) => !isHealthy(v, all) && !isOnItsWayOut(v, all));
     const ours = sick.every((v) => isAwaited(input, v, all));
     return sick.length > 0 && (!ours || plan.blocks.length > 0) ? 'Degraded' : 'Reconciling';
   }
   const works = plan.act !== null || state.pending.length > 0;
-  // What serves and only cannot grow has not failed.
+  // A cluster that serves clients has not failed, even if it cannot scale up.
   if (plan.blocks.length > 0 && !works) return state.replicaSets.some(serves) ? 'Reconciling' : 'Failed';
   return state.members.every((m) => m.serviceId === null) && plan.act === null ? 'Pending' : 'Reconciling';
 }
 
-/** Clients can use it: config servers alone, and shards that no router knows, hold nobody's data yet. */
+/** Config servers and unregistered shards hold no application data. */
 const serves = ({ role, stage, registered }: ReplicaSetState): boolean =>
   stage === 'ready' && (role === 'replicaSet' || registered);
 
-/**
- * A set that ran and shows no primary takes no writes, whatever its members say of themselves (QRM-01). The election after
- * a hand-over of ours is work in progress; one that takes too long is not.
- */
+/** A replica set has no primary, and so accepts no writes. An election after a planned step-down has a grace period. */
 function isLeaderless({ state, now }: StatusInput, all: readonly MemberView[]): boolean {
   return state.replicaSets.some((set) => {
     const members = all.filter((v) => v.member.replicaSet === set.name);
@@ -173,7 +167,7 @@ function isLeaderless({ state, now }: StatusInput, all: readonly MemberView[]): 
   });
 }
 
-/** A primary of the set was asked by us to hand over, and the election that follows is not over (S3). */
+/** The election after a planned step-down is in progress. */
 const isHandingOver = (
   { handedOverAt }: ReplicaSetState,
   members: readonly MemberView[],
@@ -183,13 +177,13 @@ const isHandingOver = (
   Math.abs(now - handedOverAt) <= ELECTION_PATIENCE &&
   primaryOf(members) === null;
 
-/** Not well because of us or of a person's task, and so no fault. */
+/** The member's unavailability is caused by Belay or by a maintenance task, and is not a fault. */
 const isAwaited = (input: StatusInput, view: MemberView, all: readonly MemberView[]): boolean =>
   UNDER_WAY.has(view.member.stage) ||
   holderOf(input.observed, view.member.name) !== null ||
   isElecting(input, view, all);
 
-/** Nobody's distance to the primary is known while there is none, which we asked for. */
+/** A secondary's lag is unknown during the election after a planned step-down. */
 function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly MemberView[]): boolean {
   if (stateOf(view) !== 'SECONDARY') return false;
   const members = all.filter((v) => v.member.replicaSet === view.member.replicaSet);
@@ -199,8 +193,8 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
 }
 
 /**
- * Members whose restart or election we brought about: what happens to them is no warning. One that does not come back is
- * told of by what then blocks or degrades the set.
+ * Members in a planned restart or election, whose events are not warnings. A failure to recover is reported as Blocked
+ * or Degraded instead.
  */
 export function causedByUs(input: StatusInput): ReadonlySet<string> {
   const all = views(input.state, input.observed);
@@ -220,7 +214,7 @@ function messageOf(input: StatusInput, phase: Phase, all: readonly MemberView[])
   return onlyMaintenance(input, all) ?? doing(plan) ?? 'waiting';
 }
 
-/** One sentence about the worst of what is not well: of a set, or of the routers. */
+/** Describes the replica set or router group with the least fault tolerance. */
 function degraded(all: readonly MemberView[], state: State): string {
   const groups = [...new Set(all.map((v) => v.member.replicaSet))];
   if (groups.length <= 1) return degradedSet(all, state);
@@ -239,7 +233,7 @@ function degraded(all: readonly MemberView[], state: State): string {
 function degradedSet(all: readonly MemberView[], state: State): string {
   const q = quorumOf(all);
   const spare = q.healthyVoters - q.needed;
-  // Without its agent a member is not known, which is no reason to say that it is down: databases go on without us.
+  // A member without a connected agent is unknown, not down: mongod keeps running.
   const unknown = all.filter((v) => v.facts === null).length;
   const next =
     spare >= 0 && primaryOf(all) === null
@@ -262,7 +256,7 @@ function withoutHealthyMajority(all: readonly MemberView[], needed: number): str
     : 'writes are stopped';
 }
 
-/** What is being done, blocked or waited for, in a few words. Times that change by themselves are left out. */
+/** Summarizes the current action, block or wait, without elapsed times. */
 function doing(plan: Plan): string | null {
   if (plan.act !== null) return `${verb(plan.act)}: ${plan.act.detail}`;
   const [block] = plan.blocks;
@@ -273,7 +267,7 @@ function doing(plan: Plan): string | null {
 
 const verb = (act: Extract<Decision, { kind: 'act' }>): string => act.steps[0]?.kind ?? 'working';
 
-/** What is down because somebody works on it, when nothing else is missing; null: something else is, or nothing. */
+/** Describes the unhealthy members if all of them are in maintenance; otherwise null. */
 function onlyMaintenance({ observed, state }: StatusInput, all: readonly MemberView[]): string | null {
   const sick = all.filter((v) => !isSubstitute(state, v.member) && !isHealthy(v, all));
   const held = sick.flatMap((v) => {
@@ -306,7 +300,7 @@ function conditions(input: StatusInput, phase: Phase, all: readonly MemberView[]
   });
 }
 
-/** S15: only for this generation and a fresh reading: `converged` is false while anything is unknown. */
+/** Ready needs the current generation and observation: `converged` is false while any member is unknown. */
 function ready(input: StatusInput, phase: Phase, all: readonly MemberView[]): Draft {
   if (phase === 'Ready')
     return {
@@ -340,7 +334,7 @@ function progressing(input: StatusInput, phase: Phase): Draft {
   };
 }
 
-/** Members that do not come by themselves: waiting for them is no progress while something is blocked. */
+/** Failed members. While the plan is blocked, waiting for them is not progress. */
 function stuckMembers({ plan, state, observed }: StatusInput): ReadonlySet<string> {
   if (plan.blocks.length === 0) return new Set();
   const stuck = views(state, observed).filter(
@@ -372,7 +366,6 @@ function blockedCondition(input: StatusInput): Draft {
   };
 }
 
-/** A5.4. */
 function systemUsers(input: StatusInput): Draft {
   const type = 'ManagedSystemUsers';
   const retry = input.state.retries.find(

@@ -1,4 +1,4 @@
-/** Warnings of the status about where members are, and about what is left of those that were replaced. */
+/** Status warnings about member placement and unfinished cleanup of replaced members. */
 import { domainWarnings } from './failureDomains.ts';
 import { REMOVE_BY_HAND, strangeVolume } from './provisioning/ownership.ts';
 import { groupsOf, isSubstitute } from './topology.ts';
@@ -10,7 +10,6 @@ interface Scene {
   readonly state: State;
 }
 
-/** Hosts whose loss takes more than one member of one set. */
 function sharedHosts({ state, desired }: Scene): string[] {
   return groupsOf(desired).flatMap((group) => {
     const hosts = state.members.flatMap((m) =>
@@ -22,7 +21,7 @@ function sharedHosts({ state, desired }: Scene): string[] {
   });
 }
 
-/** A15.1: co-location and unknown failure domains are said, never silently accepted. */
+/** Warns about members that share a host or failure domain, and about unknown failure domains. */
 export function placementWarnings(input: Scene): string[] {
   const members = input.state.members.filter((m) => !isSubstitute(input.state, m));
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
@@ -39,7 +38,7 @@ export function placementWarnings(input: Scene): string[] {
   return warnings;
 }
 
-/** What is left of members that were replaced, where it cannot be removed now (A13.3). */
+/** Warns about replaced members that cannot be cleaned up now. */
 export function leftBehind({ state, observed }: Scene): readonly string[] {
   return (state.retired ?? []).flatMap((m) => {
     if (!observed.hosts.some((h) => h.name === m.host && h.connected))

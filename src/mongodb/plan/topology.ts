@@ -1,4 +1,4 @@
-/** Names and places of a cluster's parts. */
+/** Names, order and addresses of a cluster's members. */
 import type { ConfigMember, ReplSetConfig } from './facts.ts';
 import type {
   Desired,
@@ -10,9 +10,9 @@ import type {
   State,
 } from './types.ts';
 
-/** Members that belong together: a replica set, or the routers of a sharded cluster. */
+/** A replica set, or the routers of a sharded cluster. */
 export interface Group {
-  /** Name of the replica set, and what its members' names begin with. */
+  /** The replica set name, and the prefix of the member names. */
   readonly name: string;
   readonly role: MemberRole;
   readonly shardIndex: number | null;
@@ -20,8 +20,8 @@ export interface Group {
 }
 
 /**
- * The groups a cluster consists of, in the order in which they are made and changed: config servers, shards, routers
- * (A5.3, A8.2). A replica set's name is the resource's name, as users of the Kubernetes resource expect (B1.3).
+ * The groups in creation and rollout order: config servers, shards, routers. An unsharded replica set is named after
+ * the resource, as with the Kubernetes operator.
  */
 export function groupsOf(desired: Desired): readonly Group[] {
   const found = groups.get(desired);
@@ -55,64 +55,57 @@ function makeGroups(desired: Desired): readonly Group[] {
   ];
 }
 
-/** What is set for members of this role. */
 export const componentOf = (desired: Desired, role: MemberRole): DesiredComponent | null =>
   groupsOf(desired).find((g) => g.role === role)?.component ?? null;
 
-/** How many members the spec asks for in all. */
 export const wantedMembers = (desired: Desired): number =>
   groupsOf(desired).reduce((sum, g) => sum + g.component.members.length, 0);
 
-/** `orders-0`: the member's name. The index is monotonic in its group and never used twice (A2.2). */
 export const memberName = (group: string, index: number): string => `${group}-${index}`;
 
 export const isRouter = (member: Pick<MemberState, 'role'>): boolean => member.role === 'router';
 
 /**
- * The service's name on the platform. Other namespaces than `default` are put in front, so that two clusters of one
- * name live side by side; ownership is proven by the marker, never by this name (S4).
+ * The service name on the platform, prefixed with any namespace but `default` to keep it unique. Only the owner marker
+ * proves ownership, never this name.
  */
 export const serviceHostname = (desired: Pick<Desired, 'namespace'>, member: string): string =>
   desired.namespace === 'default' ? member : `${desired.namespace}--${member}`;
 
-/** `host:port`, IPv6 hosts bracketed (A7.4). */
+/** `host:port`, IPv6 hosts bracketed. */
 export function hostPort(address: string, port: number): string {
   return address.includes(':') && !address.startsWith('[') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** The member's place in the set, once the platform has placed it. */
+/** The member's `host:port`; null until it is placed. */
 export function memberHost(member: MemberState): string | null {
   return member.address === null || member.port === null ? null : hostPort(member.address, member.port);
 }
 
-/** Nobody has asked its members to form a set yet. */
+/** replSetInitiate has not been sent. */
 export const untouched = (set: Pick<ReplicaSetState, 'stage' | 'initiating'>): boolean =>
   set.stage === 'bootstrap' && !set.initiating;
 
-/** Its number in the order of members: its index, or that of the member whose place it took (A13.3). */
+/** The member's sort position: its index, or the position of the member that it replaced. */
 export const placeOf = (member: Pick<MemberState, 'index' | 'place'>): number => member.place ?? member.index;
 
-/** On its way to the place of a member that still has it. */
+/** The member is replacing one that is still present. */
 export const isSubstitute = (state: Pick<State, 'members'>, member: MemberState): boolean =>
   member.replacement !== undefined && state.members.some((m) => m.name === member.replacement?.of);
 
-/** Another is on its way to this one's place. */
 export const isBeingReplaced = (state: Pick<State, 'members'>, member: Pick<MemberState, 'name'>): boolean =>
   state.members.some((m) => m.replacement?.of === member.name && m.stage !== 'removing');
 
-/**
- * Members that stay, in the order of their places: the order of `spec.memberConfig`. A substitute counts from when the
- * place is free.
- */
+/** The members not being removed, in `spec.memberConfig` order. A replacement counts once the old member has left. */
 export const stayingMembers = (state: Pick<State, 'members'>): readonly MemberState[] =>
   orderOf(state).members;
 
 interface Order {
   readonly members: readonly MemberState[];
-  /** Place in its own group, by name. */
+  /** Position within the group, by member name. */
   readonly places: ReadonlyMap<string, number>;
 }
-/** Worked out once for each list: asked for every member, it would cost the square of their number. */
+/** Cached per list, because computing it for each member would be quadratic. */
 const orders = new WeakMap<readonly MemberState[], Order>();
 
 function orderOf(state: Pick<State, 'members'>): Order {
@@ -132,7 +125,7 @@ function orderOf(state: Pick<State, 'members'>): Order {
   return order;
 }
 
-/** What the spec gives this member; null for one that leaves. On its way to a place: what that place had. */
+/** The member's settings in the spec; null if it is surplus. A replacement gets the old member's settings. */
 export function wantedMember(
   state: Pick<State, 'members'>,
   desired: Desired,
@@ -144,7 +137,7 @@ export function wantedMember(
   return place === undefined ? null : (group?.component.members[place] ?? null);
 }
 
-/** A member's row in the set's configuration as the spec wants it. */
+/** The desired entry in the replica set configuration. */
 export function configRow(member: MemberState, wanted: DesiredMember, host: string): ConfigMember {
   return {
     _id: member.index,
@@ -157,12 +150,12 @@ export function configRow(member: MemberState, wanted: DesiredMember, host: stri
   };
 }
 
-/** A member the spec says nothing of. */
+/** Default member settings. */
 const PLAIN: DesiredMember = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} };
 
 /**
- * The configuration a new set is initiated with: all configured members at once (A5.1). One that the spec has no place
- * for any more since an initiation was sent is part of it all the same, and leaves when the set runs.
+ * The configuration for replSetInitiate, with all members. A member that the spec dropped after the first attempt is
+ * included, and removed once the replica set runs.
  */
 export function initialConfig(state: State, desired: Desired, set = desired.name): ReplSetConfig | null {
   const members: ConfigMember[] = [];
@@ -172,19 +165,19 @@ export function initialConfig(state: State, desired: Desired, set = desired.name
   for (const member of own) {
     const host = memberHost(member);
     const told = wantedMember(state, desired, member) ?? PLAIN;
-    // Who was asked to initiate the set has to be able to lead it, whatever the spec has become since (S6).
+    // The member that received replSetInitiate must stay electable, even if the spec has changed.
     const wanted = member.name === via && told.priority === 0 ? PLAIN : told;
     if (host === null) return null;
     members.push(configRow(member, wanted, host));
   }
-  // SHD-01: the role stands in the set's own configuration too, not only in the options of its processes.
+  // Config servers need the role in the replica set configuration as well as in the process options.
   const role = own[0]?.role === 'configServer' ? { configsvr: true } : {};
   return { _id: set, version: 1, ...role, members };
 }
 
 /**
- * The connection string without a user; null until every member has its place. Every pass asks for it, once for each user,
- * so that the latest answer about a record is kept.
+ * The connection string without credentials; null until the members have addresses. Memoized, because every reconcile
+ * needs it for each user.
  */
 export function connectionString(state: State, desired: Desired): string | null {
   const known = strings.get(state);
@@ -196,8 +189,8 @@ export function connectionString(state: State, desired: Desired): string | null 
 const strings = new WeakMap<State, { readonly desired: Desired; readonly text: string | null }>();
 
 function stringFor(state: State, desired: Desired): string | null {
-  // A new member counts for clients once the set knows it; while a set comes back, all its members are known already.
-  // Clients of a sharded cluster speak to its routers only.
+  // A new member is listed once it has joined; during creation and resumption, all are listed. A sharded cluster lists
+  // only its routers.
   const known = stayingMembers(state).filter((m) => desired.sharded === null || isRouter(m));
   const settled =
     state.phase === 'running'
@@ -211,9 +204,7 @@ function stringFor(state: State, desired: Desired): string | null {
   return `mongodb://${hosts.join(',')}/${options.length === 0 ? '' : `?${options.join('&')}`}`;
 }
 
-/**
- * Clients use TLS as soon as every member accepts it and as long as any demands it; in between as the spec wishes (TLS-08).
- */
+/** Clients use TLS if all members accept it, and either the spec asks for it or a member still requires it. */
 function clientsUseTls(members: readonly MemberState[], desired: Desired): boolean {
   const wanted = desired.tlsMode === 'requireTLS' || desired.tlsMode === 'preferTLS';
   const modes = members.flatMap((m) => (m.activated === null ? [] : [m.activated.tlsMode]));

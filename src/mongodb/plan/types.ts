@@ -1,4 +1,4 @@
-/** The provider's vocabulary: what is wanted (Desired), remembered (State), seen (Observed) and decided (Decision). */
+/** The planner's inputs: the spec (Desired), the persisted state (State) and the observation (Observed). */
 
 import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
@@ -18,10 +18,9 @@ export interface DesiredMember {
   readonly tags: Readonly<Record<string, string>>;
 }
 
-/** What a process is part of. */
 export type MemberRole = 'replicaSet' | 'shardServer' | 'configServer' | 'router';
 
-/** One part of a sharded cluster: its members and what is set for them alone. */
+/** The members and settings of one component of a sharded cluster. */
 export interface DesiredComponent {
   readonly members: readonly DesiredMember[];
   readonly mongodConfig: Readonly<Record<string, unknown>>;
@@ -37,7 +36,7 @@ export interface DesiredShards {
   readonly router: DesiredComponent;
 }
 
-/** What the spec asks for, in the planner's terms: every default filled in, nothing optional. */
+/** The spec as the planner uses it, with all defaults applied. */
 export interface Desired {
   readonly uid: string;
   readonly namespace: string;
@@ -47,11 +46,11 @@ export interface Desired {
   readonly platform: MongoDBSpec['platform'];
   /** A pinned catalog version, `8.0.32-14`. */
   readonly version: string;
-  /** Members of the one set; empty for a sharded cluster. */
+  /** Empty for a sharded cluster. */
   readonly members: readonly DesiredMember[];
-  /** Null but for a sharded cluster. */
+  /** Null unless the cluster is sharded. */
   readonly sharded: DesiredShards | null;
-  /** User's mongod configuration, nested; managed keys were refused at admission. */
+  /** The user's mongod options, nested. Admission rejects the options that Belay manages. */
   readonly mongodConfig: Readonly<Record<string, unknown>>;
   readonly tlsMode: TlsMode;
   /** Extra names for member certificates. */
@@ -61,15 +60,15 @@ export interface Desired {
   readonly volumeBytes: Bytes | null;
   /** Fixed port of the first member on each host; null: the platform chooses. */
   readonly port: number | null;
-  /** Names of hosts that may carry members; null: any. */
+  /** The hosts that may run members; null allows all. */
   readonly hosts: readonly string[] | null;
   readonly roles: readonly DesiredRole[];
-  /** A set whose members cannot be spared may be interrupted all the same (spec.maintenance.interruption). */
+  /** `spec.maintenance.interruption`: a member may restart even if that interrupts the replica set. */
   readonly interruption: boolean;
-  /** When voluntary disruption may happen; always when empty (C7.1). */
+  /** When voluntary disruptions are allowed. Empty means always. */
   readonly windows: readonly DesiredWindow[];
   readonly suspend: boolean;
-  /** Hands off: no effect at all (S11). */
+  /** No steps run. */
   readonly paused: boolean;
   /** The spec has a `dataSource`. */
   readonly clone?: true;
@@ -80,7 +79,6 @@ export interface Desired {
   readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
 
-/** A maintenance window. */
 export interface DesiredWindow {
   readonly cron: string;
   readonly timeZone: string;
@@ -108,15 +106,15 @@ export interface DesiredUser {
   readonly options?: Readonly<Record<string, unknown>>;
   /** The document cannot be applied as it is, so the database user stays unchanged. */
   readonly skipped?: boolean;
-  /** Which sealed secret holds the password, and a fingerprint of its value, so that a change is seen. */
+  /** The secret that holds the password. Its fingerprint detects changes. */
   readonly passwordRef: string | null;
   readonly passwordFingerprint: string | null;
-  /** The secret for its connection strings, where the document names one (DEL-01). */
+  /** The connection string secret, if the document names one. */
   readonly connectionSecret?: string;
   readonly deleting: boolean;
 }
 
-// ── state: only what cannot be observed again (A2) ──────────────────────────────────────────────────────────────────
+// ── persisted state: only data that cannot be observed again ────────────────────────────────────────────────────────
 
 export type MemberStage =
   | 'planned'
@@ -125,7 +123,7 @@ export type MemberStage =
   | 'healthy'
   | 'syncing'
   | 'active'
-  /** Given a new snapshot or binary; active again only when it was seen to run with it and to have caught up (A8.1, A9.4). */
+  /** Sent a new config or binary. The member is `active` again when it runs with it and has caught up. */
   | 'reloading'
   | 'upgrading'
   | 'removing';
@@ -133,57 +131,56 @@ export type MemberStage =
 export interface MemberState {
   /** `orders-0`; also the member's service hostname. */
   readonly name: string;
-  /** Monotonic; never used twice in a cluster's life. */
+  /** Increases monotonically and is never reused. */
   readonly index: number;
   readonly role: MemberRole;
-  /** The set it belongs to; routers belong to none, and have the name of their group here. */
+  /** For a router, the name of the router group. */
   readonly replicaSet: string;
   readonly shardIndex: number | null;
   readonly stage: MemberStage;
   /**
-   * Versions of snapshots that were sent and whose answer is not known: it may be restarting for one although it says nothing
-   * of it yet, and run with another than is remembered (S2, A9.1). Empty or absent: every answer came.
+   * Config versions sent without a reply. The member may be about to restart, or may run a config other than
+   * `activated`.
    */
   readonly unanswered?: readonly number[];
-  /** A configuration in which it votes was sent: it may count although no reading shows it yet (S1). */
+  /** A reconfiguration that gives it a vote was sent, so it may vote before an observation shows that. */
   readonly voteSent?: boolean;
-  /** Machine the platform placed it on, known after import. */
+  /** Known after provisioning. */
   readonly host: string | null;
-  /** Name and port the set and clients use, known after import. */
+  /** The address that peers and clients use. Known after provisioning. */
   readonly address: string | null;
   readonly port: number | null;
-  /** Ports it was given and could not open, since it last ran: others are tried. */
+  /** Ports that the member has failed to bind since it last ran. Placement avoids them. */
   readonly lostPorts?: readonly number[];
   readonly serviceId: string | null;
   readonly volumeId: string | null;
-  /** The size its volume was made with or last grew to; null: not known. */
+  /** The size at creation or after the last expansion; null if unknown. */
   readonly volumeBytes?: Bytes | null;
   /** The size that replSetResizeOplog last set on this member. */
   readonly oplogSizeMB?: number | null;
   readonly deployedVersion: string | null;
-  /** Its binary was changed, and nobody has seen it back with it. */
+  /** The binary was changed, and the member has not been observed to recover. */
   readonly unproven?: boolean;
-  /** Newest release series that was seen to run on its volume (S7); absent: none yet. */
+  /** The newest release series observed to run on its volume. */
   readonly newestRun?: string;
-  /** The snapshot this member was individually given (A9.1). */
+  /** The config that the member's agent last accepted. */
   readonly activated: ActivatedSnapshot | null;
-  /** Since when a syncing member has been seen caught up, reading after reading (A6.3); null: it is behind or unknown. */
+  /** Since when a syncing member has been continuously caught up; null if it lags or is unknown. */
   readonly caughtUpSince: Millis | null;
-  /** Where it stands in the order of `spec.memberConfig`, when that is not its index: it took the place of another (A13.3). */
+  /** The position in `spec.memberConfig` order, inherited from a replaced member. Default: `index`. */
   readonly place?: number;
-  /** As long as it is on its way to another member's place (A13.3). */
+  /** Present while this member is replacing another. */
   readonly replacement?: Replacement;
 }
 
-/** A place that a member is to take, frozen when the operation began: later changes of documents do not turn it round (A13.7). */
+/** Fixed when the operation starts, so that later spec changes do not redirect it. */
 export interface Replacement {
-  /** The member that has the place now. */
+  /** The member being replaced. */
   readonly of: string;
-  /** What the place has in the set: taken over as it is, so that no vote is won or lost by it (S5). */
+  /** The old member's settings, copied unchanged to preserve the number of votes. */
   readonly settings: DesiredMember;
-  /** The host it is moved to; null: the platform chooses. */
+  /** The target host; null lets the platform choose. */
   readonly host: string | null;
-  /** Hosts it must not come to. */
   readonly avoidHosts: readonly string[];
   readonly because: 'Replacing' | 'Moving';
 }
@@ -193,11 +190,11 @@ export interface ActivatedSnapshot {
   readonly tlsMode: TlsMode;
   readonly configHash: string;
   readonly cacheGb: number;
-  /** What it was last given to present, and whom it trusts; null: not known (S12). */
+  /** The certificate and CA bundle last sent; null if unknown. */
   readonly certificate: GivenCertificate | null;
-  /** The operation that last asked for a restart of this member; a new one is a new reason to restart (A13.2). */
+  /** The operation that last requested a restart. A new value causes another restart. */
   readonly restartToken: string | null;
-  /** Which passwords its agent was given: those of this rotation (A13.4). Null: of none. */
+  /** The rotation whose passwords the agent has, if any. */
   readonly loginToken: string | null;
 }
 
@@ -205,9 +202,9 @@ export interface GivenCertificate {
   /** SHA-256, hex. */
   readonly fingerprint: string;
   readonly notAfter: Millis;
-  /** Fingerprint of the authority that issued it. */
+  /** Fingerprint of the issuing CA. */
   readonly issuer: string;
-  /** `Authority.trust` of the bundle that was given along. */
+  /** `Authority.trust` of the CA bundle sent with it. */
   readonly trust: string;
 }
 
@@ -217,24 +214,22 @@ export interface ReplicaSetState {
   readonly name: string;
   readonly role: Exclude<MemberRole, 'router'>;
   readonly shardIndex: number | null;
-  /** A5.3: a router was seen to list it as a shard. Always false for others. */
+  /** A router has listed the replica set as a shard. */
   readonly registered: boolean;
   readonly stage: ReplicaSetStage;
-  /**
-   * The initiation was sent and not refused: from here on members are treated as a set's, though none may say so yet (S2, S6).
-   */
+  /** replSetInitiate was sent and not rejected, so the replica set may exist before any member reports it. */
   readonly initiating: boolean;
-  /** Through whom it was sent first: another try goes there too, since that one may be about to form the set (S6). */
+  /** The member that first received replSetInitiate. Retries go there too, because the first attempt may still succeed. */
   readonly initiatedVia?: string | null;
-  /** settings.replicaSetId first seen; a different one later is never written over (INI-06). */
+  /** The first observed `settings.replicaSetId`. Never overwritten. */
   readonly replicaSetId: string | null;
   /** Fingerprint of system users and roles last applied. */
   readonly usersHash: string | null;
-  /** When its primary was last asked to hand over; an election follows. */
+  /** When the primary was last asked to step down. */
   readonly handedOverAt?: Millis;
-  /** The configuration last given to it and taken: a reading with an older one of that term is from before. */
+  /** The last accepted reconfiguration, used to detect stale observations. */
   readonly reconfigured?: { readonly version: number; readonly term: number | null };
-  /** Feature compatibility version as a primary last told it; it stays in the data while none is there. */
+  /** The feature compatibility version last reported by a primary, for use while there is none. */
   readonly fcv?: string;
 }
 
@@ -246,7 +241,7 @@ export type InfrastructureAction =
   | 'deleteRuntime'
   | 'deleteVolume';
 
-/** An infrastructure operation under way (A2.4): settings become applied only after it was seen to succeed. */
+/** A platform operation in progress. Its result is recorded only after it is observed to succeed. */
 export interface PendingOperation {
   readonly action: InfrastructureAction;
   readonly member: string;
@@ -255,11 +250,11 @@ export interface PendingOperation {
   readonly operationId: string | null;
   readonly startedAt: Millis;
   readonly version: string | null;
-  /** What a volume grows to. */
+  /** The target size of a volume expansion. */
   readonly volumeBytes?: Bytes;
 }
 
-/** A3: consecutive failures of one action on one member. */
+/** Consecutive failures of one action on one member. */
 export interface RetryState {
   readonly action: string;
   readonly member: string;
@@ -268,30 +263,30 @@ export interface RetryState {
   readonly code: string;
   readonly message: string;
   readonly nextTryAt: Millis;
-  /** Refused for good: not asked again before the spec or the world looks other than this mark; null: not taken yet. */
+  /** A permanent rejection. A change of the fingerprint `on` ends the backoff (`refusals.ts`); null until computed. */
   readonly refused?: { readonly on: number | null };
-  /** Of a snapshot: the version that was tried. A newer one does not wait for this one's next try (STK-04). */
+  /** The config version that failed. A newer version skips the backoff. */
   readonly tried?: number;
 }
 
-/** A MongoDBUser as last applied to the database (USR-08, USR-10). */
+/** A MongoDBUser as last applied to the database. */
 export interface AppliedUser {
   readonly uid: string;
   readonly username: string;
   readonly db: string;
-  /** The secret its connection strings were written to, where its document named one. */
+  /** The connection string secret, if the document named one. */
   readonly connectionSecret?: string;
   /** Names of the options that Belay may have set. They are reset when the document omits them. */
   readonly options?: readonly string[];
-  /** What was applied; `UNCONFIRMED` while no answer has told that it was. */
+  /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
   readonly hash: string;
 }
 
-/** What every member is to run now: the spec's fingerprint at this phase of a TLS transition (A2.1, A9.3). */
+/** The target config of all members: the spec's fingerprint at the current phase of a TLS transition. */
 export interface Goal {
   readonly hash: string;
   readonly tlsMode: TlsMode;
-  /** In a sharded cluster the roles have settings of their own; a change of one role's reloads only its members. */
+  /** Fingerprints by role in a sharded cluster, so that a change restarts only the affected members. */
   readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
 }
 
@@ -301,12 +296,12 @@ export interface State {
   readonly backupPrefix: string;
   readonly backup?: BackupState;
   readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
-  /** Grows with every new goal. */
+  /** Incremented for every new goal. */
   readonly configVersion: number;
   /** Set by `belay state restore`: lower config versions were issued by the lost control plane. */
   readonly restoredAtVersion?: number;
   readonly goal: Goal | null;
-  /** Next index of each set (and of the routers), by name: never one twice. */
+  /** By replica set or router group. Indexes are never reused. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;
   readonly credentialsReady: boolean;
   readonly members: readonly MemberState[];
@@ -320,27 +315,27 @@ export interface State {
   /** When the suspension ended; present while the members start and catch up. */
   readonly resumingSince?: Millis;
   readonly secretsDeleted: boolean;
-  /** A8.3, S14: we stopped the balancer, or found it off; null: it is nobody's business now. */
+  /** Set while a rollout needs the balancer stopped, even if it was already off. */
   readonly balancer: BalancerRest | null;
-  /** What a router last answered to us about it, and when: routers that were not asked tell of it later. Absent: nothing. */
+  /** The last balancer change that a router confirmed. Other routers report it with a delay. */
   readonly balancerSet?: { readonly on: boolean; readonly at: Millis; readonly autoMerge?: boolean };
   /**
-   * Members out of their set for good, of which something is left on a host: removed when that host is there, in nobody's
-   * way until then (A13.3). Absent: none.
+   * Removed members whose runtime or volume still exists. They are cleaned up when their host is reachable, and do not
+   * delay other changes.
    */
   readonly retired?: readonly MemberState[];
-  /** C7.1: a person let voluntary disruption happen outside the windows. Absent: nobody did, or it was ended. */
+  /** A user has allowed voluntary disruptions outside the maintenance windows. */
   readonly windowOverride?: WindowOverride;
-  /** The one operation that runs (A13.6); others wait in the order in which they were asked for. */
+  /** One operation runs at a time; the others queue in creation order. */
   readonly operation: RunningOperation | null;
-  /** Operations that ended and whose documents do not say so yet. */
+  /** Finished operations whose documents have not been updated yet. */
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
-  /** Keys owned by other parts (backup engine): kept through every save (A2.5). */
+  /** Unknown keys are preserved on every save. */
   readonly [foreign: string]: unknown;
 }
 
-/** Until when, by which operation, why and for whom; records of older versions do not say the last two. */
+/** State written by older versions lacks `reason` and `requestedBy`. */
 export interface WindowOverride {
   readonly until: Millis;
   readonly operation: string;
@@ -348,42 +343,44 @@ export interface WindowOverride {
   readonly requestedBy?: string;
 }
 
-/** What is remembered from before the balancer was stopped until it is what it was again. */
+/** The balancer settings to restore after a rollout. */
 export interface BalancerRest {
   readonly wasEnabled: boolean;
-  /** The stop was answered; before, it may or may not have happened. */
+  /** The stop was acknowledged. Until then its outcome is unknown. */
   readonly confirmed: boolean;
-  /** When that was; absent: not known. */
+  /** The time of the acknowledgement, if known. */
   readonly at?: Millis;
-  /** A start was sent, and no answer came: it may run because of us. */
+  /** A start was sent without a reply, so Belay may have started the balancer. */
   readonly waking?: true;
-  /** It was sent more than once: an off that an answer tells of the moment before may be our own doing. */
+  /** The stop was repeated, so a reply of "already off" may reflect an earlier attempt. */
   readonly again?: true;
-  /** What the AutoMerger was, which the server switches along with the balancer; absent: not known. */
+  /** The previous AutoMerger setting, if known. The server switches it with the balancer. */
   readonly autoMerge?: boolean;
 }
 
-// ── operations (A13.1) ─────────────────────────────────────────────────────────────────────────────────────────────
+// ── operations ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** An `Operation` document about this cluster that has not ended. */
+/** An unfinished Operation that targets this cluster. */
 export interface OperationRequest {
   readonly uid: string;
   readonly name: string;
   readonly spec: OperationSpec;
   readonly createdAt: Millis;
   readonly cancelRequested: boolean;
-  /** Who asked for it, where its document says so. */
   readonly requestedBy?: string;
 }
 
-/** What an operation will do, frozen when it began: later changes of documents do not turn it round (A13.7). */
+/** An operation's parameters and progress. The parameters are fixed when it starts. */
 export type OperationWork =
-  /** `told`: a router answered that it is switched. */
+  /** `told`: a router confirmed the change. */
   | { readonly kind: 'SwitchBalancer'; readonly enabled: boolean; readonly told: boolean }
   | { readonly kind: 'Restart' }
-  /** Fingerprints that members had when it began. */
+  /** `before`: the members' certificate fingerprints at the start. */
   | { readonly kind: 'RotateTLS'; readonly before: Readonly<Record<string, string | null>> }
-  /** `staged`: new passwords are made · `begun`: the database may know them · `sets` have them · `kept`: they are the cluster's. */
+  /**
+   * `staged`: new passwords exist. `begun`: the database may have them. `sets`: the replica sets that have them.
+   * `kept`: they are now the current passwords.
+   */
   | {
       readonly kind: 'RotateUsers';
       readonly users: readonly string[];
@@ -392,7 +389,7 @@ export type OperationWork =
       readonly sets: readonly string[];
       readonly kept: boolean;
     }
-  /** Another member takes this one's place; where it may come to stands in its own record (A13.7). */
+  /** The placement constraints are in the new member's `replacement`. */
   | { readonly kind: 'Replace'; readonly substitute: string }
   /** `told`: one set name for each command that succeeded. `toldAt`: when the last one did. */
   | {
@@ -401,16 +398,16 @@ export type OperationWork =
       readonly told: readonly string[];
       readonly toldAt?: Millis;
     }
-  /** `keep`: hosts of the set's configuration that are left, the one with the newest write first; `via` is that member. */
+  /** `keep`: the surviving members' hosts, newest write first. `via` is the first of them. */
   | {
       readonly kind: 'ForceReconfig';
       readonly replicaSet: string;
       readonly via: string;
       readonly keep: readonly string[];
-      /** When it was last sent; members tell of a new configuration a little later than of their primary. */
+      /** When the command was last sent. Members report the new primary before the new configuration. */
       readonly sentAt: Millis | null;
     }
-  /** `told`: the document's generation that says so; null: it was not told yet. */
+  /** `told`: the generation in which `spec.suspend` was set; null until then. */
   | { readonly kind: 'Suspension'; readonly suspend: boolean; readonly told: number | null };
 
 export interface RunningOperation {
@@ -418,7 +415,7 @@ export interface RunningOperation {
   readonly name: string;
   readonly type: OperationType;
   readonly startedAt: Millis;
-  /** Members it works on. */
+  /** The target members. */
   readonly members: readonly string[];
   readonly completed: readonly string[];
   readonly work: OperationWork;
@@ -437,18 +434,18 @@ export interface EndedOperation {
 
 export interface ObservedMember {
   readonly name: string;
-  /** Null: no agent has reported it, which is unknown and never healthy. */
+  /** Null if no agent has reported the member, which never counts as healthy. */
   readonly facts: MemberFacts | null;
   readonly observedAt: Millis | null;
   /** The agent's channel is open now. */
   readonly connected: boolean;
 }
 
-/** One reading of the world around one cluster. */
+/** One observation of a cluster and its environment. */
 export interface Observed {
   readonly at: Millis;
   readonly members: readonly ObservedMember[];
-  /** Null: the platform could not be asked in time. */
+  /** Null if the services were not listed, or the platform did not answer in time. */
   readonly services: readonly ServiceFacts[] | null;
   readonly operations: Readonly<Record<string, OperationFacts>>;
   readonly hosts: readonly ObservedHost[];
@@ -463,15 +460,15 @@ export interface Observed {
   readonly users: readonly DesiredUser[];
   /** Absent for a database that has never had a backup or restore. */
   readonly backup?: ObservedBackups;
-  /** Operations asked for that have not ended, oldest first. */
+  /** Unfinished operations, oldest first. */
   readonly requests: readonly OperationRequest[];
   /** Oldest first. */
   readonly restores?: readonly RestoreRequest[];
-  /** Members that people's maintenance tasks wait for to hand over; absent: none. */
+  /** Primaries that must step down for a maintenance task. */
   readonly handOvers?: readonly HandOverRequest[];
-  /** Members that a person's task holds now; absent: none. */
+  /** Members locked by a user's maintenance task. */
   readonly maintenance?: readonly InMaintenance[];
-  /** The certificate authority at this moment; null: it could not be read, and nothing is concluded from it. */
+  /** Null if the CA could not be read. */
   readonly authority: Authority | null;
   readonly capabilities: Capabilities;
   /**
@@ -489,7 +486,7 @@ export interface Observed {
   ) => Result<ReadonlyMap<string, Placement>, PlacementError>;
 }
 
-/** Somebody works on a member, or may: that it is down is no fault (C6.4). */
+/** A member locked by a maintenance task. Its downtime is not a fault. */
 export interface InMaintenance {
   readonly member: string;
   readonly task: string;
@@ -498,26 +495,26 @@ export interface InMaintenance {
   readonly until: Millis | null;
 }
 
-/** A person wants to work on what a primary runs on, and waits for it to hand over. */
+/** A maintenance task is waiting for this primary to step down. */
 export interface HandOverRequest {
   readonly member: string;
-  /** For people: the task and whose it is. */
+  /** For messages. */
   readonly task: string;
   readonly owner: string;
-  /** The hand-over is as urgent as the task, and may cost what the task may. */
+  /** The step-down inherits the task's priority and mode. */
   readonly priority: number;
   readonly mode: 'strong' | 'weak' | 'force' | 'smart';
 }
 
 /** The CA that signs a database's certificates. */
 export interface Authority {
-  /** Identity of the bundle that everybody is to trust now. */
+  /** Identifies the CA bundle that all members must trust. */
   readonly trust: string;
-  /** Fingerprint of the authority that issues now. */
+  /** Fingerprint of the issuing CA. */
   readonly issuer: string;
-  /** When that authority ends: nothing it issues lives longer (TLS-05). */
+  /** The issuing CA's expiry, which limits the lifetime of its certificates. */
   readonly notAfter: Millis;
-  /** It is being replaced: whoever's trust is not known has to be given the new one. */
+  /** During a CA rotation, a member whose bundle is unknown must get the new one. */
   readonly rotating: boolean;
   /** This is the control-plane CA, which databases created by Belay 0.1.0 use. */
   readonly shared?: boolean;

@@ -1,9 +1,8 @@
-/** Order of release series (S7). */
+/** Order of release series. */
 import { SUPPORTED_SERIES, seriesOf } from '../../model/index.ts';
 import type { MemberView } from './interpret.ts';
 import type { Desired, MemberRole, MemberState, State } from './types.ts';
 
-/** How a binary change moves between majors. */
 export type MajorStep = 'same' | 'next' | 'skip' | 'down';
 
 const majorOf = (version: string): number => {
@@ -11,10 +10,10 @@ const majorOf = (version: string): number => {
   return Number(dot < 0 ? version : version.slice(0, dot));
 };
 
-/** Majors on offer, oldest first. */
+/** Supported major versions, oldest first. */
 const MAJORS: readonly number[] = [...new Set(SUPPORTED_SERIES.map(majorOf))].sort((a, b) => a - b);
 
-/** From one pinned build, or series, to another. A major that is not on offer any more counts by its number. */
+/** Accepts builds or release series, including unsupported ones. */
 export function majorStep(from: string, to: string): MajorStep {
   const [a, b] = [majorOf(from), majorOf(to)];
   if (a === b) return 'same';
@@ -24,8 +23,8 @@ export function majorStep(from: string, to: string): MajorStep {
 }
 
 /**
- * The newest series known to have run on a member's data: as remembered, as its agent keeps it with the volume, and as it
- * runs now. Null: none is known to, which proves nothing. Routers hold no data.
+ * The newest release series known to have run on the member's data, from the state, the agent and the running process.
+ * Null for a router or if unknown; it does not prove that none has run.
  */
 export function newestRunOf({ member, facts, database }: MemberView): string | null {
   if (member.role === 'router') return null;
@@ -36,22 +35,22 @@ export function newestRunOf({ member, facts, database }: MemberView): string | n
   );
 }
 
-/** Whether its agent itself says what has run on its data, so that silence of the record is no gap. */
+/** The agent tracks the series that ran on the volume, including runs that the control plane missed. */
 export const tellsItsRuns = ({ facts }: MemberView): boolean => typeof facts?.newestRun === 'string';
 
 /**
- * The binary a member begins with: that of members that stay, come before it (A8.2) and have not got the wanted one yet, so
- * that no shard is ahead of the config servers and no router ahead of anybody: servers are spoken to by no newer router. It
- * gets the wanted one in its turn. Never one that is older than what has run on its data (S7).
+ * The version for a new runtime. During an upgrade it is the old version while an earlier group still runs that: a
+ * shard must not be newer than the config servers, nor a router newer than any mongod. The rollout upgrades it later.
+ * Never chooses an old version if a newer series has run on the member's data.
  */
 export function firstVersion({ version }: Desired, state: State, member: MemberState): string {
   const registered = new Set(state.replicaSets.filter((r) => r.registered).map((r) => r.name));
   const late = state.members.find(
     (m) =>
       BEFORE[member.role].includes(m.role) &&
-      // A set that is no shard yet is spoken to by nobody, and may be older than routers of this cluster can be.
+      // Routers do not connect to an unregistered shard, and its version may be too old for them.
       (m.role !== 'shardServer' || registered.has(m.replicaSet)) &&
-      // Of who leaves nobody waits for another binary, but routers speak to it until it has left its shard.
+      // A member being removed is not upgraded, but routers connect to it until it has left its shard.
       (m.stage !== 'removing' || m.role === 'shardServer') &&
       m.deployedVersion !== null &&
       m.deployedVersion !== version,
@@ -62,7 +61,7 @@ export function firstVersion({ version }: Desired, state: State, member: MemberS
   return older === null || tooOld ? version : older;
 }
 
-/** Whose binaries are changed before a member's of this role (A8.2). */
+/** The roles that are upgraded before each role. */
 const BEFORE: Readonly<Record<MemberRole, readonly MemberRole[]>> = {
   replicaSet: [],
   configServer: [],

@@ -1,14 +1,14 @@
-/** Maintenance windows (C7.1): when voluntary disruption may happen, and when it may next. */
+/** Maintenance windows: the times when voluntary disruptions are allowed. */
 import { Cron } from 'croner';
 import type { Millis } from '../../base/units.ts';
 import type { Desired, DesiredWindow, State, WindowOverride } from './types.ts';
 
-/** `open`: until then. `closed`: the window that opens next, and when. */
+/** `closed` describes the next window. */
 export type WindowState =
   | { readonly kind: 'open'; readonly until: Millis }
   | { readonly kind: 'closed'; readonly opensAt: Millis; readonly text: string };
 
-/** Without windows it is always open. A cron line that never comes again leaves it closed for a year at a time. */
+/** Always open without windows. A cron expression with no next run keeps it closed for a year at a time. */
 export function windowAt(windows: readonly DesiredWindow[], now: Millis): WindowState {
   if (windows.length === 0) return { kind: 'open', until: Number.POSITIVE_INFINITY };
   const all = windows.map((window) => ({ window, at: startAfter(window, now - window.durationMillis) }));
@@ -20,14 +20,13 @@ export function windowAt(windows: readonly DesiredWindow[], now: Millis): Window
 
 const YEAR: Millis = 366 * 24 * 3_600_000;
 
-/** The first opening after a moment. */
 function startAfter(window: DesiredWindow, after: Millis): Millis {
   const next = cronOf(window).nextRun(new Date(after));
   return next === null ? after + window.durationMillis + YEAR : next.getTime();
 }
 
 const crons = new Map<string, Cron>();
-/** Cron lines kept ready; there are few different ones. */
+/** The cache size for parsed cron expressions. Few are distinct. */
 const MOST_CRONS = 200;
 
 function cronOf({ cron, timeZone }: Pick<DesiredWindow, 'cron' | 'timeZone'>): Cron {
@@ -40,7 +39,6 @@ function cronOf({ cron, timeZone }: Pick<DesiredWindow, 'cron' | 'timeZone'>): C
   return made;
 }
 
-/** The override of a person that lets changes go on outside the windows now; null: none does. */
 export function activeOverride(
   { windows }: Pick<Desired, 'windows'>,
   { windowOverride }: Pick<State, 'windowOverride'>,
@@ -49,7 +47,7 @@ export function activeOverride(
   return windows.length > 0 && windowOverride != null && now < windowOverride.until ? windowOverride : null;
 }
 
-/** Why a voluntary disruption has to wait now; null: it may go on. An override of a person opens for its time. */
+/** The next window if a voluntary disruption must wait; null if a window is open or an override is active. */
 export function closedWindow(
   desired: Pick<Desired, 'windows'>,
   state: Pick<State, 'windowOverride'>,

@@ -43,7 +43,7 @@ async function refreshRouters(work: Work, via: string, { outcome }: Effect): Pro
     await invalidateRouterCaches(work, via);
 }
 
-/** A13.4: one set; after a crash or a lost answer userAdmin itself may have the old password or the new one. */
+/** Changes one replica set. After a crash or a lost reply, userAdmin may have either password. */
 export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotateUsers' }>): Promise<Effect> {
   const { desired, state, credentials } = work;
   const version = oldestVersion(state, desired);

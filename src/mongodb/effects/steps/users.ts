@@ -110,7 +110,7 @@ function documentOf(work: Work, uid: string): UserObject {
   throw new BelayError('NotFound', 'the MongoDBUser no longer exists', { retry: 'later' });
 }
 
-/** The document may not vanish while the database knows the user (B3.5). */
+/** The finalizer keeps the document until the database user is dropped. */
 async function holdUser(work: Work, user: StoredObject): Promise<void> {
   const latest = await work.store.get(keyOf(user));
   if (latest === null || latest.metadata.uid !== user.metadata.uid) {

@@ -1,4 +1,4 @@
-/** What every effect works with, and how its end is said. */
+/** Types and helpers shared by all effects. */
 
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
@@ -38,7 +38,7 @@ export interface EffectDeps {
   readonly installation: string;
 }
 
-/** Everything an effect works with. */
+/** The context of one effect. */
 export interface Work extends EffectDeps {
   readonly desired: Desired;
   readonly state: State;
@@ -63,7 +63,7 @@ export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   return found;
 }
 
-/** A member that was not seen to lead is not to be stopped as a primary (S3): readings that are still to come may tell otherwise. */
+/** A member observed as a non-primary may have been elected since, so the agent checks before stopping it. */
 export function asSeen({ state, reading }: Work, { name }: MemberState): Precondition {
   const view = views(state, reading).find((v) => v.member.name === name);
   return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };

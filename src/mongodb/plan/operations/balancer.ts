@@ -1,12 +1,9 @@
 import type { OperationRule } from './rule.ts';
 
-/**
- * StartBalancer and StopBalancer: a person's own wish, through a router. It stays so: while members are worked on later,
- * what a person set is what is brought back (S14).
- */
+/** StartBalancer and StopBalancer. The setting persists: later rollouts restore it. */
 const balancer = (enabled: boolean): OperationRule => ({
   refuse: ({ desired }) => (desired.sharded === null ? 'only a sharded cluster has a balancer' : null),
-  // What it was before is about to be brought back; a switch in between would be undone by that (S14).
+  // The rollout will restore the earlier setting, which would undo this change.
   waitFor: ({ state }) =>
     state.balancer === null ? null : 'the balancer is stopped during a rolling change',
   begin: ({ state }) => ({
@@ -14,7 +11,7 @@ const balancer = (enabled: boolean): OperationRule => ({
     state,
   }),
   progress: (_, { work }) => {
-    // A reading may be of before: only its own answer tells.
+    // An observation may be stale, so only the command's reply counts.
     const over = work.kind === 'SwitchBalancer' && work.told;
     const message = enabled ? 'the balancer is enabled' : 'the balancer is stopped';
     return { completed: [], ended: over ? { state: 'Succeeded', message } : null };

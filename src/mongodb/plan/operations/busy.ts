@@ -1,6 +1,6 @@
 import type { MemberStage, MemberState } from '../types.ts';
 
-/** What a member is about while others wait for it: a stage's name alone would not say why (`healthy` does not vote yet). */
+/** Stage names alone can mislead: a `healthy` member does not vote yet. */
 const ABOUT: Readonly<Record<MemberStage, string>> = {
   planned: 'is waiting to be provisioned',
   imported: 'is being provisioned',
@@ -13,6 +13,5 @@ const ABOUT: Readonly<Record<MemberStage, string>> = {
   removing: 'is being removed',
 };
 
-/** `orders-3 copies the data and has no vote yet`. */
 export const busyText = ({ name, stage }: Pick<MemberState, 'name' | 'stage'>): string =>
   `${name} ${ABOUT[stage]}`;

@@ -10,9 +10,9 @@ import type { OperationRule } from './rule.ts';
 type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
 
 /**
- * ForceReconfig (QRM-01, QRM-03): a set that lost its majority goes on with the members that are left, at the price of writes
- * that only the lost ones hold. Only when asked for with that acknowledgement, and only while the loss is plain to see.
- * `planForcedReconfig` does it. Those left out come back as new members do, when their hosts do, or are replaced.
+ * ForceReconfig: a replica set that has lost its majority continues with the surviving members, and loses the writes
+ * that only the others had. It requires the user's acknowledgement and a confirmed loss, and is run by
+ * `planForcedReconfig`. Excluded members later rejoin or are replaced.
  */
 export const FORCE_RECONFIG: OperationRule = {
   refuse: (scene) =>
@@ -49,7 +49,7 @@ export const FORCE_RECONFIG: OperationRule = {
     return {
       completed: members,
       ended: { state: 'Succeeded', message },
-      // They are no part of the set any more: one that comes back joins like a new one, without a vote until it has caught up.
+      // An excluded member rejoins like a new one, without a vote until it has caught up.
       left: out.reduce(
         (s, m) => withMember(s, m.name, { stage: 'healthy', caughtUpSince: null }),
         scene.state,
@@ -60,7 +60,7 @@ export const FORCE_RECONFIG: OperationRule = {
   movesMembers: true,
 };
 
-/** A set that has a primary and still shows its old configuration after this long has it because nothing was forced. */
+/** If a primary still reports the old configuration after this time, the forced one was not applied. */
 const TOLD_WITHIN: Millis = MINUTE;
 
 const membersOf = (scene: Scene, set: string): readonly MemberView[] =>

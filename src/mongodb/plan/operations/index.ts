@@ -1,7 +1,4 @@
-/**
- * Operations (A13): which of those asked for runs, how far it is, and how it ended. One at a time for each cluster, in
- * the order in which they were asked for (A13.6).
- */
+/** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order. */
 
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
@@ -34,7 +31,6 @@ import { ROTATE_USERS } from './rotateUsers.ts';
 import type { OperationRule } from './rule.ts';
 import { RESUME, SUSPEND } from './suspension.ts';
 
-/** The rules there are; admission refuses other types. */
 const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   Restart: RESTART,
   RotateTLS: ROTATE_TLS,
@@ -49,13 +45,13 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StopBalancer: STOP_BALANCER,
 };
 
-/** Types of operations that can be asked for. */
+/** Admission rejects other types. */
 export const OPERATION_TYPES: readonly OperationType[] = [
   ...(Object.keys(RULES) as readonly OperationType[]),
   'OverrideWindows',
 ];
 
-/** Why an operation can never be done as it is asked for, in one sentence; null when it can. */
+/** Why the operation is impossible as requested, or null. */
 export function operationRefusal(scene: Omit<Scene, 'all'>, request: OperationRequest): string | null {
   const { spec } = request;
   if (spec.type === 'OverrideWindows') {
@@ -69,15 +65,15 @@ export function operationRefusal(scene: Omit<Scene, 'all'>, request: OperationRe
 }
 
 /**
- * Why there is nothing to do for an operation that is just asked for; null when there is something. Not asked again when its turn
- * comes: one that takes an earlier one back is done by then, and succeeds.
+ * Why a new operation would have no effect, or null. Checked only at admission: one that reverts an earlier operation
+ * may have no work left when it starts, and succeeds.
  */
 export function operationIdle(scene: Omit<Scene, 'all'>, { spec }: OperationRequest): string | null {
   if (spec.type !== 'Suspend' && spec.type !== 'Resume') return null;
   const { desired, state, observed } = scene;
   const suspend = spec.type === 'Suspend';
   const open = observed.requests.filter((r) => !r.cancelRequested && !isEnded(state, r.uid));
-  // One that is on its way is what this one is to take back.
+  // This operation would revert an unfinished opposite one.
   const opposed = open.some((r) => r.spec.type === (suspend ? 'Resume' : 'Suspend'));
   if (opposed || desired.suspend !== suspend) return null;
   if (suspend)
@@ -88,15 +84,15 @@ export function operationIdle(scene: Omit<Scene, 'all'>, { spec }: OperationRequ
 }
 
 /**
- * Whether members of a group may neither be added nor removed now, because of an operation that runs (A13.6). A set that can
- * spare nobody may grow all the same: what the operation waits for may be those who are to come.
+ * Whether the running operation prevents scaling this group. A group without fault tolerance may still grow, because
+ * the operation may need the new members.
  */
 export const holdsMembership = (state: State, desired: Desired, group: string): boolean =>
   state.operation !== null &&
   RULES[state.operation.type]?.movesMembers === false &&
   !growsFromFew(state, desired, group);
 
-/** From this many voters on a set can spare one; of routers two are enough. */
+/** The smallest group sizes that tolerate one unavailable member. */
 const ENOUGH = 3;
 const ENOUGH_ROUTERS = 2;
 
@@ -108,7 +104,6 @@ function growsFromFew({ members }: State, desired: Desired, name: string): boole
 }
 const FULL: ReadonlySet<MemberStage> = new Set(['active', 'reloading', 'upgrading']);
 
-/** What the record learns about operations: begun, gone on, ended. */
 export function learnOperations(state: State, desired: Desired, observed: Observed, now: Millis): State {
   const scene = (current: State): Scene => ({
     observed,
@@ -125,7 +120,7 @@ export function learnOperations(state: State, desired: Desired, observed: Observ
   return next.operation === null ? beginNext(scene(next)) : next;
 }
 
-/** An ended operation whose document says so is not a request any more, and need not be remembered. */
+/** Drops finished operations from the state once their documents show the result. */
 function forgetTold(state: State, observed: Observed): State {
   const open = new Set(observed.requests.map((r) => r.uid));
   const ended = state.ended.filter((e) => open.has(e.uid));
@@ -142,7 +137,7 @@ const unbegun = (
   now: Millis,
 ): EndedOperation => ({ uid, ...how, startedAt: null, finishedAt: now, completed: [] });
 
-/** Nothing is begun or gone on with in a cluster that is being deleted. */
+/** Cancels all operations of a cluster that is being deleted. */
 function leaveAll(state: State, observed: Observed, now: Millis): State {
   let next = stop(state, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
   for (const { uid } of observed.requests)
@@ -151,7 +146,7 @@ function leaveAll(state: State, observed: Observed, now: Millis): State {
   return next;
 }
 
-/** C7.1: what a person needs now waits neither for windows nor behind other operations. */
+/** An override applies immediately, without queueing behind other operations. */
 function overrideWindows(state: State, observed: Observed, now: Millis): State {
   let next = state;
   for (const request of observed.requests) {
@@ -167,7 +162,7 @@ function overrideWindows(state: State, observed: Observed, now: Millis): State {
   return next;
 }
 
-/** What became of it; one that ends before what is active takes nothing back, and is told so. */
+/** `isKept`: the active override lasts longer, so the new one has no effect. */
 function overrideText(
   override: WindowOverride | null,
   isKept: boolean,
@@ -195,7 +190,7 @@ function overrideOf(
   };
 }
 
-/** A later one never takes back what an earlier one gave: that may be somebody else's. */
+/** An override never shortens an earlier one, which may be another user's. */
 const longer = (before: WindowOverride | undefined, next: WindowOverride): WindowOverride =>
   before != null && before.until >= next.until ? before : next;
 
@@ -208,7 +203,7 @@ function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   return next;
 }
 
-/** The record with the running operation ended. */
+/** Ends the running operation. */
 function stop(state: State, how: Pick<EndedOperation, 'state' | 'message'>, now: Millis): State {
   const { operation } = state;
   if (operation === null) return state;
@@ -232,14 +227,14 @@ function goOn(scene: Scene): State {
   const back = takenBackBy(scene, operation);
   if (back !== undefined)
     return stop(moved, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
-  // A document that vanished asks for nothing any more.
+  // A deleted document counts as a cancellation.
   if (request !== undefined && !request.cancelRequested) return moved;
   const left = rule.cancel({ ...scene, state: moved }, moved.operation ?? operation);
   if (typeof left === 'string') return moved;
   return stop(left, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 
-/** Whoever wants a cluster back does not wait for the end of its suspension, which may be waiting itself; nor the reverse. */
+/** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */
 function takenBackBy({ state, observed }: Scene, operation: RunningOperation): OperationRequest | undefined {
   if (operation.work.kind !== 'Suspension') return undefined;
   const opposite = operation.work.suspend ? 'Resume' : 'Suspend';
@@ -256,7 +251,7 @@ function takenBackBy({ state, observed }: Scene, operation: RunningOperation): O
 function beginNext(scene: Scene): State {
   const { state, observed, now } = scene;
   const open = observed.requests.filter((r) => !isEnded(state, r.uid));
-  // What waits for the end of a suspension must not stand in the way of it.
+  // Operations that wait for the cluster to resume must not block the Resume.
   const request = scene.desired.suspend ? open.find(isSuspension) : nextOf(scene, open);
   if (request === undefined) return state;
   const rule = RULES[request.spec.type];
@@ -277,8 +272,8 @@ function beginNext(scene: Scene): State {
 }
 
 /**
- * In the order in which they were asked for, but a repair does not wait behind what waits for it: a restart that is refused
- * because a member is lost must not hold up that member's replacement (STK-05).
+ * Creation order, except that a repair overtakes an operation that cannot start: a restart that waits for a lost member
+ * must not block its replacement.
  */
 function nextOf(scene: Scene, open: readonly OperationRequest[]): OperationRequest | undefined {
   const [first, ...others] = open;
@@ -287,7 +282,7 @@ function nextOf(scene: Scene, open: readonly OperationRequest[]): OperationReque
 }
 const REPAIRS: ReadonlySet<OperationType> = new Set<OperationType>(['Replace', 'ForceReconfig']);
 
-/** How far the running operation is, in its own words, and why it cannot be cancelled now (null: it can). */
+/** `keeps`: why the operation cannot be cancelled now, or null. */
 export function operationProgress(
   scene: Scene,
   operation: RunningOperation,
@@ -305,11 +300,11 @@ export function operationProgress(
 const isSuspension = ({ spec }: OperationRequest): boolean =>
   spec.type === 'Suspend' || spec.type === 'Resume';
 
-/** As `operationWaitsFor`, for those who have no views yet. */
+/** `operationWaitsFor` for callers without member views. */
 export const operationWait = (scene: Omit<Scene, 'all'>, request: OperationRequest): string | null =>
   operationWaitsFor({ ...scene, all: views(scene.state, scene.observed) }, request);
 
-/** Why a request does not run now, in one sentence; null when it runs or may. */
+/** Why the operation cannot start now; null if it can or is running. */
 export function operationWaitsFor(scene: Scene, request: OperationRequest): string | null {
   const own = obstacleOf(scene, request);
   if (own !== null || scene.state.operation !== null || scene.desired.suspend) return own;
@@ -318,11 +313,11 @@ export function operationWaitsFor(scene: Scene, request: OperationRequest): stri
   return next === undefined || next.uid === request.uid ? null : `queued behind ${next.name}`;
 }
 
-/** A repair may be just what the one that runs waits for. */
+/** Suggests cancelling, because the running operation may be waiting for this repair. */
 const behind = ({ name }: RunningOperation, { spec }: OperationRequest): string =>
   `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: belay cancel ${name}` : ''}`;
 
-/** Why it could not run even if it were the only one. */
+/** Why the operation could not start even if it were first in the queue. */
 function obstacleOf(scene: Scene, request: OperationRequest): string | null {
   const { state, desired } = scene;
   const { operation } = state;
@@ -336,8 +331,8 @@ function obstacleOf(scene: Scene, request: OperationRequest): string | null {
 }
 
 /**
- * Passwords reach a member that lacks a change with that change only (CRD-11). One that can never be spared as the spec is would
- * hold up the rotation, and the rotation the members that would let it go (A13.6).
+ * A member with a pending change gets new passwords only with its restart. If the spec never allows that restart, the
+ * rotation would wait forever and block the scaling that would allow it.
  */
 function heldUp(scene: Scene): string | null {
   for (const view of scene.all) {
@@ -351,7 +346,7 @@ function heldUp(scene: Scene): string | null {
   return null;
 }
 
-/** An operation begins on a cluster that is as its spec says; one that moves members has its own question. */
+/** Operations start only on a settled cluster. Those that change membership have their own checks. */
 function unsettled(scene: Scene, spec: OperationSpec): string | null {
   const { state } = scene;
   if (RULES[spec.type]?.movesMembers) return null;
@@ -359,7 +354,7 @@ function unsettled(scene: Scene, spec: OperationSpec): string | null {
   if (held !== null) return held;
   if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not initialized yet';
   const busy = state.members.filter((m) => m.stage !== 'active');
-  // What is left of members that were replaced is in nobody's way.
+  // Ignore the cleanup of retired members.
   const pending = state.pending.filter((p) => state.members.some((m) => m.name === p.member));
   if (busy.length === 0 && pending.length === 0) return null;
   const who = busy.map(busyText).join(', ');

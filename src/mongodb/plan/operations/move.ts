@@ -2,10 +2,7 @@ import { memberOf } from '../state.ts';
 import { replacing } from './replace.ts';
 import type { OperationRule } from './rule.ts';
 
-/**
- * Move (A13.7): a replacement on another host, on the one that is named or on any that is not to be avoided. The host it
- * leaves is avoided in any case.
- */
+/** Move: replaces a member on the named host, or on any host except its current one and `avoidHosts`. */
 export const MOVE: OperationRule = replacing(({ state }, { spec }) => {
   if (spec.type !== 'Move') return null;
   const from = memberOf(state, spec.member)?.host ?? null;

@@ -5,8 +5,8 @@ import type { OperationRequest, RunningOperation } from '../types.ts';
 import type { OperationRule, Progress } from './rule.ts';
 
 /**
- * RaiseFCV (A8.5): never by itself, never down, and only when every deployed and every observed binary is of that series
- * (S7). `planFcv` does it. While an upgrade is under way it waits for its end.
+ * RaiseFCV, run by `planFcv`. It never lowers the version, and waits until all deployed and running binaries are of the
+ * target series.
  */
 export const RAISE_FCV: OperationRule = {
   refuse: (scene, request) => {
@@ -37,7 +37,7 @@ export const RAISE_FCV: OperationRule = {
       ended: raised ? { state: 'Succeeded', message } : withoutEffect(scene, operation),
     };
   },
-  // What was raised stays raised; nothing else is under way.
+  // Cancelling does not revert a version that is already raised.
   cancel: ({ state }) => state,
   movesMembers: false,
 };
@@ -59,15 +59,15 @@ const deployed = ({ state }: Scene): readonly string[] => [
   ...new Set(state.members.flatMap((m) => seriesOf(m.deployedVersion ?? '') ?? [])),
 ];
 
-/** The lowest of all sets, as far as it is known. */
+/** The lowest known FCV among the replica sets. */
 function knownFcv({ state, all }: Scene): string | null {
   const known = state.replicaSets.flatMap((set) => fcvOf(all, set.name) ?? []);
   return known.sort((a, b) => Number(a) - Number(b))[0] ?? null;
 }
 
 /**
- * By default that of the running binaries: also when the next series is asked for already and waits for this very step
- * (FcvTooOld). When they have it, or differ, that of `spec.version`.
+ * Defaults to the series of the deployed binaries, since the next upgrade may be waiting for that (FcvTooOld). If they
+ * differ or already match the FCV, it is the series of `spec.version`.
  */
 function targetOf(scene: Scene, { spec }: OperationRequest): string {
   if (spec.type === 'RaiseFCV' && spec.version !== undefined) return spec.version;

@@ -27,21 +27,17 @@ import { busyText } from './busy.ts';
 import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 import type { OperationRule, Progress } from './rule.ts';
 
-/** Who is to be replaced, and where the new one may come to. */
+/** The member to replace, and the placement constraints of the new one. */
 type Intent = Pick<Replacement, 'host' | 'avoidHosts' | 'because'> & { readonly member: string };
 
 /**
- * Replacement (A13.3): a new member with an index of its own takes the place of another, be that one well, down or on a host
- * that never comes back. The work is done by the membership planner, which looks at `MemberState.replacement`:
- *
- *   1. the new one is imported, deployed, joins without vote and copies the data: the old one is not touched;
- *   2. it has caught up twice: the old one leaves, and from here on there is no way back;
- *   3. the new one gets what the place had.
- *
- * A router has no data and no vote: the new one has the place when it serves, and then the old one goes.
- *
- * What is left of the old one is taken down by the ordinary planner, when its host is there. The operation ends when nothing
- * is left, or says what is.
+ * Replaces a member, healthy or lost, with one that has a new index. The membership planner acts on
+ * `MemberState.replacement`:
+ * 1. The new member is provisioned, joins without a vote and completes initial sync.
+ * 2. Once it is caught up in two observations, the old member leaves. Cancelling is no longer possible.
+ * 3. The new member gets the old one's settings.
+ * An old router is removed as soon as the new one serves. The operation ends when the old member is cleaned up, or
+ * reports why cleanup has to wait.
  */
 export function replacing(
   intentOf: (scene: Scene, request: OperationRequest) => Intent | null,
@@ -74,12 +70,12 @@ export function replacing(
   };
 }
 
-/** Replace: the platform chooses where, hosts without a member of the set first. */
+/** Replace: the platform chooses the host, preferring one without a member of this replica set. */
 export const REPLACE: OperationRule = replacing((_, { spec }) =>
   spec.type === 'Replace' ? { member: spec.member, host: null, avoidHosts: [], because: 'Replacing' } : null,
 );
 
-// ── before it begins ───────────────────────────────────────────────────────────────────────────────────────────────
+// ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 function refusal(scene: Scene, intent: Intent): string | null {
   const { state, desired } = scene;
@@ -103,7 +99,7 @@ function refusal(scene: Scene, intent: Intent): string | null {
   return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
 }
 
-/** Others of the set are settled, and enough of them are well to do without the old one (A6.4). */
+/** The other members must be active, and have a healthy majority without the old one. */
 function obstacle(scene: Scene, intent: Intent): string | null {
   const { state } = scene;
   const member = memberOf(state, intent.member);
@@ -126,7 +122,7 @@ function obstacle(scene: Scene, intent: Intent): string | null {
   return nowhere?.kind === 'wait' ? nowhere.detail : null;
 }
 
-/** Routers hold no data: the new one serves before the old one goes, and nobody's vote is counted. */
+/** Routers need no majority check: the new one serves before the old one stops. */
 function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): string | null {
   const { state } = scene;
   const others = state.members.filter((m) => m !== router);
@@ -145,8 +141,8 @@ function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): st
 }
 
 /**
- * The new one would get what somebody cannot take and nobody runs: it is the spec that is to be mended. What others run is no
- * fault of the spec, and the one that cannot take it may well be replaced.
+ * If a member rejected the target config and no member runs it, the replacement would fail too. If others run it, the
+ * spec is valid and replacing may help.
  */
 function rejected(scene: Scene, member: MemberState): string | null {
   const { goal } = scene.state;
@@ -164,7 +160,7 @@ function rejected(scene: Scene, member: MemberState): string | null {
 const membersOf = (scene: Scene, member: MemberState): readonly MemberView[] =>
   scene.all.filter((v) => v.member.replicaSet === member.replicaSet);
 
-/** A member that alone is the set is not lacked before its substitute votes; any other must be done without. */
+/** A sole voter is exempt, because it stays until its replacement votes. */
 function majorityWithout(
   members: readonly MemberView[],
   rows: readonly ConfigMember[],
@@ -180,7 +176,7 @@ function majorityWithout(
     : `the replica set would lose its majority: ${well} of the other ${rest.length} voting members are healthy, and a majority is ${needed}`;
 }
 
-/** The member as it would be planned; null when there is nobody to replace. */
+/** The state of the new member; null if the old one does not exist. */
 function substituteFor(scene: Scene, intent: Intent): MemberState | null {
   const { state } = scene;
   const old = state.members.find((m) => m.name === intent.member);
@@ -195,7 +191,7 @@ function substituteFor(scene: Scene, intent: Intent): MemberState | null {
   };
 }
 
-/** What the place has in the set now, rather than what a newer spec gives it: that is for afterwards. */
+/** Prefers the current replica set configuration. Spec changes apply after the replacement. */
 function settingsOf(scene: Scene, old: MemberState): DesiredMember {
   const row = configOf(membersOf(scene, old))?.members.find((r) => r.host === memberHost(old));
   const wanted = wantedMember(scene.state, scene.desired, old) ?? NOBODY;
@@ -205,7 +201,7 @@ function settingsOf(scene: Scene, old: MemberState): DesiredMember {
 }
 const NOBODY: DesiredMember = { votes: 0, priority: 0, hidden: false, secondaryDelaySecs: 0, tags: {} };
 
-/** Why it cannot be placed now; null when it can. */
+/** Why the new member cannot be placed now, or null. */
 function placement(
   scene: Scene,
   substitute: MemberState,
@@ -214,9 +210,9 @@ function placement(
   return placed.ok ? null : placed.error;
 }
 
-// ── while it runs ──────────────────────────────────────────────────────────────────────────────────────────────────
+// ── progress ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** How much of the way is behind it at each point, in percent; the copy of the data is most of it. */
+/** Progress milestones in percent. Initial sync takes most of the time. */
 const [PLACED, STARTED, SYNCED, FREE, TAKEN] = [5, 10, 80, 90, 95] as const;
 
 function progress(scene: Scene, operation: RunningOperation): Progress {
@@ -264,7 +260,10 @@ function finish(
 const substituteOf = (state: State, { work }: RunningOperation): MemberState | null =>
   work.kind === 'Replace' ? (state.members.find((m) => m.name === work.substitute) ?? null) : null;
 
-/** `goes`: the old one is being taken down. Else what is to be said of it: nobody waits for a host that is away or refuses. */
+/**
+ * `goes` while cleanup is in progress; otherwise a suffix for the final message. The operation does not wait for an
+ * unreachable or failing host.
+ */
 function whatIsLeft({ state, observed, desired }: Scene, old: string): 'goes' | string {
   const left = state.retired?.find((m) => m.name === old);
   if (left === undefined) return '';
@@ -289,7 +288,7 @@ function percentOf(scene: Scene, { name, stage }: MemberState, old: string): num
   return Math.round(STARTED + ((SYNCED - STARTED) * synced) / 100);
 }
 
-/** Import failures that no waiting mends: the host or the platform said no. */
+/** Provisioning errors that retries will not fix. */
 const DEFINITE: ReadonlySet<string> = new Set([
   'NoExecutables',
   'OwnershipConflict',
@@ -298,7 +297,7 @@ const DEFINITE: ReadonlySet<string> = new Set([
   'NoHost',
 ]);
 
-/** A13.7: a definite refusal to place it, while nothing was done to the old one. */
+/** A permanent failure to place the new member. The old one is still unchanged. */
 function refusedPlace(scene: Scene, substitute: MemberState): string | null {
   const { state, observed } = scene;
   if (substitute.stage !== 'planned' || pendingOf(state, substitute.name) !== null) return null;
@@ -306,13 +305,13 @@ function refusedPlace(scene: Scene, substitute: MemberState): string | null {
   if (retry !== null && DEFINITE.has(retry.code)) return retry.message;
   const foreign = observed.services === null ? null : conflict(scene, substitute, observed.services);
   if (foreign !== null) return foreign.detail;
-  // One that was placed before and came back from a suspension keeps its place.
+  // A member that resumes after a suspension keeps its host.
   if (substitute.host !== null) return null;
   const nowhere = placement(scene, substitute);
   return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
 }
 
-/** Clean-up retires only who has not taken the place (A13.7). */
+/** Marks the new member for removal. Valid only before it has taken over. */
 const giveUp = (state: State, { name }: MemberState): State => ({
   ...state,
   members: state.members.map((m) => (m.name === name ? { ...m, stage: 'removing' as const } : m)),

@@ -5,11 +5,11 @@ import type { OperationRequest, RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 
 /**
- * Restart (A13.2): each member gets a snapshot with a new token and with it a restart, by the roller's order and under its
- * questions. A member that is down already and comes back with the token counts too.
+ * Restart: a new token in each member's config makes the rollout restart it, with the usual order and checks. A stopped
+ * member that starts with the token counts as restarted.
  */
 export const RESTART: OperationRule = {
-  // What no waiting mends would hold up those that stand behind it, and once begun the members that are one way out (A13.6).
+  // An impossible restart would block later operations, and the scaling that would make it possible.
   refuse: (scene, request) => {
     const unknown = wanted(request).filter((name) => !scene.state.members.some((m) => m.name === name));
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
@@ -20,7 +20,7 @@ export const RESTART: OperationRule = {
   begin: ({ state }, request) => {
     const names = wanted(request);
     const members = state.members.map((m) => m.name).filter((n) => names.length === 0 || names.includes(n));
-    // Equal versions mean equal content (A9.1): the token makes it another one.
+    // The token changes the config, so it needs a new version.
     return {
       begun: { members, work: { kind: 'Restart' } },
       state: { ...state, configVersion: state.configVersion + 1 },
@@ -33,14 +33,14 @@ export const RESTART: OperationRule = {
       completed.length === 1 ? '1 member was restarted' : `${completed.length} members were restarted`;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },
-  // Members not reached yet keep the token they have; the one under way is brought to its end by the roller.
+  // The rollout finishes the current member. The remaining ones keep their tokens.
   cancel: ({ state }) => state,
   movesMembers: false,
 };
 
 /**
- * The first member that the set cannot be without, with the way out. How it is at this moment does not count: one that is
- * back a moment later is to be restarted then.
+ * The block for the first member that the spec never allows to restart. Current health is ignored, because a member may
+ * recover.
  */
 function indispensable(scene: Scene, names: readonly string[]): ReturnType<typeof neverSpared> {
   for (const view of scene.all) {
@@ -57,7 +57,7 @@ function indispensable(scene: Scene, names: readonly string[]): ReturnType<typeo
 const wanted = ({ spec }: OperationRequest): readonly string[] =>
   spec.type === 'Restart' ? spec.members : [];
 
-/** One that left the cluster meanwhile, or is about to, needs no restart. */
+/** A removed member needs no restart. */
 function isRestarted(state: State, operation: RunningOperation, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
   if (member === undefined || member.stage === 'removing') return true;

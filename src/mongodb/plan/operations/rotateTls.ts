@@ -1,12 +1,12 @@
 import type { MemberState } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 
-/** It presents none; the one it has on its disk is replaced when TLS is switched on again, if it is due. */
+/** Without TLS the certificate is unused. It is renewed, if due, when TLS is enabled again. */
 const needsNone = ({ activated }: MemberState): boolean => activated?.tlsMode === 'disabled';
 
 /**
- * RotateTLS (A13.5): every member gets another certificate, one at a time, by the roller. What each had at the beginning is
- * frozen; one that has another by now is done, whatever gave it.
+ * RotateTLS: the rollout replaces one certificate at a time. A member is done once its fingerprint differs from the one
+ * at the start, for any reason.
  */
 export const ROTATE_TLS: OperationRule = {
   refuse: ({ state, desired }) =>
@@ -29,10 +29,10 @@ export const ROTATE_TLS: OperationRule = {
     const before = work.kind === 'RotateTLS' ? work.before : {};
     const completed = operation.members.filter((name) => {
       const member = state.members.find((m) => m.name === name);
-      // One that left the cluster meanwhile took its certificate along.
+      // A removed member needs no certificate.
       if (member === undefined) return true;
       const has = member.activated?.certificate?.fingerprint ?? null;
-      // TLS may have been switched off meanwhile.
+      // TLS may have been disabled during the rotation.
       return member.stage === 'active' && (has !== before[name] || needsNone(member));
     });
     const off = state.members.every(needsNone);
@@ -42,7 +42,7 @@ export const ROTATE_TLS: OperationRule = {
     const over = count === operation.members.length;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },
-  // Members not reached yet keep the certificate they have; both kinds come from authorities that all members trust.
+  // The remaining members keep their certificates. All members trust both the old and the new ones.
   cancel: ({ state }) => state,
   movesMembers: false,
 };

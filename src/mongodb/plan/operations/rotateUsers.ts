@@ -8,9 +8,8 @@ const MONITOR = 'clusterMonitor';
 type Rotation = Extract<OperationWork, { kind: 'RotateUsers' }>;
 
 /**
- * RotateUsers (A13.4): new passwords are made and kept beside the old ones; each member's agent is given both, one at a
- * time; each replica set changes them, one at a time; the new ones become the cluster's; each agent is given the new ones
- * alone. At every moment every agent holds one that its database accepts (S12). Nothing restarts (CRD-11).
+ * RotateUsers, run by `planLogins`. Agents hold both the old and the new passwords while the replica sets change them,
+ * so each always has a valid one. No member restarts.
  */
 export const ROTATE_USERS: OperationRule = {
   refuse: (_, request) => {
@@ -37,7 +36,7 @@ export const ROTATE_USERS: OperationRule = {
     const over = completed.length === operation.members.length;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },
-  // Agents not reached yet hold the new ones besides: what is kept works for all of them.
+  // Cancelling after the commit is safe: agents that are not updated yet hold both passwords.
   cancel: ({ state }, operation) => {
     const work = rotationOf(operation);
     return work?.begun && !work.kept
@@ -53,20 +52,19 @@ const rotationOf = ({ work }: RunningOperation): Rotation | null =>
 const wanted = ({ spec }: OperationRequest): readonly string[] =>
   spec.type === 'RotateUsers' ? spec.users : [];
 
-/** One that left the cluster meanwhile needs none. */
+/** A removed member needs no passwords. */
 function hasNew(state: State, operation: RunningOperation, work: Rotation, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
   if (member === undefined || member.activated === null || !work.users.includes(MONITOR)) return true;
   return member.activated.loginToken === operation.uid;
 }
 
-/** The rotation that runs; null: none does. */
 export const rotationUnderWay = (state: Pick<State, 'operation'>): Rotation | null =>
   state.operation === null ? null : rotationOf(state.operation);
 
 /**
- * Which passwords an agent is given now: the old and the new ones, or those it has from here on. `token` tells one from
- * the other; null: no rotation is about agents' passwords.
+ * The rotation phase for agents' credentials, identified by `token`. `both`: send the old and the new password. Null
+ * unless the agents' password is being rotated.
  */
 export function loginsNow(
   state: Pick<State, 'operation'>,

@@ -9,7 +9,7 @@ export type OperationStatus = NonNullable<Operation['status']>;
 
 const text = (at: number): string => new Date(at).toISOString();
 
-/** How an operation stands, for its document. Equal inputs but for the time give an equal status. */
+/** The status of an Operation. It contains no elapsed times, which would cause a write on every reconcile. */
 export function operationStatus(
   request: OperationRequest,
   scene: {
@@ -95,7 +95,7 @@ function concerns(decision: Decision | undefined, member: string): boolean {
   );
 }
 
-/** A step that has nothing to say but whom it is about says what it does too. */
+/** Adds the step kind if the detail only lists members. */
 function textOf(held: Decision): string {
   if (held.kind === 'converged') return '';
   if (held.kind !== 'act') return withoutClock(held.detail);
@@ -103,7 +103,7 @@ function textOf(held: Decision): string {
   return held.detail === names ? `${held.steps[0]?.kind} of ${names}` : held.detail;
 }
 
-/** When a step that failed is tried again, and how often it failed; nothing while none waits for that. */
+/** Empty unless the plan is waiting for a backoff. */
 function nextTry(state: State, held: Decision | undefined): Pick<OperationStatus, 'attempts' | 'nextTryAt'> {
   if (held?.kind !== 'wait' || held.on !== 'Backoff') return {};
   const retry = state.retries.find((r) => r.nextTryAt === held.until);

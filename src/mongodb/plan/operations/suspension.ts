@@ -4,8 +4,8 @@ import type { RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 
 /**
- * Suspend and Resume (A13.1): they set `spec.suspend` when their turn has come, and end when the cluster is as it says. A
- * document applied meanwhile that says otherwise wins.
+ * Suspend and Resume set `spec.suspend` and end when the cluster matches it. A later change of that field takes
+ * precedence.
  */
 const rule = (suspend: boolean): OperationRule => ({
   refuse: () => null,
@@ -31,7 +31,7 @@ const rule = (suspend: boolean): OperationRule => ({
 export const SUSPEND = rule(true);
 export const RESUME = rule(false);
 
-/** A member that left the cluster meanwhile needs nothing. */
+/** A removed member counts as done. */
 function isThere(state: State, suspend: boolean, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
   if (member === undefined) return true;
@@ -41,7 +41,7 @@ function isThere(state: State, suspend: boolean, name: string): boolean {
 function endOf({ state, desired }: Scene, { work }: RunningOperation, suspend: boolean) {
   if (work.kind !== 'Suspension' || work.told === null) return null;
   if (desired.suspend !== suspend) {
-    // Only a document newer than ours says so; an older one is a reading from before.
+    // Only a newer generation is a conflict; an older one is a stale read.
     if (desired.generation <= work.told) return null;
     return {
       state: 'Failed' as const,
@@ -56,7 +56,7 @@ function endOf({ state, desired }: Scene, { work }: RunningOperation, suspend: b
   return resumed ? { state: 'Succeeded' as const, message: 'resumed' } : null;
 }
 
-/** Sets `spec.suspend` for an operation whose turn it is. */
+/** Sets `spec.suspend` for the running operation. */
 export const planSuspension: Planner = ({ state, desired }) => {
   const work = state.operation?.work;
   if (work?.kind !== 'Suspension' || work.told !== null || desired.deleting !== null) return null;

@@ -1,12 +1,12 @@
-/** What a cluster's own status says of operations, so that their beginnings and ends are events of it (A7.5, A13.1). */
+/** Summarizes operations in the cluster's status, from which their start and end events are derived. */
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { EndedOperation, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 
 type Told = NonNullable<MongoDBStatus['operations']>[number];
 
 /**
- * The one that runs, and those that ended and whose documents did not say so at the last look. One that ended is in at least one
- * status, since its document is told in the same write.
+ * The running and the just-finished operations. A finished one appears in at least one status, because its document is
+ * updated in the same transaction.
  */
 export function operationsTold(
   { operation, ended }: State,
@@ -25,7 +25,7 @@ function runningTold({ uid, name, type }: RunningOperation, requests: readonly O
   return { uid, name, type, state: 'Running', ...askedBy(requests.find((r) => r.uid === uid)) };
 }
 
-/** Null: its document is gone, and nobody knows what it was. */
+/** Null if the document is deleted and the previous status does not list it. */
 function endedTold(
   { uid, state, message }: EndedOperation,
   requests: readonly OperationRequest[],

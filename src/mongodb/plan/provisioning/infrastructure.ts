@@ -21,7 +21,7 @@ import { isRouter, untouched } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import { firstVersion, majorStep } from '../versions.ts';
 
-/** A4.1: CA, keyfile, system users' passwords and owner key come before anything outside is touched. */
+/** Creates the CA, keyfile, system passwords and owner key before any external change. */
 export const planCredentials: Planner = (scene) => {
   if (scene.state.credentialsReady || scene.desired.deleting !== null) return null;
   const held = backingOff(scene, 'ensureCredentials', 'cluster');
@@ -39,7 +39,7 @@ export const planCredentials: Planner = (scene) => {
   );
 };
 
-/** Operations under way: never a second one for the same member beside them (A2.4). */
+/** Waits for pending platform operations. A member has at most one. */
 export const planPending: Planner = (scene) => {
   const waits = scene.state.pending
     .filter((p) => !isLeftBehind(scene, p.member))
@@ -58,13 +58,13 @@ export const planPending: Planner = (scene) => {
   return verdict(waits, false);
 };
 
-/** Out of its set and on a host that is away: nobody waits for it (A13.3). */
+/** A retired member on an unreachable host is not waited for. */
 const isLeftBehind = ({ state, observed }: Scene, name: string): boolean => {
   const member = state.retired?.find((m) => m.name === name);
   return member !== undefined && !observed.hosts.some((h) => h.name === member.host && h.connected);
 };
 
-/** Imports every planned member at once (A4.2, A4.3), each at its place. */
+/** Provisions all planned members in parallel. */
 export const planImport: Planner = (scene) => {
   const todo = free(scene, 'planned');
   if (todo.length === 0 || !wantsRuntime(scene)) return null;
@@ -82,12 +82,12 @@ export const planImport: Planner = (scene) => {
 
 /** The server's exit code for a port that it cannot open. */
 const EXIT_PORT = 48;
-/** So many ports of a member may turn out to be somebody's before a person is asked: it is not the ports then (L2). */
+/** After this many port conflicts the cause is probably elsewhere, so the member blocks. */
 const OTHER_PORTS = 3;
 
 /**
- * A member whose chosen port somebody else has, while no set knows it by that port yet. That may be one of ours that has no
- * runtime just now and comes back to its place. A port of the spec is its writer's.
+ * The member's port is taken, possibly by a suspended member, and can still change: it is neither fixed by the spec nor
+ * in a replica set configuration.
  */
 export function lostItsPort(
   view: MemberView,
@@ -97,7 +97,7 @@ export function lostItsPort(
 ): boolean {
   if (desired.port !== null || view.member.serviceId === null) return false;
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
-  // A router's place is known to clients once it has run.
+  // Clients know a router's port once it has served.
   const known = set === undefined ? view.member.stage === 'active' : !untouched(set);
   if (known || initiated(all.filter((v) => v.member.replicaSet === view.member.replicaSet)) === true)
     return false;
@@ -110,13 +110,13 @@ export function lostItsPort(
   );
 }
 
-/** Its set knows another one by this very place. */
+/** Another member of an initiated replica set has the same host and port. */
 function isAnothers({ members, replicaSets }: State, { name, host, port }: MemberState): boolean {
   const there = members.filter((m) => m.name !== name && m.host === host && m.port === port);
   return there.some((m) => replicaSets.some((r) => r.name === m.replicaSet && !untouched(r)));
 }
 
-/** Such a member is taken down and gets another port on the same host; its volume stays. */
+/** Recreates the runtime with another port on the same host. The volume is kept. */
 export const planOtherPort: Planner = (scene) => {
   if (!wantsRuntime(scene)) return null;
   const unlucky = scene.all.filter((view) => lostItsPort(view, scene.all, scene.state, scene.desired));
@@ -136,7 +136,7 @@ export const planOtherPort: Planner = (scene) => {
   return verdict([act('PortTaken', steps, `port already in use: ${ports}`)], true);
 };
 
-/** Deploys every imported member at once (A4.8), and newcomers whose version was changed meanwhile. */
+/** Deploys all provisioned members in parallel, and joining members whose version has changed. */
 export const planDeploy: Planner = (scene) => {
   const { desired, state } = scene;
   const older = newcomers(scene).filter(
@@ -154,7 +154,7 @@ export const planDeploy: Planner = (scene) => {
   return verdict([go, ...held, ...help], false);
 };
 
-/** S7: a volume that a newer major ran on is opened by no older one, though its runtime is made anew. */
+/** Even a recreated runtime must not open data files with an older release series. */
 export function olderThanData(scene: Scene, { name, newestRun }: MemberState): Decision | null {
   const { version } = scene.desired;
   if (newestRun === undefined || majorStep(newestRun, version) !== 'down') return null;
@@ -167,8 +167,8 @@ export function olderThanData(scene: Scene, { name, newestRun }: MemberState): D
 }
 
 /**
- * Gives a deployed member its first snapshot; it starts with it. Nothing is running yet, so all at once (STK-11). Newcomers
- * get a changed one the same way.
+ * Sends deployed members their first config, which starts them. None is serving, so they get it in parallel, as do
+ * joining members whose config has changed.
  */
 export const planFirstPublish: Planner = (scene) => {
   const { goal } = scene.state;
@@ -215,7 +215,7 @@ const newcomers = (scene: Scene): readonly MemberState[] =>
     .filter((v) => scene.state.replicaSets.find((r) => r.name === v.member.replicaSet)?.stage !== 'bootstrap')
     .map((v) => v.member);
 
-/** A5.3: routers start when the config servers are a set with users; on the way back from a suspension when it has a primary. */
+/** Routers start once the config server replica set has users and a primary. */
 function mayStart(scene: Scene, member: MemberState): boolean {
   if (!isRouter(member)) return true;
   const config = scene.state.replicaSets.find((r) => r.role === 'configServer');
@@ -236,7 +236,7 @@ const free = (scene: Scene, stage: MemberState['stage']): readonly MemberState[]
 export const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
 
-/** Deployed members that are not up yet, and why: the process, its snapshot or its agent (L3). */
+/** Reports why deployed members are not running yet: the process, its config or its agent. */
 export const planStarting: Planner = (scene) =>
   verdict(
     scene.all.map((view) => starting(scene, view)),
@@ -270,17 +270,16 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
   return wait('SnapshotNotAcknowledged', soon(scene), detail, name);
 }
 
-/** What a process does of which no answer comes. */
+/** Describes an unresponsive process. */
 function silence(process: ProcessFacts, now: Millis): string {
   if (process.kind !== 'running') return 'is starting';
   if (process.stopping === true) return STOPPING;
   return now - process.since > STARTS_WITHIN ? 'is running but not responding' : 'is starting';
 }
 const STOPPING = 'is being stopped';
-/** A process that has run for so long is not starting any more, as far as anybody can tell. */
+/** After this time, an unresponsive process is no longer reported as starting. */
 const STARTS_WITHIN: Millis = MINUTE;
 
-/** From this many failed starts on, a person is asked to look. */
 const STARTS_BEFORE_BLOCKED = 3;
 
 function exited(
@@ -288,7 +287,7 @@ function exited(
   { name, host, serviceId }: MemberState,
   process: Extract<ProcessFacts, { kind: 'exited' }>,
 ): Decision {
-  // The agent starts it again and again with a wait of at most half a minute: whoever frees the port has done enough.
+  // The agent retries at least every 30 seconds, so freeing the port is enough.
   if (process.exitCode === EXIT_PORT)
     return blocked(
       'PortTaken',
@@ -296,7 +295,7 @@ function exited(
       `${name} on host ${host} cannot start: ${process.message}`,
       'stop the process that uses the port; the member then starts automatically within 30 s',
     );
-  // Nothing ran that could have last words: its agent says why.
+  // With a code, the process never ran and the message is the agent's.
   const refused = `${name} on host ${host} was not started: ${process.message}`;
   const help = process.code === undefined ? null : helpFor(scene, process.code, name, refused);
   if (help !== null) return help;

@@ -6,9 +6,8 @@ import { serviceHostname } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 
 /**
- * Who owns what is already there (A4.3 to A4.7). All members are verified before anything is made or removed: one
- * foreign service at a member's name stops the whole cluster. A volume that carries a member's marker is only ever
- * found here, never taken by its name (S4).
+ * Checks existing services before provisioning. A foreign service with any planned member's name blocks the whole
+ * cluster. Services and volumes are adopted by owner marker, never by name.
  */
 export const planOwnership: Planner = (scene) => {
   const unplaced = scene.state.members.filter(
@@ -17,7 +16,7 @@ export const planOwnership: Planner = (scene) => {
   if (unplaced.length === 0 || scene.desired.deleting !== null || scene.desired.suspend) return null;
   const services = scene.observed.services;
   if (services === null) {
-    // It is what an event of the change says first: what is going on, rather than what a reading lacks.
+    // This text is the first event of a change, so it describes the work rather than the missing observation.
     const who = unplaced.map((m) => m.name).join(', ');
     const detail = `checking for existing services before creating ${who}`;
     return verdict([wait('ObservationStale', soon(scene), detail)], true);
@@ -30,7 +29,7 @@ export const planOwnership: Planner = (scene) => {
     : verdict([act('Adopting', steps, 'adopt the services created by an earlier reconcile')], true);
 };
 
-/** What of somebody else's has this member's name on the platform. */
+/** Blocks if a service with this member's name is not known to belong to it. */
 export function conflict(
   scene: Scene,
   member: MemberState,
@@ -73,7 +72,7 @@ export function isOurs(
   return owner !== null && owner.clusterUid === state.uid && owner.member === member.name;
 }
 
-/** S4: what lies in the place of a member's volume without its marker, and so is nobody's here to delete; null: nothing does. */
+/** Describes a member's volume that lacks its owner marker and so must not be deleted; otherwise null. */
 export function strangeVolume(scene: Pick<Scene, 'state' | 'observed'>, member: MemberState): string | null {
   const listed = scene.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
   if (member.volumeId === null || listed === undefined || isOurs(scene, member, listed.owner)) return null;
@@ -81,7 +80,6 @@ export function strangeVolume(scene: Pick<Scene, 'state' | 'observed'>, member: 
   return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
 }
 
-/** What a person does about such a volume. */
 export const REMOVE_BY_HAND =
   "inspect the volume, then move it out of volumes/ in the agent's data directory on that host";
 

@@ -6,13 +6,11 @@ import { componentOf } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 
 /**
- * A6.6: a volume that is to be larger grows, on the volume itself and never by way of its runtime. It comes before
- * everything that needs a running process, since a full disk is what stops one (STO-04), and changes nobody's place in the
- * set (STO-01). A smaller size than what is there is refused at admission.
+ * Expands volumes without touching runtimes or membership. Runs before the planners that need a running process,
+ * because a full disk stops mongod. Admission rejects shrinking.
  *
- * A wish can be taken back only as long as nothing has grown. So where a disk is known to be too small for it none of the
- * volumes grows, and where its host has to count first (how much of the disk the volume itself holds, nobody else knows),
- * those volumes are tried before the others.
+ * The size can be reverted only until a volume has grown. So no volume grows if any disk is known to be too small, and
+ * those that may not fit, which only their host can determine, are tried first.
  */
 export const planVolumes: Planner = (scene) => {
   const { desired, state, observed } = scene;
@@ -39,7 +37,7 @@ function grow(scene: Scene, members: readonly MemberState[]): readonly (Decision
   return [go, ...held, ...help];
 }
 
-/** The size it is to grow to; null: it is as large as it should be, or not known to be smaller. */
+/** The target size; null unless the volume is known to be smaller. */
 export function sizeFor({ desired }: Pick<Scene, 'desired'>, member: MemberState): number | null {
   if (member.volumeId === null || member.stage === 'removing') return null;
   const wanted = componentOf(desired, member.role)?.volumeBytes ?? null;
@@ -47,16 +45,19 @@ export function sizeFor({ desired }: Pick<Scene, 'desired'>, member: MemberState
   return wanted !== null && has !== null && wanted > has ? wanted : null;
 }
 
-// ── room ───────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── disk capacity ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The file system of a member's volume as its agent reports it; null: not reported, or of no meaning for its size. */
+/** The file system of the member's volume; null if it is unreported or does not limit the volume. */
 function diskOf({ observed, all }: Scene, { name }: MemberState) {
   if (observed.capabilities.volumesOnHostDisk !== true) return null;
   const volume = all.find((v) => v.member.name === name)?.facts?.volume ?? null;
   return volume === null || volume.totalBytes <= 0 ? null : volume;
 }
 
-/** `none`: more than the whole disk. `unsure`: more than is free beside what the volume was promised, and only its host can count. */
+/**
+ * `none`: the size exceeds the disk. `unsure`: the increase exceeds the free space, and the host must check actual
+ * usage.
+ */
 function roomFor(scene: Scene, member: MemberState): 'enough' | 'unsure' | 'none' {
   const [disk, wanted] = [diskOf(scene, member), sizeFor(scene, member) ?? 0];
   if (disk === null) return 'enough';

@@ -1,27 +1,26 @@
 /**
- * Replacing the installation's certificate authority (S12, TLS-02): a new one is trusted besides the old one by everybody,
- * then it issues everything, then the old one is trusted no more. The next phase begins when nobody is left in the one
- * before; here is who that is.
+ * Tracks a CA rotation: the new CA is added to every trust bundle, then issues all certificates, and then the old CA is
+ * removed. Each phase starts when all members and agents have completed the previous one.
  */
 import type { Authority, State } from '../types.ts';
 
-/** `stable`: one is trusted and issues · `introduced`: two are trusted, the old one issues · `switched`: the new one issues. */
+/** `stable`: one CA. `introduced`: both are trusted and the old one issues. `switched`: the new one issues. */
 export type AuthorityPhase = 'stable' | 'introduced' | 'switched';
 
-/** Somebody with a certificate: a member or an agent. Null: not known, which is never "has it". */
+/** A member or agent with a certificate. Null means unknown, which never counts as up to date. */
 export interface AuthorityHolder {
   /** `default/orders-1`, `host db3`. */
   readonly name: string;
   readonly trust: string | null;
   readonly issuer: string | null;
-  /** Given before authorities were remembered: of the only one there was, until another is introduced. */
+  /** The certificate predates the recording of issuers, so it comes from the original CA. */
   readonly untold?: true;
 }
 
-/** Identity of a bundle: fingerprints of what is trusted, in order. */
+/** Identifies a CA bundle by its fingerprints. */
 export const trustOf = (fingerprints: readonly string[]): string => [...fingerprints].sort().join(' ');
 
-/** Members of one cluster that present certificates. One that is being changed has not taken what it was given yet. */
+/** The members that use TLS. One that is restarting may not have loaded its certificate yet. */
 export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly AuthorityHolder[] {
   return state.members
     .filter((m) => m.activated !== null && m.activated.tlsMode !== 'disabled')
@@ -38,7 +37,7 @@ export function holdersOf(cluster: string, state: Pick<State, 'members'>): reado
     });
 }
 
-/** Who still lacks what this phase gives; empty: the next one may begin. */
+/** The holders that have not completed this phase. */
 export const lackingIn = (authority: Authority, holders: readonly AuthorityHolder[]): readonly string[] =>
   holders
     .filter(({ untold }) => untold !== true || authority.rotating)

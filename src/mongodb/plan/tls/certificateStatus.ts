@@ -1,4 +1,4 @@
-/** The condition `TLSCertificate`: the earliest end in the chain, what is renewed, what waits for what (A9.4, TLS-05). */
+/** The `TLSCertificate` condition: the earliest expiry in the chain, and the progress of renewals. */
 import { DAY, formatCount, type Millis } from '../../../base/units.ts';
 import type { Condition } from '../../../model/meta.ts';
 import type { Plan } from '../decisions.ts';
@@ -48,7 +48,7 @@ export function certificateCondition(scene: Scene, all: readonly MemberView[]): 
     : draft('True', 'Rotating', `${until}; ${work}`);
 }
 
-/** What each member presents as its agent tells it; of a silent one, what it was given. */
+/** Uses the certificate that the agent reports, or else the one last sent. */
 function endings(all: readonly MemberView[]): readonly { readonly name: string; readonly at: Millis }[] {
   return all.flatMap(({ member, facts }) => {
     const at = facts?.certificate?.notAfter ?? member.activated?.certificate?.notAfter;
@@ -63,7 +63,7 @@ function ending(what: string, at: Millis, now: Millis, more: string | null): Dra
   return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', message);
 }
 
-/** Null: every member has the certificate it should have. */
+/** Null if all certificates are current. */
 function underWay({ state, observed, plan, now }: Scene, all: readonly MemberView[]): string | null {
   const lacking = all
     .map((v) => v.member)
@@ -73,7 +73,7 @@ function underWay({ state, observed, plan, now }: Scene, all: readonly MemberVie
   const step = plan.act?.steps[0];
   const doing = step?.kind === 'rotateCertificate' ? step.member : null;
   const waiting = lacking.filter((name) => name !== doing).join(', ');
-  // An operation that runs says for how long: a status that tells it would be another one at every look.
+  // Omit elapsed times, which would change the status on every reconcile.
   const wait = plan.waits.find((w) => w.on !== 'OperationRunning');
   const held = plan.act === null ? (wait?.detail ?? plan.blocks[0]?.detail) : undefined;
   return [
