@@ -10,8 +10,17 @@ const MAX_DATABASE_NAME_BYTES = 63;
 
 const idOf = (role: unknown): string => `${textAt(role, 'db')}.${textAt(role, 'role')}`;
 
+function utf8Length(text: string): number {
+  let bytes = 0;
+  for (const character of text) {
+    const code = character.codePointAt(0) ?? 0;
+    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
+  }
+  return bytes;
+}
+
 export const isDatabaseName = (db: string): boolean =>
-  !/[\s/\\."$\0]/.test(db) && new TextEncoder().encode(db).length <= MAX_DATABASE_NAME_BYTES;
+  !/[\s/\\."$\0]/.test(db) && utf8Length(db) <= MAX_DATABASE_NAME_BYTES;
 
 export function checkRoles(spec: Loose, problems: Problem[]): void {
   const roles = listAt(spec, 'security', 'roles');
