@@ -41,7 +41,6 @@ import {
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
 import { basis, expecting, type ObserveDeps, observe, type Reading } from './observe.ts';
-import type { Pending } from './observePlatform.ts';
 import { askedBy, requestOf } from './operationObjects.ts';
 import { restoreStatuses } from './restore/objects.ts';
 import type { EffectDeps } from './steps/work.ts';
@@ -102,7 +101,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
       ),
     target: targetOf,
     intentMatching: INTENT_MATCHING,
-    start,
+    start: startStep,
     cancel: cancelStep,
     isFinished: (step, stepId, state) =>
       isInfrastructure(step.kind) && !state.pending.some((pending) => pending.stepId === stepId),
@@ -128,15 +127,6 @@ function desiredOf(object: StoredObject): Desired {
   return desired;
 }
 const translated = new WeakMap<StoredObject, Desired>();
-
-/** Besides what the brain remembers: where an import was sent, so that a lost answer is looked for there. */
-function start(state: State, step: Step, stepId: string, now: number): State {
-  const started = startStep(state, step, stepId, now);
-  if (step.kind !== 'import' || step.placement === null) return started;
-  const { host } = step.placement;
-  const pending = started.pending.map((p): Pending => (p.stepId === stepId ? { ...p, host } : p));
-  return { ...started, pending };
-}
 
 function report(
   { object, desired, state }: Cluster,

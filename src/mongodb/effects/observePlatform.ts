@@ -38,9 +38,6 @@ export interface PlatformDeps {
   ) => readonly { readonly port: number; readonly by: string }[];
 }
 
-/** `host` is where an import was sent, if the member was placed beforehand. */
-export type Pending = PendingOperation & { readonly host?: string };
-
 type Cluster = Subject<Desired, State>;
 
 /** Services are listed only while members are created or removed. */
@@ -58,7 +55,7 @@ export async function observePlatform(
 ): Promise<Pick<Observed, 'operations' | 'services' | 'hosts' | 'capabilities' | 'place'>> {
   const { desired, state } = cluster;
   const platform = platformOf(deps.platforms, desired);
-  const pending: readonly Pending[] = state.pending;
+  const { pending } = state;
   const unreported = state.members.filter(
     ({ host, serviceId }) =>
       host !== null &&
@@ -94,7 +91,12 @@ async function readOperations(
   { object, desired, state }: Cluster,
 ): Promise<Record<string, OperationFacts>> {
   const platform = platformOf(deps.platforms, desired);
-  const read = async ({ stepId, operationId, host, member }: Pending): Promise<OperationFacts | null> => {
+  const read = async ({
+    stepId,
+    operationId,
+    host,
+    member,
+  }: PendingOperation): Promise<OperationFacts | null> => {
     if (operationId !== null) return platform.operation(operationId);
     // This lookup advances the platform's epoch, so only the lease holder makes it.
     const fence = deps.fenceOf(object.metadata.uid);
@@ -144,7 +146,7 @@ async function relevantServices(
 
 /** Reconstructs an import's result from the services that it created. */
 function recoverImport(
-  lost: Pending,
+  lost: PendingOperation,
   clusterUid: string,
   services: readonly ServiceFacts[],
   hosts: readonly ObservedHost[],

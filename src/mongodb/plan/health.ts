@@ -52,7 +52,7 @@ export const planHealth: Planner = (scene) => {
 function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberView[]): readonly Decision[] {
   if (view.database === null || isHealthy(view, members)) return [];
   const { name, stage } = view.member;
-  if (stage === 'removing' && isOut(scene, view.member)) return []; // it ends as it should
+  if (stage === 'removing' && isOut(scene, view.member)) return []; // expected to stop
   const state = stateOf(view) ?? 'unknown';
   const waiting = (what: string): readonly Decision[] => [
     wait('WaitingForMembers', soon(scene), `${name} ${what}`, name),

@@ -250,6 +250,8 @@ export interface PendingOperation {
   readonly operationId: string | null;
   readonly startedAt: Millis;
   readonly version: string | null;
+  /** The host that an import was sent to, if the member was placed beforehand. */
+  readonly host?: string;
   /** The target size of a volume expansion. */
   readonly volumeBytes?: Bytes;
 }

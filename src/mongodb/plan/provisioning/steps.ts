@@ -21,6 +21,7 @@ import {
 } from '../preview/model.ts';
 import { memberOf, withMember } from '../state.ts';
 import {
+  type Attempt,
   alwaysAllowed,
   clusterTarget,
   memberTarget,
@@ -53,6 +54,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     guard: guardMemberIdle,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
+    onIntent: withImportSent,
     onCompletion: withProvisioned,
     predict: predictProvisioned,
     describe: (_, __, batch) => ({
@@ -125,6 +127,14 @@ function guardPublish({ member }: StepOf<'publish'>, { observed, state }: Cluste
   return mayVote
     ? refuse('OperationPending', `${member} may now be a voting member and requires a rolling change`)
     : null;
+}
+
+/** Records the host, so that the operation can be found there if the reply is lost. */
+function withImportSent(state: State, step: StepOf<'import'>, attempt: Attempt): State {
+  const sent = PENDING_OPERATION.onIntent(state, step, attempt);
+  if (step.placement === null) return sent;
+  const { host } = step.placement;
+  return { ...sent, pending: sent.pending.map((p) => (p.member === step.member ? { ...p, host } : p)) };
 }
 
 function withProvisioned(state: State, { member }: PendingOperation, result: OperationResult): State {
