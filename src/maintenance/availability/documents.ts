@@ -177,6 +177,7 @@ const pendingState = ({ at, refusal }: Pending, whole: boolean): ActionState => 
   reason: refusal?.reason ?? 'NotTried',
   message: refusal?.message ?? '',
   ...(refusal === null || refusal.retryAt === null ? {} : { retryAfter: iso(refusal.retryAt) }),
+  ...(refusal?.ownLocks ? { ownLocks: true } : {}),
   blockers: whole ? (refusal?.by.map((b) => ({ ...b })) ?? []) : [],
 });
 
@@ -241,6 +242,7 @@ const refusalOf = (state: ActionState): Refusal | null =>
         code: isFinal(state.reason) ? 'DISALLOW' : 'DISALLOW_TEMP',
         reason: state.reason,
         message: state.message,
+        ...(state.ownLocks ? { ownLocks: true } : {}),
         by: state.blockers as unknown as readonly Blocker[],
         retryAt: state.retryAfter === undefined ? null : millis(state.retryAfter),
       }

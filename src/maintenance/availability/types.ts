@@ -101,6 +101,8 @@ export interface Refusal {
   /** One sentence that names what stands in the way. */
   readonly message: string;
   readonly by: readonly Blocker[];
+  /** The request's own locks count toward the availability limit that refused it. */
+  readonly ownLocks?: true;
   /** When it becomes possible by all deadlines that are known; null: nobody knows, look again after `DEFAULT_RETRY`. */
   readonly retryAt: Millis | null;
 }

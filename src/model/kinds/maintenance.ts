@@ -116,6 +116,10 @@ const actionStateSchema = z.strictObject({
     .describe(
       'Earliest time at which the action can be granted, based on known deadlines. Absent if unknown.',
     ),
+  ownLocks: z
+    .boolean()
+    .optional()
+    .describe("True if the task's own locks count toward the limit that blocks the action."),
   blockers: z
     .array(z.record(z.string(), z.unknown()))
     .default([])

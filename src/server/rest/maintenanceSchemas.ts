@@ -122,13 +122,12 @@ export function taskJson(
     retryAfter: iso(reply.retryAfter),
     askBy: entry === null || entry.pending.length === 0 ? null : iso(askByOf(entry)),
     stale: entry?.stale === true,
-    groups: reply.groups.map((group) => group.map((view) => actionJson(view, reply.uid, topology, carried))),
+    groups: reply.groups.map((group) => group.map((view) => actionJson(view, topology, carried))),
   };
 }
 
 function actionJson(
   view: ActionView,
-  task: string,
   topology: string | undefined,
   carried: (scope: Scope) => AffectedMembers,
 ): Json {
@@ -146,16 +145,12 @@ function actionJson(
     deadline: iso(view.deadline),
     retryAfter: iso(view.refusal?.retryAt ?? null),
     blockers: view.refusal?.by ?? [],
-    forceHelps:
-      view.refusal !== null && waitsForOthers(view.details, task) && forceHelps(view.refusal.reason),
+    // Waiting for the task's own locks is no reason to force it.
+    forceHelps: view.refusal !== null && !view.refusal.ownLocks && forceHelps(view.refusal.reason),
     ...(scope.host === undefined ? {} : { members }),
     ...(primaries.length === 0 ? {} : { primaries }),
   };
 }
-
-/** Waiting for the task's own locks is no reason to force it. */
-const waitsForOthers = (message: string, task: string): boolean =>
-  !message.includes('by this request too') && !message.includes(`of task ${task} (owner `);
 
 export const nodeJson = ({ node, state, holders }: NodeView): Json => ({
   key: node.key,

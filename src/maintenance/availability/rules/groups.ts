@@ -12,6 +12,7 @@ import {
   namesText,
   type Pass,
   refuse,
+  withOwnLocks,
 } from './look.ts';
 
 /** One virtual disk that counts as out, with its realm. */
@@ -189,7 +190,18 @@ function tooMany(pass: Pass, v: number, g: number, own: number): Refusal {
   const rule = `${mode} allows ${judged === 'weak' ? weakRule(erasure) : '1'}`;
   const message = `too many unavailable vdisks: ${outs.length} of ${fleet.membersOf(g).length} in group ${name} (${erasure}) would be unavailable, ${rule}; unavailable: ${namesText(names)}`;
   const by = [{ kind: 'group' as const, group: id, out: others.map((o) => nodeKey(pass, o.vdisk)) }];
-  return refuse('DISALLOW_TEMP', 'TooManyUnavailableVDisks', message, by, freeTime(pass, v, others, judged));
+  const refusal = refuse(
+    'DISALLOW_TEMP',
+    'TooManyUnavailableVDisks',
+    message,
+    by,
+    freeTime(pass, v, others, judged),
+  );
+  return withOwnLocks(
+    pass,
+    others.flatMap((o) => refsOf(pass, o.vdisk)),
+    refusal,
+  );
 }
 
 const nodeKey = (pass: Pass, u: number): string =>

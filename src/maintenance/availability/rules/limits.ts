@@ -11,9 +11,11 @@ import {
   goesAlong,
   lockedRefusal,
   namesText,
+  nodeLocks,
   outText,
   type Pass,
   refuse,
+  withOwnLocks,
 } from './look.ts';
 
 const REASON: Readonly<Record<LimitSetSpec['kind'], ReasonCode>> = {
@@ -154,7 +156,8 @@ function tooMany(pass: Pass, set: LimitSet, sentence: string, excess: number): R
   const keys = out.map((n) => pass.fleet.nodes[n]?.key ?? '');
   const message = `${kindText(set)} limit reached: ${sentence}; unavailable: ${namesText(out.slice(0, 6).map((n) => outText(pass.fleet, n)))}`;
   const by = [{ kind: 'limit' as const, of: `${set.spec.kind} ${set.spec.name}`, out: keys.slice(0, 20) }];
-  return refuse('DISALLOW_TEMP', REASON[set.spec.kind], message, by, backAt(pass, out, excess));
+  const refusal = refuse('DISALLOW_TEMP', REASON[set.spec.kind], message, by, backAt(pass, out, excess));
+  return withOwnLocks(pass, nodeLocks(pass, out), refusal);
 }
 
 /** When so many of them are back, as far as locks alone keep them out; null: nobody knows. */

@@ -37,6 +37,19 @@ export const refuse = (
   retryAt: Millis | null = null,
 ): Refusal => ({ code, reason, message, by, retryAt });
 
+/** Marks the refusal if one of the locks that caused it belongs to the same request. */
+export function withOwnLocks(pass: Pass, locks: readonly LockRef[], refusal: Refusal): Refusal {
+  const own = locks.some(
+    (ref) => ref.kind === 'pass' || (ref.kind === 'held' && ref.permission.entry === pass.entry),
+  );
+  return own ? { ...refusal, ownLocks: true } : refusal;
+}
+
+export const nodeLocks = ({ fleet }: Pass, nodes: readonly number[]): LockRef[] =>
+  nodes.flatMap((index) =>
+    (['node', 'device', 'aside'] as const).flatMap((kind) => fleet.refs({ kind, index })),
+  );
+
 /** Some names and how many more there are. */
 export function namesText(names: readonly string[]): string {
   if (names.length <= NAMES_SHOWN) return names.join(', ');

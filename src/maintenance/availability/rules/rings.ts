@@ -3,7 +3,16 @@ import type { Millis } from '../../../base/units.ts';
 import type { Ring, StateStorage } from '../layout.ts';
 import { RING_SETTLE } from '../limits.ts';
 import type { Blocker, Refusal } from '../types.ts';
-import { allFreeAt, goesAlong, namesText, outText, type Pass, refuse } from './look.ts';
+import {
+  allFreeAt,
+  goesAlong,
+  namesText,
+  nodeLocks,
+  outText,
+  type Pass,
+  refuse,
+  withOwnLocks,
+} from './look.ts';
 
 type RingState = 'disabled' | 'restart' | 'settling' | 'ok';
 
@@ -82,6 +91,7 @@ function tooMany(
 ): Refusal {
   const by: Blocker[] = [];
   const parts: string[] = [];
+  const unavailable: number[] = [];
   const ends: (Millis | null)[] = [];
   const of = storage.cluster === undefined ? '' : ` of ${storage.cluster}`;
   storage.rings.forEach((ring, r) => {
@@ -90,6 +100,7 @@ function tooMany(
     const until = state === 'settling' ? ring.lastStart + RING_SETTLE : restartEnds(pass, ring);
     ends.push(until);
     const out = ring.nodes.filter((n) => pass.fleet.state(n) !== 'up' || pass.fleet.nodeLocked(n));
+    unavailable.push(...out);
     by.push({
       kind: 'ring',
       ring: r,
@@ -106,7 +117,8 @@ function tooMany(
   const budget = pass.mode === 'weak' ? Math.floor((storage.nToSelect - 1) / 2) : 1;
   const message = `too many unavailable state storage rings. Restarting rings: ${count.restart} (this one, ${own}, included). Temporary (for a 2 minutes) locked rings: ${count.settling}. Disabled rings: ${count.disabled}. Maximum allowed number of unavailable rings for this mode: ${budget}. ${parts.join('; ')}`;
   const retryAt = freeTime(ends, sparedBy(pass, storage, count.disabled));
-  return refuse('DISALLOW_TEMP', 'TooManyUnavailableStateStorageRings', message.trim(), by, retryAt);
+  const refusal = refuse('DISALLOW_TEMP', 'TooManyUnavailableStateStorageRings', message.trim(), by, retryAt);
+  return withOwnLocks(pass, nodeLocks(pass, unavailable), refusal);
 }
 
 /** How many other rings may be out beside this one, by what the mode allows in the end. */

@@ -4,7 +4,16 @@ import type { SetMemberSpec } from '../fleetSpec.ts';
 import { isElectable, type ReplicaSet } from '../layout.ts';
 import { HAND_OVER_TAKES, MEMBER_SETTLE } from '../limits.ts';
 import type { ReasonCode, Refusal } from '../types.ts';
-import { allFreeAt, goesAlong, namesText, outText, type Pass, refuse } from './look.ts';
+import {
+  allFreeAt,
+  goesAlong,
+  namesText,
+  nodeLocks,
+  outText,
+  type Pass,
+  refuse,
+  withOwnLocks,
+} from './look.ts';
 
 /** What is left of a set when one more member is out. */
 interface Rest {
@@ -216,13 +225,14 @@ function standsInTheWay(
   const by = [
     { kind: 'replicaSet' as const, set: set.spec.key, out: out.map((m) => pass.fleet.nodes[m]?.key ?? '') },
   ];
-  return refuse(
+  const refusal = refuse(
     'DISALLOW_TEMP',
     reason,
     `${sentence}${who}`,
     by,
     back === null ? allBack(pass, out) : votersBack(pass, out, back),
   );
+  return withOwnLocks(pass, nodeLocks(pass, out), refusal);
 }
 
 /** When all of them are back, if all of them are merely locked. */
