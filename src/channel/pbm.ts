@@ -122,6 +122,7 @@ export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok'
     ok: z.literal(true),
     found: list(object({ prefix: text, backups: list(backup), ranges })),
     namespaces: z.array(text).exactOptional(),
+    uuids: z.record(text, text).exactOptional(),
   }),
   object({
     ok: z.literal(false),

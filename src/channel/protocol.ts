@@ -185,7 +185,7 @@ const command = union<MemberCommand>('kind', {
     maxTimeMillis: number,
     autoMerge: flag.exactOptional(),
   }),
-  findMovedDatabases: object({ as: login, names: list(text), since: number }),
+  checkSelection: object({ as: login, collections: z.record(text, text), since: number }),
   suspendUsers: object({ as: login, except: list(text) }),
   dropData: object({ as: login, namespaces: list(text) }),
   resetUsers: object({ roles: list(role), users: list(user), drop: list(object({ user: text, db: text })) }),

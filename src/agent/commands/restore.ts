@@ -14,19 +14,41 @@ const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 /** Throws once the command has timed out, so that it sends nothing after its retry has finished. */
 const database = (context: CommandContext, as: Login, name: string): Db => admin(context, as).client.db(name);
 
-export async function findMovedDatabases(
+export async function checkSelection(
   context: CommandContext,
-  { as, names, since }: Of<'findMovedDatabases'>,
+  { as, collections, since }: Of<'checkSelection'>,
 ): Promise<CommandOutcome> {
-  const entries = await database(context, as, 'config')
-    .collection<{ _id: string; version: Document }>('databases')
-    .find({ _id: { $in: names } })
-    .toArray();
+  for (const db of new Set(Object.keys(collections).map((name) => name.slice(0, name.indexOf('.'))))) {
+    const moved =
+      context.snapshot.role === 'router' && (await mayHaveMoved(database(context, as, 'config'), db, since));
+    const conflict = moved
+      ? `database ${db} may have another primary shard than in the backup`
+      : await findRenamed(database(context, as, db), collections);
+    if (conflict !== null)
+      return done({
+        conflict: `${conflict}; restore ${db}.* as a whole, or clone the backup and copy the collection`,
+      });
+  }
+  return done();
+}
+
+/** With a collection, PBM restores its database's primary shard. That would hide the other unsharded collections. */
+async function mayHaveMoved(config: Db, _id: string, since: number): Promise<boolean> {
+  const entry = await config.collection<{ _id: string; version: Document }>('databases').findOne({ _id });
   // movePrimary increments lastMod, and does not record when it ran.
-  const moved = entries.filter(
-    ({ version }) => version['lastMod'] > 1 || version['timestamp'].t * SECOND > since,
-  );
-  return done({ moved: moved.map(({ _id }) => _id) });
+  return entry !== null && (entry.version['lastMod'] > 1 || entry.version['timestamp'].t * SECOND > since);
+}
+
+/** PBM recreates a collection with its old UUID, which a renamed collection still has. */
+async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): Promise<string | null> {
+  for await (const { name, info } of db.listCollections({}, { nameOnly: false })) {
+    const current = `${db.databaseName}.${name}`;
+    const uuid = info?.uuid && Buffer.from(info.uuid.buffer).toString('hex');
+    const former = Object.keys(selected).find((namespace) => selected[namespace] === uuid);
+    if (former !== undefined && !(current in selected) && !name.startsWith('system.'))
+      return `${former} has been renamed to ${current}`;
+  }
+  return null;
 }
 
 export async function suspendUsers(

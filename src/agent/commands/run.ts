@@ -10,7 +10,7 @@ import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
 import { resizeOplog } from './oplog.ts';
-import { clearPbmConfig, dropData, findMovedDatabases, resetUsers, suspendUsers } from './restore.ts';
+import { checkSelection, clearPbmConfig, dropData, resetUsers, suspendUsers } from './restore.ts';
 import { addShard, setBalancer } from './sharding.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
@@ -83,8 +83,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return resizeOplog(context, command);
     case 'suspendUsers':
       return suspendUsers(context, command);
-    case 'findMovedDatabases':
-      return findMovedDatabases(context, command);
+    case 'checkSelection':
+      return checkSelection(context, command);
     case 'dropData':
       return dropData(context, command);
     case 'resetUsers':

@@ -95,18 +95,21 @@ export async function listBackups(files: StorageFiles): Promise<readonly StoredB
 
 interface Contents {
   readonly files: readonly string[];
-  readonly namespaces: readonly string[];
+  /** By namespace. */
+  readonly uuids: Readonly<Record<string, string>>;
 }
 
 function logicalContents(data: Buffer, suffix: string): Contents {
-  const entries: { db: string; collection: string; size: number }[] = BSON.EJSON.parse(
+  const entries: { db: string; collection: string; size: number; metadata?: string }[] = BSON.EJSON.parse(
     String(data),
   ).namespaces;
   const name = ({ db, collection }: (typeof entries)[number]): string =>
     `${db}.${collection.replace(/^system\.buckets\./, '')}`;
   return {
     files: entries.filter(({ size }) => size > 0).map((entry) => name(entry) + suffix),
-    namespaces: entries.map(name),
+    uuids: Object.fromEntries(
+      entries.map((entry) => [name(entry), JSON.parse(entry.metadata || '{}').uuid ?? '']),
+    ),
   };
 }
 
@@ -116,20 +119,20 @@ function physicalContents(data: Buffer, suffix: string): Contents {
     const { filename, offset, length } = BSON.deserialize(data.subarray(at, at + data.readInt32LE(at)));
     if (length >= 0) files.push(`${filename}${suffix}${length === 0 ? '' : `.${offset}-${length}`}`);
   }
-  return { files, namespaces: [] };
+  return { files, uuids: {} };
 }
 
-/** The backup's namespaces, or the key of the first file that is missing or damaged. */
+/** The UUIDs of the backup's namespaces, or the key of the first file that is missing or damaged. */
 async function checkFiles(
   files: StorageFiles,
   name: string,
   meta: BackupMetadata,
-): Promise<readonly string[] | string> {
+): Promise<Contents['uuids'] | string> {
   const logical = meta.type === 'logical';
   const [index, parse] = logical
     ? (['metadata.json', logicalContents] as const)
     : (['filelist.pbm', physicalContents] as const);
-  const namespaces: (readonly string[])[] = [];
+  const uuids: Contents['uuids'] = {};
   for (const set of meta.replsets) {
     const directory = `${name}/${set.name}/`;
     const contents = await readParsed(files, directory + index, (data) =>
@@ -143,9 +146,9 @@ async function checkFiles(
     if (missing !== undefined) return missing;
     if (logical && ![...present].some((key) => key.startsWith(`${directory}oplog/`)))
       return `${directory}oplog`;
-    namespaces.push(contents.namespaces);
+    Object.assign(uuids, contents.uuids);
   }
-  return [...new Set(namespaces.flat())].sort();
+  return uuids;
 }
 
 export async function verifyBackup(
@@ -161,14 +164,19 @@ export async function verifyBackup(
   const meta = await readMetadata(files, `${name}.pbm.json`);
   if (meta === null) return incomplete(`${name}.pbm.json is missing or damaged`);
   if (meta.status !== 'done') return incomplete('it did not finish');
-  const namespaces = await checkFiles(files, name, meta);
-  if (typeof namespaces === 'string') return incomplete(`${namespaces} is missing or damaged`);
+  const uuids = await checkFiles(files, name, meta);
+  if (typeof uuids === 'string') return incomplete(`${uuids} is missing or damaged`);
   const backup = storedBackup(meta);
   const ranges = time === undefined ? [] : rangesOf(chunksOf(await keysOf(files, 'pbmPitr/')), backup);
   const first = backup.restoreTo + SECOND;
   const last = ranges.findLast(({ start }) => start <= backup.restoreTo)?.end ?? 0;
   if (time === undefined || (first <= time && time < last + SECOND))
-    return { ok: true, found: [{ prefix: '', backups: [backup], ranges }], namespaces };
+    return {
+      ok: true,
+      found: [{ prefix: '', backups: [backup], ranges }],
+      namespaces: Object.keys(uuids).sort(),
+      uuids,
+    };
   const iso = (at: Millis): string => new Date(at).toISOString().replace('.000', '');
   const covered = last < first ? 'no oplog follows it' : `its oplog covers ${iso(first)} to ${iso(last)}`;
   return {

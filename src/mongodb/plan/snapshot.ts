@@ -100,11 +100,13 @@ export type DatabaseCommand =
       readonly drop: readonly { readonly user: string; readonly db: string }[];
     }
   | { readonly kind: 'clearPbmConfig' }
-  /** Through a router. Reports as `moved` the databases whose primary shard may have changed since that time. */
+  /** Reports as `conflict` why restoring only these collections would damage others. Changes nothing. */
   | {
-      readonly kind: 'findMovedDatabases';
+      readonly kind: 'checkSelection';
       readonly as: Login;
-      readonly names: readonly string[];
+      /** Each `db.collection` with its UUID in the backup. */
+      readonly collections: Readonly<Record<string, string>>;
+      /** The time of the backup, or 0 if it is of another database. */
       readonly since: number;
     }
   | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }

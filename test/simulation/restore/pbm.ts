@@ -124,8 +124,9 @@ export class PbmModel {
         return () => this.#setGoal(ref, command.goal);
       case 'pbmStart':
         return () => this.#start(this.nodes.get(member) as Node, command.requestId, command.job);
+      case 'checkSelection':
       case 'suspendUsers':
-        return () => this.#require(this.filesExist && !this.#restoring, 'users suspended at the wrong time');
+        return () => this.#require(this.filesExist && !this.#restoring, `${command.kind} at the wrong time`);
       case 'dropData':
         return () => {
           this.#require(this.filesExist && !this.#restoring, 'data dropped at the wrong time');

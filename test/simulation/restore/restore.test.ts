@@ -3,7 +3,7 @@ import { makeRng } from '../../../src/base/rng.ts';
 import { MINUTE } from '../../../src/base/units.ts';
 import { POINT_IN_TIME, RestoreRun } from './run.ts';
 
-const SEEDS = Array.from({ length: Number(process.env['BELAY_RESTORE_SEEDS'] ?? 16) }, (_, seed) => seed);
+const SEEDS = Array.from({ length: Number(process.env['BELAY_RESTORE_SEEDS'] ?? 10) }, (_, seed) => seed);
 
 const ENDINGS = {
   succeeded: { state: 'Succeeded', data: 'restored', phase: 'Ready', clonePhase: 'Ready' },

@@ -168,33 +168,33 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
   );
   if (absent.length > 0)
     throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
+  await checkSelection(work, via, restore, result.uuids ?? {});
   const location = storageLocation(storage);
   if (work.desired.sharded === null) return done({ restore: { location } });
-  await checkPrimaryShards(work, via, restore);
   return done({
     restore: { location, balancer: work.state.restore?.hold?.balancer ?? (await readBalancer(work, via)) },
   });
 }
 
-/** With one collection PBM also restores its database's primary shard, which would hide the other unsharded collections. */
-async function checkPrimaryShards(
+async function checkSelection(
   work: Work,
   via: string,
   { namespaces, source }: ActiveRestore,
+  uuids: Readonly<Record<string, string>>,
 ): Promise<void> {
-  const names = namespaces
-    .filter((name) => !name.endsWith('.*'))
-    .map((name) => name.slice(0, name.indexOf('.')));
+  const names = namespaces.filter((name) => !name.endsWith('.*'));
   if (names.length === 0) return;
+  const collections = Object.fromEntries(names.map((name) => [name, uuids[name] ?? '']));
   const since = source.prefix === work.state.backupPrefix ? source.restoreTo : 0;
-  const reply = await runAs(work, via, 'backup', (as) => ({ kind: 'findMovedDatabases', as, names, since }));
+  const reply = await runAs(work, via, 'backup', (as) => ({
+    kind: 'checkSelection',
+    as,
+    collections,
+    since,
+  }));
   if (reply.kind !== 'done') throw new BelayError('NoAnswer', reply.message);
-  const [moved] = reply.result['moved'] as readonly string[];
-  if (moved !== undefined)
-    throw new BelayError(
-      NOT_RESTORABLE,
-      `database ${moved} may have another primary shard than in the backup; restore ${moved}.* as a whole, or clone the backup and copy the collection`,
-    );
+  const { conflict } = reply.result;
+  if (typeof conflict === 'string') throw new BelayError(NOT_RESTORABLE, conflict);
 }
 
 /** PBM turns the balancer off and then overwrites its settings with the backup's. */

@@ -200,6 +200,8 @@ export type StorageResult =
       readonly found: readonly StoredBackups[];
       /** For `verify`: the `db.collection` names in a logical backup. */
       readonly namespaces?: readonly string[];
+      /** Their UUIDs in hex; empty for a view. */
+      readonly uuids?: Readonly<Record<string, string>>;
     }
   | {
       readonly ok: false;
