@@ -10,6 +10,7 @@ import { kill, LONG, Stack } from '../support/stack.ts';
 vi.setConfig({ testTimeout: 5 * LONG, hookTimeout: 4 * LONG });
 
 const backup = { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } };
+const maintenance = { interruption: 'Allowed' };
 let stack: Stack;
 let folder: string;
 
@@ -27,7 +28,6 @@ async function oplogReachesNow(backups: Backups): Promise<void> {
 }
 
 test.concurrent('A13.4 replica set: password rotation, a TLS change, an upgrade and scaling', async () => {
-  const maintenance = { interruption: 'Allowed' };
   const security = { tls: { mode: 'disabled' } };
   const database = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
@@ -56,7 +56,12 @@ test.concurrent('A13.4 replica set: password rotation, a TLS change, an upgrade 
 
 test.concurrent('A14.1 sharded cluster: a new shard gets a new base, and a failed backup leaves the balancer on', async () => {
   const counts = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
-  const database = await Database.create(stack, 'events', { type: 'ShardedCluster', ...counts, backup });
+  const database = await Database.create(stack, 'events', {
+    type: 'ShardedCluster',
+    ...counts,
+    maintenance,
+    backup,
+  });
   const backups = new Backups(database);
   const first = await backups.untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined);
   await database.change({ shardCount: 2 });

@@ -89,18 +89,6 @@ describe.concurrent('killed during a backup:', () => {
     expect(await stored()).toBe(before + 1);
   });
 
-  test('A2.7 the agent; the backup succeeds once', IN_ORDER, async () => {
-    const { stack, backups } = site;
-    const before = await stored();
-    await backups.start('agent');
-    const agent = stack.agents.get('local')!;
-    agent.kill('SIGKILL');
-    await once(agent, 'exit');
-    await stack.startAgent('local');
-    await expectComplete(site, await backups.finished('agent'));
-    expect(await stored()).toBe(before + 1);
-  });
-
   test('BKP-08 pbm-agent; the backup fails with the cause, and the next one succeeds', IN_ORDER, async () => {
     const { backups, database, s3 } = site;
     await startAndStall(site, 'pbm');
@@ -113,6 +101,18 @@ describe.concurrent('killed during a backup:', () => {
     await expectComplete(site, await backups.take('after-pbm'));
     await backups.delete('pbm');
     expect((await s3.keys()).join()).not.toContain(failed.pbmName);
+  });
+
+  test('A2.7 the agent; the backup succeeds once', IN_ORDER, async () => {
+    const { stack, backups } = site;
+    const before = await stored();
+    await backups.start('agent');
+    const agent = stack.agents.get('local')!;
+    agent.kill('SIGKILL');
+    await once(agent, 'exit');
+    await stack.startAgent('local');
+    await expectComplete(site, await backups.finished('agent'));
+    expect(await stored()).toBe(before + 1);
   });
 
   test('the storage; the backup fails, and the next one waits for the storage', IN_ORDER, async () => {
@@ -241,7 +241,7 @@ describe.concurrent('schedules:', () => {
     const runs = await Promise.all(names.map((name) => backups.finished(name)));
     expect(runs).toMatchObject([{ state: 'Succeeded' }, { state: 'Succeeded' }]);
     await backups.untilSummary(({ restorable }) => restorable.length > 0);
-    const [chunk = ''] = (await s3.keys()).filter((key) => key.includes('/pbmPITR/')).sort();
+    const [chunk = ''] = (await s3.keys()).filter((key) => key.includes('/pbmPitr/')).sort();
     for (const name of names) await backups.gone(name);
     await site.stack.until(async () => (await s3.keys(chunk)).length === 0, `${chunk} pruned`);
     for (const { pbmName } of runs) expect((await s3.keys()).join()).not.toContain(pbmName);

@@ -91,7 +91,7 @@ test('A11.4 BKP-20 a backup to a second storage leaves the oplog on the main one
   await stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: folder }));
   const { pbmName } = await backups.take('copy', { storage: 'disk' });
   expect(files()).toContain(`${pbmName}.pbm.json`);
-  expect(files()).not.toContain('/pbmPITR/');
+  expect(files()).not.toContain('/pbmPitr/');
   await expect(remove('backupstorages', 'disk')).rejects.toThrow('used by Backup default/copy');
   await backups.delete('copy');
   expect(files()).not.toContain(pbmName);
@@ -121,7 +121,7 @@ test('DEL-09 A11.8 kept backups outlive the database, and the oplog goes with th
     source: { name: 'orders' },
     restorableUntil: expect.any(String),
   });
-  expect((await s3.keys()).join()).toContain('/pbmPITR/');
+  expect((await s3.keys()).join()).toContain('/pbmPitr/');
   await backups.delete(base);
   expect(await s3.keys()).toEqual([]);
 });
