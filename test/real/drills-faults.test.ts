@@ -76,6 +76,7 @@ test.concurrent('a scheduled drill validates a sharded cluster, and its backup c
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
+    maintenance: { interruption: 'Allowed' },
     backup,
   });
   await db.command({ shardCollection: 'log.events', key: { _id: 'hashed' } });

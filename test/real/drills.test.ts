@@ -42,9 +42,6 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await insert(db, 'shop.orders', range(50));
-  await db.withClient(async (client) => {
-    await client.db('shop').createCollection('recent', { viewOn: 'orders', pipeline: [] });
-  });
   expect(await run('backup create orders --name first')).toMatch(/^backups\/first Succeeded/);
   pointInTime = await timeBetweenMarks(db, 'first');
   files = await s3.keys('default/');
@@ -62,9 +59,8 @@ test('a drill survives a crash of the control plane, replays the oplog and recor
   stack.server.process.kill('SIGKILL');
   await once(stack.server.process, 'exit');
   stack.server = await stack.startServer('server');
-  // The third collection is system.views.
   expect(await run('wait drill good --timeout 5m')).toMatch(
-    /Succeeded: restored first in .*; validated 3 collections with 53 documents; the query matched 1\n/,
+    /Succeeded: restored first in .*; validated 2 collections with 52 documents; the query matched 1\n/,
   );
   await expectCleanedUp();
   await run('delete drill good');

@@ -60,11 +60,13 @@ export function cloneShape(
   members: number,
 ): Readonly<Record<string, unknown>> {
   const shardCount = source?.replicaSets.filter(({ role }) => role === 'shardServer').length ?? 0;
+  // A single member cannot be restarted without downtime.
+  const common = { version, ...(members === 1 && { maintenance: { interruption: 'Allowed' } }) };
   return shardCount === 0
-    ? { type: 'ReplicaSet', version, members }
+    ? { type: 'ReplicaSet', ...common, members }
     : {
         type: 'ShardedCluster',
-        version,
+        ...common,
         shardCount,
         mongodsPerShardCount: members,
         configServerCount: members,

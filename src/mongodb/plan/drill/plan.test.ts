@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { drillInput, pbmBackup, scratchDatabase } from '../../../../test/support/plan/drills.ts';
 import { DAY, GIB, HOUR } from '../../../base/units.ts';
+import { API_VERSION, validate } from '../../../model/index.ts';
 import { drillPolicySchema } from '../../../model/kinds/drill.ts';
 import { discoveredBackups } from '../backup/discovery.ts';
 import { cloneShape, selectBackup } from '../backup/selection.ts';
@@ -137,5 +138,10 @@ test('discovery orders shards by number and skips what cannot be restored', () =
   expect(found).toMatchObject([
     { status: { source: { name: 'e-1' }, replicaSets: ['E_1-cfg', 'E_1-s2', 'E_1-s10'] } },
   ]);
-  expect(cloneShape(found[0]?.status ?? {}, 1)).toMatchObject({ shardCount: 2, version: '8.0' });
+  for (const members of [1, 3]) {
+    const spec = cloneShape(found[0]?.status ?? {}, members);
+    expect(
+      validate({ apiVersion: API_VERSION, kind: 'MongoDB', metadata: { name: 'copy' }, spec }),
+    ).toMatchObject({ problems: [], object: { spec: { shardCount: 2, version: '8.0' } } });
+  }
 });

@@ -159,7 +159,6 @@ function scratchSpec(
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
     ...(shape['type'] === 'ShardedCluster' ? { shard: { resources, ...shardStorage } } : { resources }),
     placement: { hosts },
-    maintenance: { interruption: 'Allowed' },
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
   };
 }
