@@ -526,3 +526,58 @@
   cause_basis: reported
   expected: Keep N good ones; prune failed by age; never delete the last good base that PITR depends on, nor a parent of kept increments.
   testable: Sequences with failures/increments; check the survivors.
+- id: BKP-03
+  url: https://github.com/percona/percona-server-mongodb-operator/issues/2317
+  source: issue
+  area: backup-restore
+  title: Backup and restore started together hang both
+  symptom: "Restore requested one second after a backup: restore loops on missing metadata, backup is demoted and its completion never noticed."
+  input: t0 backup b2; t0+1 restore r1 from b1
+  cause: Lock check looked only for the PITR lock; command was refused unseen.
+  cause_basis: reported
+  expected: One admission point per cluster for backup/restore/PITR/roll; a refused command is detected; running state never goes backwards.
+  testable: All pairs and offsets 0-3 s; assert exactly one runs, the other Waiting(reason) then runs or fails clearly.
+- id: BKP-04
+  url: https://github.com/percona/percona-server-mongodb-operator/issues/1463
+  source: issue
+  area: backup-restore
+  title: Agent killed in a restore leaves everything waiting
+  symptom: After the backup container was killed during a restore, later operations wait although nothing runs.
+  input: kill agent during restore (memory pressure), 1-member set
+  cause: Stale lock/op record.
+  cause_basis: inferred
+  expected: "Heartbeat-based staleness: mark op failed after a bound, release the lock, say the data state is uncertain for restore."
+  testable: Kill fake agent; advance clock; assert failed + queue moves; restore leaves RestoreUncertain.
+- id: BKP-12
+  url: https://github.com/percona/percona-server-mongodb-operator/issues/1995
+  source: issue
+  area: backup-restore
+  title: Physical + point-in-time restore stops at 'requested'
+  symptom: Time travel restore on a physical backup with sharding sticks in requested and the cluster is unusable.
+  input: "restore: {backupName: b1, pitr: {type: latest}}"
+  cause: Unknown.
+  cause_basis: unknown
+  expected: Pre-flight proves that the target is reachable (base + contiguous chunks on all sets) before any process is stopped.
+  testable: Chunks missing on one shard; assert refusal and cluster still Ready.
+- id: BKP-13
+  url: https://github.com/percona/percona-backup-mongodb/pull/579
+  source: pr
+  area: backup-restore
+  title: Target time not covered
+  symptom: Restore to a time later than the last chunk was started instead of refused.
+  input: "pitr.date: now+1h  (or inside a gap)"
+  cause: End of the last chunk not compared.
+  cause_basis: reported
+  expected: Refuse with the covered ranges listed; 'latest' resolves to a concrete time and is stored.
+  testable: Before first base, in gap, after end, exactly on the edge, other time zone formats.
+- id: BKP-21
+  url: https://github.com/percona/percona-server-mongodb-operator/pull/2050
+  source: pr
+  area: backup-restore
+  title: Restore from a bare location lacks the oplog index
+  symptom: Point-in-time restore into a cluster without that storage configured fails because only backups were re-listed.
+  input: "restore: {backupSource: {destination: s3://x, s3: {...}}, pitr: {date: ...}}"
+  cause: Profile resync skipped chunks.
+  cause_basis: reported
+  expected: Source import covers backups and chunks; restored cluster's own config returns afterwards.
+  testable: Fresh cluster + external source; assert success and untouched main storage.

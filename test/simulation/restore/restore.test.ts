@@ -47,7 +47,7 @@ test.each(SEEDS)(
   },
 );
 
-test('BKP-09 BKP-12 a physical restore leaves mongod to PBM, drops nothing itself, and takes mongod back', async () => {
+test('BKP-12 a physical restore leaves mongod to PBM, drops nothing itself, and takes mongod back', async () => {
   const run = await new RestoreRun(1).setUp({ sharded: true, type: 'physical' });
   await run.restore({ pointInTime: POINT_IN_TIME });
   await run.finish();

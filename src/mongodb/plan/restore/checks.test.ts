@@ -91,3 +91,13 @@ test('replica sets are mapped by role and shard index', () => {
     'copy-s1': 'orders-s1',
   });
 });
+
+test('the outdated feature compatibility version of a new shard is ignored', () => {
+  const state = initialState(sharded(2));
+  const replicaSets = state.replicaSets.map((set) => ({
+    ...set,
+    fcv: set.role === 'shardServer' ? '7.0' : '8.0',
+  }));
+  const request = { source: { ...SOURCE, ...TWO_SHARDS }, time: null, namespaces: [] };
+  expect(restoreProblems(request, sharded(2), { ...state, replicaSets })).toEqual([]);
+});

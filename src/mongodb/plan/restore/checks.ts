@@ -61,7 +61,9 @@ function versionProblem(source: RestoreSource, { name, version }: Desired, state
       ? null
       : `physical backup ${source.name} needs Percona Server for MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
   }
+  // A new shard reports an older value until shortly after it has been added.
   const other = state.replicaSets
+    .filter((set) => set.role !== 'shardServer')
     .map((set) => set.fcv ?? seriesOf(version))
     .find((fcv) => fcv !== source.fcv);
   return other === undefined

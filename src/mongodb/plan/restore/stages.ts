@@ -155,7 +155,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     impact: ({ source }) =>
       source.physical
         ? 'destroys all databases, users and roles; all members go down'
-        : 'the data is incomplete until this ends',
+        : 'stop applications first: their writes would mix with the restored data or make the restore fail',
   },
   resetUsers: {
     description: 'reset the system users',
