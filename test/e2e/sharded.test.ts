@@ -72,7 +72,7 @@ test.skipIf(noMongosh)('B1.3 mongosh works through the routers', async () => {
 
 test.each([
   ['shardCount', 1],
-  ['configServerCount', 1],
+  ['configServerCount', 2],
   ['mongosCount', 0],
 ])('S14 lowering %s to %i is refused', async (field, count) => {
   await expect(stack.apply(document({ [field]: count }))).rejects.toMatchObject({

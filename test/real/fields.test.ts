@@ -11,7 +11,6 @@ import { GIB } from '../../src/base/units.ts';
 import { systemClock } from '../../src/server/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { Database, type Fields } from '../support/database.ts';
-import { user } from '../support/documents.ts';
 import { create } from '../support/effects/rig.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { freePorts, Stack } from '../support/stack.ts';
@@ -164,18 +163,6 @@ test('CFG-02 the fields of a replica set reach every member, at creation and aft
   const all = ['MONGODB-X509', 'SCRAM-SHA-1', 'SCRAM-SHA-256'];
   expect(await parameter(database, 'authenticationMechanisms')).toEqual([all, all]);
   expect(await warningsOf(database)).toMatch(/SCRAM-SHA-256 stays enabled.*change that password/s);
-  await expect(logIn(database, 'SCRAM-SHA-1')).rejects.toThrow();
-  await stack.apply({
-    apiVersion: 'v1',
-    kind: 'Secret',
-    metadata: { name: 'changed' },
-    stringData: { password: 'a-changed-password' },
-  });
-  const app = user('set');
-  await stack.apply({
-    ...app,
-    spec: { ...(app['spec'] as Fields), passwordSecretKeyRef: { name: 'changed' } },
-  });
   await stack.untilPhase('set-app', 'Ready', 'default', 'mongodbusers');
   await logIn(database, 'SCRAM-SHA-1');
   await database.delete();

@@ -19,7 +19,7 @@ export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly
     ...when(
       hasSha1(after) && !hasSha1(before),
       MODES,
-      'a user whose password was set while SCRAM-SHA-1 was off cannot use it yet; change that password after the members have restarted',
+      'a user created outside Belay whose password was set while SCRAM-SHA-1 was off cannot use it yet; change that password after the members have restarted',
     ),
   ];
 }
