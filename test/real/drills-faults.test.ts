@@ -48,6 +48,7 @@ test.concurrent('a cancelled drill, a bad query and a damaged backup all clean u
     expect(code, err).toBe(1);
     const status: DrillStatus = JSON.parse(out).status;
     expect(await stack.object('mongodb', String(status.scratch))).toBeNull();
+    expect(status.failure).not.toContain('delete this database');
     return status.failure;
   };
 

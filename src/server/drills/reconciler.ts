@@ -83,6 +83,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     status,
     source: databaseOf(source),
     scratch: databaseOf(scratch),
+    restore: (scratch && objectsOf(deps, 'Restore', scratch.metadata)[0]?.status) ?? {},
     backups: objectsOf(deps, 'Backup', key).map((backup) => ({
       name: backup.metadata.name,
       status: backupStatusOf(backup),

@@ -36,6 +36,7 @@ export const drillInput = (change: Partial<DrillInput> = {}): DrillInput => ({
   status: {},
   source: null,
   scratch: null,
+  restore: {},
   backups: discoveredBackups('main', '/b', {
     prefix: 'p',
     backups: [pbmBackup(0)],

@@ -25,14 +25,7 @@ test.each<[string, Partial<DrillInput>]>([
   ['was deleted', { scratch: null }],
   ['disk space', { hosts: [{ name: 'db1', diskFreeBytes: GIB }] }],
   ['no successful backup', { status: {}, backups: [] }],
-  [
-    'silent',
-    {
-      scratch: scratchDatabase({
-        conditions: [{ ...ready, status: 'False', reason: 'RestoreOutcomeUnknown', message: 'silent' }],
-      }),
-    },
-  ],
+  ['silent', { restore: { phase: 'Failed', state: 'Unknown', message: 'silent' } }],
 ])('a drill fails and cleans up: %s', (text, change) => {
   expect(planDrill({ ...restoring, ...change })).toMatchObject({
     status: { stage: 'CleaningUp', failure: expect.stringContaining(text) },

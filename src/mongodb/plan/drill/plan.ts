@@ -7,7 +7,13 @@ import {
   GIB,
   type Millis,
 } from '../../../base/units.ts';
-import { type MongoDBSpec, type MongoDBStatus, parseDuration, seriesOf } from '../../../model/index.ts';
+import {
+  type MongoDBSpec,
+  type MongoDBStatus,
+  parseDuration,
+  type Restore,
+  seriesOf,
+} from '../../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../../model/kinds/drill.ts';
 import { timeText } from '../backup/catalog.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
@@ -36,6 +42,8 @@ export interface DrillInput {
   readonly source: Database | null;
   /** Only a database that this drill created. */
   readonly scratch: Database | null;
+  /** The status of the Restore that fills it. */
+  readonly restore: Partial<NonNullable<Restore['status']>>;
   readonly backups: readonly Candidate[];
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
@@ -165,8 +173,12 @@ function scratchSpec(
 
 function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {
   const ready = status.conditions?.find(({ type }) => type === 'Ready');
-  if (status.phase === 'Failed' || ['RestoreFailed', 'RestoreOutcomeUnknown'].includes(ready?.reason ?? ''))
-    return fail(input, ready?.message ?? 'the scratch database failed');
+  // The scratch database's own message advises deleting "this database", which must not show in the source's status.
+  if (input.restore.phase === 'Failed')
+    return fail(input, `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`);
+  if (ready?.reason === 'RestoreFailed' || ready?.reason === 'RestoreOutcomeUnknown')
+    return report(input, { message: 'waiting for the result of the restore' });
+  if (status.phase === 'Failed') return fail(input, `the scratch database failed: ${status.message}`);
   if (status.phase !== 'Ready' || ready?.status !== 'True')
     return report(input, { message: status.now ?? status.message ?? input.status.message });
   const recoveryMillis = Date.parse(ready.lastTransitionTime) - createdAt;
