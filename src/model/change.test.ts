@@ -42,6 +42,12 @@ test('B1.2 A6.5 the type cannot be changed', () => {
   );
 });
 
+test('an immutable change advises a clone or a restore where one is possible', () => {
+  for (const spec of [{ type: 'Standalone', members: null }, { persistent: false }])
+    expect(changes(object(), object(spec))[0]).toMatch(/take a backup .* spec.dataSource$/);
+  expect(changes(object(), object({ dataSource: { backup: 'a' } }))[0]).toContain('belay restore create');
+});
+
 test('A6.5 A6.7 a shard of which nothing was made can be taken back; one that was placed, begun or registered cannot', () => {
   const [three, two] = [sharded(), sharded({ shardCount: 2 })];
   const set = (index: number, more: object = {}) => ({

@@ -67,7 +67,8 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
   const tooLarge = specSizeProblem(document);
   if (tooLarge !== undefined) return failed([tooLarge]);
   const apiVersion = document['apiVersion'];
-  if (apiVersion === MONGODB_COM) return checkConverted(document, convertMongodbCom(document), options);
+  if (apiVersion === MONGODB_COM)
+    return checkConverted(document, convertMongodbCom(document, options.current), options);
   const refusal = refuseOtherOperator(apiVersion);
   if (refusal !== undefined) return checkConverted(document, refusal, options);
   const skipped = skipReason(document);
@@ -185,12 +186,10 @@ function ratchet(found: Findings, info: KindInfo, current: CurrentObject | undef
   const before = info.rules?.(current as unknown as Loose).problems ?? [];
   const isOld = (problem: Problem): boolean =>
     before.some(({ path, message }) => path === problem.path && message === problem.message);
-  const kept = found.problems
-    .filter(isOld)
-    .map(({ path, message }) => ({
-      path,
-      message: `${message} (allowed because the stored object already has this value)`,
-    }));
+  const kept = found.problems.filter(isOld).map(({ path, message }) => ({
+    path,
+    message: `${message} (allowed because the stored object already has this value)`,
+  }));
   return {
     problems: found.problems.filter((problem) => !isOld(problem)),
     warnings: [...found.warnings, ...kept],

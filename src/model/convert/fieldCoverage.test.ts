@@ -38,6 +38,8 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   'spec.mechanisms': [['SCRAM-SHA-256'], ['SCRAM-SHA-1']],
   'spec.authenticationRestrictions': [[], [{ clientSource: ['10.0.0.0/8'] }]],
   'spec.customData': [{ a: 1 }, { a: 2 }],
+  'spec.backup.storage': ['a', 'b'],
+  'spec.dataSource': [{ backup: 'a' }, { backup: 'b' }],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],
 };

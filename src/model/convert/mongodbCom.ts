@@ -7,6 +7,7 @@ import { problemsFromIssues } from '../problems.ts';
 import { redact } from '../redact.ts';
 import { fieldsOf, namesAt, schemaAt } from '../shapes.ts';
 import { nearest } from '../suggest.ts';
+import { convertBackup } from './backup.ts';
 import {
   Conversion,
   type ConversionResult,
@@ -36,12 +37,15 @@ const UNSUPPORTED_KINDS: Readonly<Record<string, string>> = {
   MongoDBOpsManager: 'is not needed: Belay replaces Ops Manager',
 };
 
-/** Converts a `mongodb.com/v1` MongoDB or MongoDBUser to belay.dev/v1. */
-export function convertMongodbCom(document: Loose): ConversionResult {
+/** Converts a `mongodb.com/v1` MongoDB or MongoDBUser to belay.dev/v1. `stored` is the object that it replaces. */
+export function convertMongodbCom(document: Loose, stored?: unknown): ConversionResult {
   const kind = textAt(document, 'kind') ?? '';
   if (kind === 'MongoDB' && textAt(document, 'spec', 'topology') === 'MultiCluster')
     return unsupported('spec.topology', 'MultiCluster is not supported; declare one MongoDB per cluster');
-  if (kind === 'MongoDB') return convert(document, operatorMongodbSpec, convertMongodb);
+  if (kind === 'MongoDB')
+    return convert(document, operatorMongodbSpec, (spec, conversion) =>
+      convertMongodb(spec, conversion, stored),
+    );
   if (kind === 'MongoDBUser') return convert(document, operatorUserSpec, convertUser);
   const message = Object.hasOwn(UNSUPPORTED_KINDS, kind) ? UNSUPPORTED_KINDS[kind] : undefined;
   return unsupported(
@@ -135,10 +139,9 @@ const IGNORED: Readonly<Record<string, string>> = {
   externalAccess: `${KUBERNETES_ONLY}; clients connect to the addresses of the hosts`,
   connectivity: 'has no effect: horizons are not supported; clients connect to the addresses of the hosts',
   prometheus: 'has no effect: the control plane serves its metrics at /metrics',
-  backup: 'has no effect: no backups are taken; back up the database yourself, for example with mongodump',
 };
 
-function convertMongodb(spec: Loose, conversion: Conversion): void {
+function convertMongodb(spec: Loose, conversion: Conversion, stored: unknown): void {
   conversion.problems.push(...operatorRules(spec));
   if (spec['arbiters'] !== undefined && spec['arbiters'] !== 0) conversion.problem('arbiters', NO_ARBITERS);
   conversion.set('type', spec['type']);
@@ -152,6 +155,7 @@ function convertMongodb(spec: Loose, conversion: Conversion): void {
   convertPodSpec(spec, 'podSpec', '', conversion);
   convertSecurity(spec, componentTls ?? [tls], conversion);
   for (const [key, reason] of Object.entries(IGNORED)) conversion.ignored(key, spec[key], reason);
+  convertBackup(spec, conversion, stored);
   allowInterruption(spec, conversion);
 }
 

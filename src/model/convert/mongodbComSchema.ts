@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { quotedText, someText, wholeNumber } from '../fields.ts';
+import { backupSchema } from '../kinds/mongodbParts.ts';
 
 // Field names, types and bounds of the operator's CRDs. Like the CRDs, objects allow unknown fields; the converter
 // reports them.
@@ -22,6 +23,7 @@ export const SPEC_EXTENSIONS = {
   storage: extension,
   paused: extension,
   suspend: extension,
+  dataSource: extension,
 } as const;
 
 /** The same for a MongoDBUser. */
@@ -168,7 +170,10 @@ export const operatorMongodbSpec = open({
       .optional(),
   }).optional(),
   agent: agent.optional(),
-  backup: open({ mode: z.enum(['enabled', 'disabled', 'terminated']).optional() }).optional(),
+  backup: open({
+    mode: z.enum(['enabled', 'disabled', 'terminated']).optional(),
+    ...Object.fromEntries(Object.keys(backupSchema.shape).map((key) => [key, extension])),
+  }).optional(),
   security: security.optional(),
   topology: z.enum(['SingleCluster', 'MultiCluster']).optional(),
   duplicateServiceObjects: z.boolean().optional(),

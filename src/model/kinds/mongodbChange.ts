@@ -19,20 +19,30 @@ export function changeProblems(before: Loose, after: Loose): Found {
   checkShrinking(before, old, next, found.problems);
   checkVersionChange(before, old, next, found);
   checkTlsWithMembers(old, next, found.problems);
+  checkBackupRemoval(old, next, found.warnings);
   checkOptionChanges(before, after, found);
   found.warnings.push(...laterFcvWarnings(before, after));
   return found;
 }
 
-/** Backups are not part of this version: what works today. */
+function checkBackupRemoval(old: Loose, next: Loose, warnings: Warning[]): void {
+  if (valueAt(old, ['backup', 'enabled']) !== true || next['backup'] !== undefined) return;
+  const message =
+    'was removed, which stops backups, point-in-time recovery and drills; existing backups stay';
+  warnings.push({ path: 'spec.backup', message, once: true });
+}
+
+const CLONE = 'take a backup and create a new database from it with spec.dataSource';
+/** For data that a clone refuses: another topology or feature compatibility version. */
 const COPY = 'copy the data with mongodump and mongorestore';
 
 function checkImmutable(old: Loose, next: Loose, problems: Problem[]): void {
+  const sharded = [old['type'], next['type']].includes('ShardedCluster');
   const fixed: readonly (readonly [string, string])[] = [
-    ['type', `create a new database and ${COPY}`],
+    ['type', sharded ? `create a new database and ${COPY}` : CLONE],
     ['platform', 'restore the previous value'],
-    ['persistent', `create a new database and ${COPY}`],
-    ['dataSource', `remove it and ${COPY}`],
+    ['persistent', CLONE],
+    ['dataSource', 'remove it and replace the data with belay restore create, or use it in a new database'],
   ];
   for (const [key, instead] of fixed) {
     const [was, is] = [old[key], next[key]];
@@ -153,7 +163,7 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
       once: true,
     });
   } else if (to < from) {
-    const message = `cannot downgrade from ${was} to ${is}: downgrades across major versions are not supported; create a new database and ${COPY}`;
+    const message = `cannot downgrade from ${was} to ${is}: downgrades across major versions are not supported; clone a backup from before the upgrade with belay restore clone --backup, or create a new database and ${COPY}`;
     found.problems.push({ path, message });
   } else if (to > from + 1) {
     const message = `cannot upgrade from ${was} to ${is} in one step: upgrade to ${from + 1}.0 first, then raise its feature compatibility version`;

@@ -197,7 +197,7 @@ function checkLayoutChange(before: Loose, path: string, found: Found): void {
     return;
   }
   const message =
-    'cannot be changed once members have data files; restore the previous value, or create a new database and copy the data with mongodump and mongorestore';
+    'cannot be changed once members have data files; restore the previous value, or take a logical backup and create a new database from it with spec.dataSource';
   found.problems.push({ path, message });
 }
 
