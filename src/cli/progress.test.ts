@@ -69,3 +69,9 @@ test('a replica set stays initiated while it has no primary', () => {
   const object = { kind: 'MongoDB', metadata: { name: 'orders' }, status } as unknown as ApiObject;
   expect(progressLines(object)[0]).toContain('✔ initiated  ✔ users');
 });
+
+test('a finished backup shows its state, not the setup of its replica sets', () => {
+  const status = { state: 'Succeeded', replicaSets: ['orders'] };
+  const backup = { kind: 'Backup', metadata: { name: 'first' }, status } as unknown as ApiObject;
+  expect(progressLines(backup)).toEqual(['  first   Succeeded']);
+});

@@ -37,7 +37,7 @@ export function progressLines(object: ApiObject): readonly string[] {
   const status = statusOf(object);
   const members = status.members ?? [];
   const sets = status.replicaSets ?? [];
-  if (sets.length === 0 && members.length === 0) return [phaseLine(object)];
+  if (object.kind === 'Backup' || (sets.length === 0 && members.length === 0)) return [phaseLine(object)];
   const width = Math.max(3, ...members.map((m) => m.name.length));
   const lines = members.map((m) => memberLine(m, width));
   for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));

@@ -14,6 +14,7 @@ import { type Context, kindOf } from '../context.ts';
 import { type Action, flag, type Options, text } from '../verbKit.ts';
 import { confirmRestore, planOf } from './confirm.ts';
 import { finishJob, show } from './jobs.ts';
+import { unsavedOplogFix } from './unsavedOplog.ts';
 
 /** Above the server's limit for listing a storage. */
 const SCAN_TIMEOUT: Millis = 5 * MINUTE;
@@ -58,19 +59,24 @@ async function chooseBackup(context: Context, database: string, options: Options
   if (time !== undefined && !timestampText().safeParse(time).success)
     throw usage(`invalid value for --time: ${time}`, 'use a time with a zone, such as 2026-11-29T10:00:00Z');
   const backups = await listAll(context.client, objectPath('backups', context.namespace));
+  const source = await findDatabase(context, database);
   const chosen = selectBackup(
     backups.map(({ metadata, status = {} }) => ({ name: metadata.name, status })),
     {
       database,
-      uid: (await findDatabase(context, database))?.metadata.uid,
+      uid: source?.metadata.uid,
       backup: text(options, 'backup'),
       time: time === undefined ? undefined : Date.parse(time),
     },
   );
   if (chosen.ok) return chosen.value;
+  const wait =
+    options['backup'] === undefined
+      ? unsavedOplogFix(source, Date.parse(time ?? ''), context.now())
+      : undefined;
   throw new BelayError('Refused', chosen.error, {
     retry: 'never',
-    fix: 'list the backups with: belay backup list -o wide',
+    fix: wait ?? 'list the backups with: belay backup list -o wide',
   });
 }
 
