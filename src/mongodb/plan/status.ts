@@ -208,9 +208,12 @@ function messageOf(input: StatusInput, phase: Phase, all: readonly MemberView[])
   const { plan, state, desired } = input;
   if (phase === 'Ready') return `${all.length} of ${wantedMembers(desired)} members healthy`;
   if (phase === 'Suspended') return 'processes removed, volumes and credentials kept; apply again to resume';
-  if (phase === 'Degraded' && holdOf(input) === undefined) return degraded(all, state);
+  const hold = holdOf(input);
+  if (phase === 'Degraded' && hold === undefined) return degraded(all, state);
   const block = plan.blocks[0];
   if (block) return `${block.detail}; ${block.fix}`;
+  // A failed restore is still cleaning up.
+  if (hold !== undefined && (phase === 'Failed' || phase === 'Degraded')) return hold.message;
   return onlyMaintenance(input, all) ?? doing(plan) ?? 'waiting';
 }
 

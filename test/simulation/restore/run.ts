@@ -46,8 +46,16 @@ export class RestoreRun {
       committed: (_, { intents = [] }) => {
         this.steps.push(...intents.map(({ step }) => step));
         this.#checkReady();
+        this.#checkFailure();
       },
     });
+  }
+
+  /** Drills and the command line report the first message of a failed clone. */
+  #checkFailure(): void {
+    const { phase, message = '', conditions = [] } = this.status ?? {};
+    const failed = phase === 'Failed' && conditions.some(({ reason }) => reason === 'RestoreFailed');
+    if (failed && !message.includes(' failed: ')) this.pbm.violations.push(`no cause in: ${message}`);
   }
 
   #checkReady(): void {
