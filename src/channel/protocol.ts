@@ -188,7 +188,12 @@ const command = union<MemberCommand>('kind', {
   checkSelection: object({ as: login, collections: z.record(text, text), since: number }),
   suspendUsers: object({ as: login, except: list(text) }),
   dropData: object({ as: login, namespaces: list(text) }),
-  resetUsers: object({ roles: list(role), users: list(user), drop: list(object({ user: text, db: text })) }),
+  resetUsers: object({
+    unblockWrites: z.boolean().exactOptional(),
+    roles: list(role),
+    users: list(user),
+    drop: list(object({ user: text, db: text })),
+  }),
   clearPbmConfig: object({}),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),

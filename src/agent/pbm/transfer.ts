@@ -80,7 +80,7 @@ async function check(context: JobContext, kind: TransferJob['kind']): Promise<Po
       : { value: await withBackup(context, { state, message: error }) };
   if (locks.length === 0)
     return {
-      waiting: (await collections.lastError(opid)) ?? `no pbm-agent is running the ${kind}`,
+      waiting: (await collections.lastError(opid)) ?? `waiting for a pbm-agent to run the ${kind}`,
       limit: PICKUP_TIMEOUT,
     };
   if (cancel && kind === 'backup') {

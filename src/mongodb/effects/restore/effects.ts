@@ -99,7 +99,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
         systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
       ),
     );
-    const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
+    const effect = await setUsers(work, via, { roles: managedRoles(desired), users, unblockWrites: true });
     // The users are set even if a declared role is invalid, which the user planner reports.
     return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
   }),
@@ -179,11 +179,18 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
 async function checkSelection(
   work: Work,
   via: string,
-  { namespaces, source }: ActiveRestore,
+  { namespaces, source, time }: ActiveRestore,
   uuids: Readonly<Record<string, string>>,
 ): Promise<void> {
   const names = namespaces.filter((name) => !name.endsWith('.*'));
   if (names.length === 0) return;
+  // Their oplog entries are for system.buckets and system.views, which PBM cannot select.
+  const view = names.find((name) => uuids[name] === '');
+  if (view !== undefined && time !== null)
+    throw new BelayError(
+      NOT_RESTORABLE,
+      `${view} is a time series collection or a view, which PBM cannot restore to a point in time by name; restore ${view.split('.')[0]}.* as a whole, or clone the database to that time and copy it`,
+    );
   const collections = Object.fromEntries(names.map((name) => [name, uuids[name] ?? '']));
   const since = source.prefix === work.state.backupPrefix ? source.restoreTo : 0;
   const reply = await runAs(work, via, 'backup', (as) => ({

@@ -200,7 +200,7 @@ export type StorageResult =
       readonly found: readonly StoredBackups[];
       /** For `verify`: the `db.collection` names in a logical backup. */
       readonly namespaces?: readonly string[];
-      /** Their UUIDs in hex; empty for a view. */
+      /** Their UUIDs in hex; empty for a view or a time series collection. */
       readonly uuids?: Readonly<Record<string, string>>;
     }
   | {

@@ -226,7 +226,7 @@ export function stageObstacle(scene: Scene, restore: ActiveRestore): string | nu
   const { stage, job } = restore;
   if (reportedJob(scene, restore) !== undefined) return null;
   if (job !== null && (job.accepted || jobMember(scene, restore) === null))
-    return `no report from the agent of ${job.member}`;
+    return `waiting for a report from the agent of ${job.member}`;
   const tasks = openTasks(scene, restore);
   if (tasks.length === 0) return STAGES[stage].awaits?.(scene) ?? null;
   const unreachable = tasks.find(({ via }) => via === null);
