@@ -174,7 +174,11 @@ const command = union<MemberCommand>('kind', {
   pbmGoal: object({ goal: pbmGoal }),
   pbmStart: object({ requestId: text, job: pbmJob }),
   pbmCancel: object({ requestId: text }),
-  checkData: object({ requestId: text, query: object({ collection: text, filter: text }).exactOptional() }),
+  checkData: object({
+    as: login,
+    requestId: text,
+    query: object({ collection: text, filter: text }).exactOptional(),
+  }),
   verifyLogin: object({ as: login }),
   rotateCertificates: object({ as: login, configVersion: number }),
   reconfig: object({ as: login, config, maxTimeMillis: number, force: z.literal(true).exactOptional() }),

@@ -98,7 +98,7 @@ test.concurrent('a scheduled drill validates a sharded cluster, and its backup c
   expect(await untilDrill(String(drills?.lastProven?.name), () => false)).toMatchObject({
     state: 'Succeeded',
     backup: 'sharded',
-    documents: 42,
+    documents: 41,
     matched: 40,
   });
 

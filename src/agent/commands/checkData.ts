@@ -1,9 +1,11 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
-import type { CheckDataCommand, DataCheck } from '../../mongodb/plan/drill/dataCheck.ts';
-import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
-import { type ClientPool, dropClient, endpointOf, internalLogin, openClient, refusal } from '../mongo.ts';
+import type { DataCheck } from '../../mongodb/plan/drill/dataCheck.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/snapshot.ts';
+import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../mongo.ts';
 import { type CommandContext, done } from './context.ts';
+
+type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;
 
 const MAX_MESSAGE_LENGTH = 1_000;
 
@@ -17,7 +19,7 @@ interface Job {
 /** The latest job of each member. */
 const jobs = new WeakMap<ClientPool, Job>();
 
-export async function checkData(context: CommandContext, command: CheckDataCommand): Promise<CommandOutcome> {
+export async function checkData(context: CommandContext, command: Command): Promise<CommandOutcome> {
   const known = jobs.get(context.clients);
   const job = known?.requestId === command.requestId ? known : start(context, command);
   if (job.interruption === undefined) jobs.set(context.clients, job);
@@ -25,7 +27,7 @@ export async function checkData(context: CommandContext, command: CheckDataComma
   return job.interruption ?? done({ ...job.result });
 }
 
-function start({ snapshot }: CommandContext, { requestId, query }: CheckDataCommand): Job {
+function start({ snapshot }: CommandContext, { as, requestId, query }: Command): Job {
   const result: DataCheck = {
     state: 'running',
     message: 'validating the collections',
@@ -34,7 +36,7 @@ function start({ snapshot }: CommandContext, { requestId, query }: CheckDataComm
   };
   const job: Job = { requestId, result };
   // A pooled client would be closed as idle during a long command.
-  const client = openClient(endpointOf(snapshot), internalLogin(snapshot));
+  const client = openClient(endpointOf(snapshot), as);
   void (query === undefined ? validateAll(client, result) : count(client, query, result))
     .then(
       () => {
@@ -55,8 +57,9 @@ async function validateAll(client: MongoClient, result: DataCheck): Promise<void
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
   for (const database of databases.filter(({ name }) => !['admin', 'config', 'local'].includes(name))) {
     const db = client.db(database.name);
-    // Leaves out views. A time series collection is validated through its buckets.
+    // Leaves out views and system collections. A time series collection is validated through its buckets.
     for (const { name } of await db.listCollections({ type: 'collection' }, { nameOnly: true }).toArray()) {
+      if (name.startsWith('system.') && !name.startsWith('system.buckets.')) continue;
       result.message = `validating ${database.name}.${name}`;
       result.documents += validRecords(await db.command({ validate: name }));
       result.collections++;
@@ -76,7 +79,7 @@ export function validRecords(reply: Document): number {
 
 async function count(
   client: MongoClient,
-  { collection, filter }: NonNullable<CheckDataCommand['query']>,
+  { collection, filter }: NonNullable<Command['query']>,
   result: DataCheck,
 ): Promise<void> {
   result.message = `querying ${collection}`;

@@ -74,7 +74,7 @@ export interface ManagedRole {
 
 /** Idempotent commands that an agent runs on its member over loopback. */
 export type DatabaseCommand =
-  | CheckDataCommand
+  | (CheckDataCommand & { readonly as: Login })
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
   | { readonly kind: 'createFirstUser'; readonly user: ManagedUser }
   | {

@@ -8,12 +8,14 @@ import type { NewEvent, ObjectKey, Store, StoredObject } from '../../engine/stor
 import type { DrillStatus, DrillSummary } from '../../model/kinds/drill.ts';
 import { databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
 import { DRILLS_ANNOTATION, drillSummary } from '../../mongodb/plan/drill/summary.ts';
+import type { Secrets } from '../../security/types.ts';
 
 export interface DrillDeps {
   readonly engine: Engine;
   readonly store: Store;
   readonly agents: Agents;
   readonly clock: Clock;
+  readonly secrets: Secrets;
 }
 
 export const drillStatusOf = ({ status }: StoredObject): DrillStatus => status ?? {};

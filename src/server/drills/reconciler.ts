@@ -8,7 +8,7 @@ import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
 import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
 import { backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
-import { DRILL_FINALIZER } from '../../mongodb/effects/names.ts';
+import { DRILL_FINALIZER, systemPasswordSecret } from '../../mongodb/effects/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
 import { dataCheckSchema } from '../../mongodb/plan/drill/dataCheck.ts';
 import {
@@ -192,7 +192,7 @@ async function createScratch(work: Work, name: string, spec: unknown): Promise<D
 
 /** Errors in reaching the member are retried until the drill's time limit. */
 async function check(
-  { agents, input, fence }: Work,
+  { agents, secrets, input, fence }: Work,
   { host, serviceId, command }: Extract<DrillAction, { kind: 'check' }>,
 ): Promise<DrillStatus> {
   const retry = (reason: string): DrillStatus => ({
@@ -200,7 +200,11 @@ async function check(
     message: `retrying the check: ${reason}`,
   });
   try {
-    const outcome = await agents.run({ host, serviceId }, command, {
+    const user = 'databaseAdmin';
+    const password = input.scratch && (await secrets.get(systemPasswordSecret(input.scratch.uid, user)));
+    if (password === null) return retry(`the password of ${user} is missing`);
+    const request = { ...command, as: { user, db: 'admin', password } };
+    const outcome = await agents.run({ host, serviceId }, request, {
       timeoutMillis: COMMAND_LIMIT,
       stepId: randomUUID(),
       fence,
