@@ -83,7 +83,9 @@ export const inventoryOf = (scene: Scene): PbmInventory | null =>
 export function agentObstacle(scene: Scene): Obstacle | null {
   const starting = (message: string): Obstacle => ({ reason: 'Starting', message });
   const sets = scene.state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered);
-  if (scene.state.phase === 'creating') return starting('the database is being created');
+  const formed =
+    sets.length === scene.state.replicaSets.length && sets.every(({ stage }) => stage === 'ready');
+  if (scene.state.phase === 'creating' && !formed) return starting('the database is being created');
   for (const { name } of sets) {
     const primary = primaryOf(scene.all.filter(({ member }) => member.replicaSet === name));
     if (primary === null) return { reason: 'NoPrimary', message: `no primary of ${name} is known` };

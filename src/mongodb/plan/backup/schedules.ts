@@ -58,9 +58,9 @@ export function updateBase(scene: Scene): State {
     restoredAt,
     desired.backup.pitr,
     storageOf(scene, desired.backup.storage)?.location ?? null,
-    state.replicaSets
-      .filter((set) => set.role !== 'shardServer' || set.registered)
-      .map(({ name, fcv }) => [name, fcv ?? null]),
+    state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name }) => name),
+    // A new shard reports the previous FCV for a while after it has joined.
+    state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
   ]);
   const { base } = backupState(state);
   if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
