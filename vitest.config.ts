@@ -25,10 +25,10 @@ export default defineConfig({
           hookTimeout: 60_000,
         },
       },
-      {
-        extends: true,
-        test: { name: 'e2e', include: WITH_SERVERS, testTimeout: 600_000, hookTimeout: 600_000 },
-      },
+      ...['e2e', 'real'].map((name) => ({
+        extends: true as const,
+        test: { name, include: [`test/${name}/**/*.test.ts`], testTimeout: 600_000, hookTimeout: 600_000 },
+      })),
     ],
   },
 });
