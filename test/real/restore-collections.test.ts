@@ -1,11 +1,11 @@
 /** Restores of every kind of collection: MongoDB 7.0, a filesystem storage, and a replica set with a delayed member. */
 import type { Db } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { documentOf } from '../support/backups.ts';
+import { Backups, documentOf } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_7 } from '../support/mongodb.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
-import { backUp, ONE_MEMBER, restore, startClone } from '../support/restores.ts';
+import { backUp, ONE_MEMBER, restore, startClone, untilRestore } from '../support/restores.ts';
 import { Stack } from '../support/stack.ts';
 
 let stack: Stack;
@@ -76,8 +76,14 @@ test('a collection that was renamed is not restored by name', async () => {
   );
 });
 
-test('a full restore brings back options and indexes', async () => {
+test('BKP-03 a full restore waits for a running backup, and brings back options and indexes', async () => {
   await inShop((shop) => shop.createIndex('log', { at: 1 }));
-  await restore(db, 'full', { backup: 'first' });
+  const backups = new Backups(db);
+  await backups.start('second');
+  await Promise.all([
+    restore(db, 'full', { backup: 'first' }),
+    untilRestore(stack, 'full', ({ message }) => message === 'backup second is running'),
+  ]);
+  expect(await backups.finished('second')).toMatchObject({ state: 'Succeeded' });
   expect(await describeShop()).toEqual(backedUp);
 });

@@ -29,6 +29,8 @@ let s3: TestS3;
 
 beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
+  // PBM retries a dead storage for over two minutes.
+  stack.patience = 450_000;
   const source = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 's3' } });
   await source.withClient(async (client) => {
     for (const name of COLLECTIONS)

@@ -64,7 +64,7 @@ test('after a physical restore with an unknown outcome, mongod is not restarted'
   expect([...run.pbm.nodes.values()].map(({ goal }) => goal.physicalRestore)).toEqual([true, true, true]);
 });
 
-test('A13.6 BKP-03 a restore waits for a restart; scaling, suspension and another restore wait for it', async () => {
+test('A13.6 a restore waits for a restart; scaling, suspension and another restore wait for it', async () => {
   const run = await new RestoreRun(2).setUp();
   await run.create('Operation', 'restart', { type: 'Restart', mongodbResourceRef: { name: 'orders' } });
   await run.restore();
