@@ -191,9 +191,9 @@ const command = union<MemberCommand>('kind', {
   }),
   checkSelection: object({ as: login, collections: z.record(text, text), since: number }),
   suspendUsers: object({ as: login, except: list(text) }),
+  setWriteBlock: object({ as: login, blocked: flag }),
   dropData: object({ as: login, namespaces: list(text) }),
   resetUsers: object({
-    unblockWrites: z.boolean().exactOptional(),
     roles: list(role),
     users: list(user),
     drop: list(object({ user: text, db: text })),

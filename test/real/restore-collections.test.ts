@@ -5,7 +5,14 @@ import { Backups, documentOf } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_7 } from '../support/mongodb.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
-import { backUp, ONE_MEMBER, restore, startClone, untilRestore } from '../support/restores.ts';
+import {
+  backUp,
+  ONE_MEMBER,
+  restore,
+  restoreUnderWriter,
+  startClone,
+  untilRestore,
+} from '../support/restores.ts';
 import { Stack } from '../support/stack.ts';
 
 let stack: Stack;
@@ -67,6 +74,15 @@ test('a time series collection and a view are restored by name', async () => {
   });
   await restore(db, 'selected', { backup: 'first', namespaces: ['shop.metrics', 'shop.recent'] });
   expect(await describeShop()).toEqual(backedUp);
+});
+
+test('a restore of selected collections blocks a writer until it has ended', async () => {
+  expect(
+    await restoreUnderWriter(db, 'busy', { backup: 'first', namespaces: ['shop.metrics'] }, 'metrics'),
+  ).toMatch(/writes blocked/i);
+  const documents = await inShop((shop) => shop.collection('metrics').find().sort({ at: 1 }).toArray());
+  expect(documents.map(({ number }) => number)).toEqual([1, undefined]);
+  expect(await inShop((shop) => shop.command({ validate: 'metrics' }))).toMatchObject({ valid: true });
 });
 
 test('a collection that was renamed is not restored by name', async () => {

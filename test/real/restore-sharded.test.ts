@@ -10,6 +10,7 @@ import {
   insert,
   range,
   restore,
+  restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
   WITH_PITR,
@@ -67,11 +68,14 @@ test('A12.1 a full restore restarts the routers and removes collections that wer
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
 });
 
-test('a restore of one sharded collection leaves the others alone', async () => {
+test('a restore of one sharded collection blocks a writer and leaves the others alone', async () => {
   await insert(db, 'shop.orders', [100, 101, 102, 103]);
   await insert(db, 'shop.stock', [20]);
-  await restore(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] });
-  await expectCluster(db, { ...BACKED_UP, 'shop.stock': range(21) }, 'full');
+  const before = await contents(db);
+  expect(
+    await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] }, 'orders'),
+  ).toMatch(/writes blocked/i);
+  await expectCluster(db, { ...before, 'shop.orders': [...range(100), expect.anything()] }, 'full');
 });
 
 test('one collection is not restored into a database that was recreated, but the whole database is', async () => {

@@ -113,3 +113,30 @@ export async function timeBetweenMarks(db: Database, backup: string): Promise<st
   );
   return new Date(time).toISOString();
 }
+
+/** Restores while the application inserts into a collection of `shop`, until an insert succeeds again after a rejection. Returns the first error. */
+export function restoreUnderWriter(
+  db: Database,
+  name: string,
+  spec: Fields,
+  collection: string,
+): Promise<string | undefined> {
+  return db.withClient(async (client) => {
+    const target = client.db('shop').collection(collection);
+    let error: string | undefined;
+    const write = async (): Promise<boolean> => {
+      try {
+        await target.insertOne({ at: new Date() });
+        return error !== undefined;
+      } catch (failure) {
+        error ??= String(failure);
+        return false;
+      }
+    };
+    await Promise.all([
+      restore(db, name, spec),
+      db.stack.until(write, 'a rejected write, then an accepted one'),
+    ]);
+    return error;
+  });
+}

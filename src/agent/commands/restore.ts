@@ -51,13 +51,12 @@ async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): 
   return null;
 }
 
-/**
- * PBM restores the users before it replays the oplog, and a write during the replay can corrupt a time series bucket.
- * The `restore` role bypasses the block. A sharded cluster needs none, because its routers are stopped.
- */
-async function setWriteBlock(context: CommandContext, global: boolean): Promise<void> {
-  if (context.snapshot.role !== 'replicaSet') return;
-  await admin(context, internalLogin(context.snapshot)).command({ setUserWriteBlockMode: 1, global });
+export async function setWriteBlock(
+  context: CommandContext,
+  { as, blocked }: Of<'setWriteBlock'>,
+): Promise<CommandOutcome> {
+  await admin(context, as).command({ setUserWriteBlockMode: 1, global: blocked });
+  return done();
 }
 
 export async function suspendUsers(
@@ -69,7 +68,6 @@ export async function suspendUsers(
   for (const { user, db, roles } of users as readonly Document[])
     if (roles.length > 0 && !(db === 'admin' && except.includes(user)))
       await database(context, as, db).command({ updateUser: user, roles: [], ...MAJORITY });
-  await setWriteBlock(context, true);
   return done();
 }
 
@@ -103,13 +101,9 @@ async function applicationDatabases(context: CommandContext, as: Login): Promise
     .map((name) => `${name}.*`);
 }
 
-export async function resetUsers(
-  context: CommandContext,
-  { unblockWrites, ...command }: Of<'resetUsers'>,
-): Promise<CommandOutcome> {
+export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): Promise<CommandOutcome> {
   // The server logs out the connections of users that were replaced.
   context.clients.clear();
-  if (unblockWrites) await setWriteBlock(context, false);
   return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.snapshot) });
 }
 

@@ -10,7 +10,14 @@ import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
 import { resizeOplog } from './oplog.ts';
-import { checkSelection, clearPbmConfig, dropData, resetUsers, suspendUsers } from './restore.ts';
+import {
+  checkSelection,
+  clearPbmConfig,
+  dropData,
+  resetUsers,
+  setWriteBlock,
+  suspendUsers,
+} from './restore.ts';
 import { addShard, setBalancer } from './sharding.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
@@ -85,6 +92,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return suspendUsers(context, command);
     case 'checkSelection':
       return checkSelection(context, command);
+    case 'setWriteBlock':
+      return setWriteBlock(context, command);
     case 'dropData':
       return dropData(context, command);
     case 'resetUsers':

@@ -88,15 +88,15 @@ export type DatabaseCommand =
       /** Ends with `invalidateUserCache`, and reports `cacheInvalidated`. */
       readonly invalidateCache?: boolean;
     }
-  /** Revokes the roles of all users except the named ones in `admin`, and blocks user writes on a replica set. */
+  /** Revokes the roles of all users except the named ones in `admin`. */
   | { readonly kind: 'suspendUsers'; readonly as: Login; readonly except: readonly string[] }
+  /** On the primary or a router. Users with the `restore` role bypass the block. */
+  | { readonly kind: 'setWriteBlock'; readonly as: Login; readonly blocked: boolean }
   /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
   | { readonly kind: 'dropData'; readonly as: Login; readonly namespaces: readonly string[] }
   /** Like `reconcileUsers`, but logs in with the keyfile. */
   | {
       readonly kind: 'resetUsers';
-      /** Ends the write block of `suspendUsers`. */
-      readonly unblockWrites?: boolean;
       readonly roles: readonly ManagedRole[];
       readonly users: readonly ManagedUser[];
       readonly drop: readonly { readonly user: string; readonly db: string }[];

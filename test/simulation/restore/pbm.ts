@@ -24,6 +24,7 @@ interface Node {
 
 export class PbmModel {
   data: 'current' | 'dropped' | 'partial' | 'restored' = 'current';
+  writesBlocked = false;
   filesExist = true;
   /** How the next restore ends, and how long it takes. */
   result: PbmRequest['state'] = 'succeeded';
@@ -127,6 +128,11 @@ export class PbmModel {
       case 'checkSelection':
       case 'suspendUsers':
         return () => this.#require(this.filesExist && !this.#restoring, `${command.kind} at the wrong time`);
+      case 'setWriteBlock':
+        return () => {
+          this.#require(!this.#restoring, 'write block changed during the restore');
+          this.writesBlocked = command.blocked;
+        };
       case 'dropData':
         return () => {
           this.#require(this.filesExist && !this.#restoring, 'data dropped at the wrong time');

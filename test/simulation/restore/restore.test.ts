@@ -34,6 +34,7 @@ test.each(SEEDS)(
     const expected = ENDINGS[ending];
     expect(pbm).toMatchObject({
       violations: [],
+      writesBlocked: false,
       data: expected.data,
       restoresStarted: Number(pbm.filesExist),
     });
@@ -94,7 +95,9 @@ test('only a restore of the damaged namespaces ends the hold after a failure', a
   ] as const) {
     run.pbm.result = result;
     await run.restore({ namespaces: [namespace] });
+    await run.until(() => run.pbm.writesBlocked);
     await run.finish();
+    expect(run.pbm.writesBlocked).toBe(false);
     expect(readyReason(run)).toBe(reason);
   }
 });

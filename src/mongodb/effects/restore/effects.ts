@@ -53,6 +53,9 @@ const dropData = stage((work, via, { namespaces }) =>
   commandAs(work, via, 'backup', (as) => ({ kind: 'dropData', as, namespaces })),
 );
 
+const setWriteBlock = (blocked: boolean): StepEffect<StageStep> =>
+  stage((work, via) => commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked })));
+
 export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   queueClone,
   beginRestore,
@@ -77,6 +80,8 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     await invalidateRouterCaches(work, via);
     return effect;
   }),
+  blockWrites: setWriteBlock(true),
+  unblockWrites: setWriteBlock(false),
   dropData,
   stopRouters: stage((work, via) => publish(work, via, work.state.configVersion, { run: 'stopped' })),
   dropShardData: dropData,
@@ -99,7 +104,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
         systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
       ),
     );
-    const effect = await setUsers(work, via, { roles: managedRoles(desired), users, unblockWrites: true });
+    const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
     // The users are set even if a declared role is invalid, which the user planner reports.
     return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
   }),

@@ -36,6 +36,9 @@ const always = (): boolean => true;
 const isSharded = (_: ActiveRestore, { desired }: Scene): boolean => desired.sharded !== null;
 const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
   !source.physical && namespaces.length === 0;
+/** In a full restore of a sharded cluster, users have no roles until the routers have stopped. */
+const blocksWrites = (restore: ActiveRestore, scene: Scene): boolean =>
+  restore.namespaces.length > 0 || (isFullLogical(restore) && !isSharded(restore, scene));
 const isKnown = ({ outcome }: ActiveRestore): boolean => outcome?.state !== 'Unknown';
 const usersChanged = (restore: ActiveRestore): boolean =>
   restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source.physical);
@@ -120,6 +123,14 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     tasks: onEndpoint,
     impact: () => "applications lose access; users and roles are replaced by the backup's",
   },
+  // Writes would mix with the restored data, and corrupt time series buckets during the oplog replay.
+  blockWrites: {
+    description: 'block user writes',
+    needed: blocksWrites,
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
+    impact: () => 'writes to all collections are rejected until the restore ends',
+  },
   // PBM leaves collections that were created after the backup.
   dropData: {
     description: 'drop the current data',
@@ -155,13 +166,19 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     impact: ({ source }) =>
       source.physical
         ? 'destroys all databases, users and roles; all members go down'
-        : 'stop applications first: their writes would mix with the restored data or make the restore fail',
+        : 'the data is incomplete; clients with the restore or root role are not blocked and must not write',
   },
   resetUsers: {
     description: 'reset the system users',
     needed: usersChanged,
     limit: 15 * MINUTE,
     tasks: onPrimaries,
+  },
+  unblockWrites: {
+    description: 'allow user writes',
+    needed: (restore, scene) => restore.touched && blocksWrites(restore, scene),
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
   },
   // With spec.backup, the backup planner replaces PBM's config instead.
   detachStorage: {
