@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
 import { MINUTE } from '../base/units.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import { PRIVATE } from './files.ts';
 import { processEnvironment } from './launch.ts';
 import { servicePaths } from './layout.ts';
@@ -15,7 +15,7 @@ const EXIT_BAD_OPTIONS = 2;
 /** Returns the server's objection, or null. All managed paths point into a temporary directory below `scratch`. */
 export async function checkConfig(
   executable: string,
-  inputs: SnapshotInputs,
+  inputs: ConfigInputs,
   scratch: string,
 ): Promise<string | null> {
   const directory = await mkdtemp(join(scratch, 'check-'));

@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../mongodb/plan/facts.ts';
-import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { bounded } from './clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from './mongo.ts';
 
@@ -33,7 +33,7 @@ export class FirstElection {
   }
 
   /** Call with every change of the member's facts. */
-  observe(snapshot: MemberSnapshot, facts: DatabaseFacts | null): void {
+  observe(snapshot: MemberGoalConfig, facts: DatabaseFacts | null): void {
     if (facts?.kind !== 'reachable') this.#attempt?.abort();
     else if (facts.initiated === false) this.#expected = true;
     else if (facts.primary !== null) {
@@ -46,7 +46,7 @@ export class FirstElection {
     }
   }
 
-  async #run(snapshot: MemberSnapshot, signal: AbortSignal): Promise<void> {
+  async #run(snapshot: MemberGoalConfig, signal: AbortSignal): Promise<void> {
     // A new set has no users, and the localhost exception does not cover replSetStepUp.
     const client = openClient(endpointOf(snapshot), internalLogin(snapshot));
     try {

@@ -14,8 +14,8 @@ import type {
   CommandOutcome,
   DatabaseCommand,
   MemberCommand,
-  MemberSnapshot,
-} from '../mongodb/plan/snapshot.ts';
+  MemberGoalConfig,
+} from '../mongodb/plan/goalConfig.ts';
 import { hostPort } from '../mongodb/plan/topology.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
@@ -74,7 +74,7 @@ export class Member {
   readonly #firstElection: FirstElection;
   readonly #pbm: MemberPbm;
   readonly #commands = new CommandQueue();
-  #snapshot: MemberSnapshot | null = null;
+  #snapshot: MemberGoalConfig | null = null;
   #certificate: MemberFacts['certificate'] = null;
   #volume: VolumeFacts | null = null;
   #foreign: string | null = null;
@@ -198,7 +198,7 @@ export class Member {
    * member's, `StaleSnapshot` (never) for one older than what is here, `ServiceNotFound` (later) while it is being removed. The same version again replaces what is here: the
    * control plane may have died between giving it and remembering that.
    */
-  publish(snapshot: MemberSnapshot): void {
+  publish(snapshot: MemberGoalConfig): void {
     const { serviceId, paths } = this.#options;
     const owner = this.#record?.owner;
     checkSnapshot(snapshot, { serviceId, owner, current: this.#snapshot, leaving: this.#supervisor.leaving });
@@ -233,7 +233,7 @@ export class Member {
       throw new BelayError('MemberIsPrimary', `cannot determine whether ${snapshot.member} is primary`);
   }
 
-  #keep(snapshot: MemberSnapshot): void {
+  #keep(snapshot: MemberGoalConfig): void {
     this.#snapshot = snapshot;
   }
 
@@ -255,7 +255,7 @@ export class Member {
     return { kind: 'run', plan: this.#plan(this.#bound(snapshot), record, record.version) };
   }
 
-  #bound(snapshot: MemberSnapshot): MemberSnapshot {
+  #bound(snapshot: MemberGoalConfig): MemberGoalConfig {
     const { bindIp } = this.#options;
     return bindIp && snapshot.bindIp.includes('*') ? { ...snapshot, bindIp } : snapshot;
   }
@@ -284,7 +284,7 @@ export class Member {
       : null;
   }
 
-  #plan(snapshot: MemberSnapshot, record: ServiceRecord, version: string): RunPlan {
+  #plan(snapshot: MemberGoalConfig, record: ServiceRecord, version: string): RunPlan {
     return {
       ...runOf(snapshot, version),
       environment: record.environment,
@@ -301,7 +301,7 @@ export class Member {
   }
 
   /** All of it comes from the snapshot, which is safe on disk: after a power cut it is written again before a start. */
-  #writeFiles(snapshot: MemberSnapshot, record: ServiceRecord): void {
+  #writeFiles(snapshot: MemberGoalConfig, record: ServiceRecord): void {
     const { paths, inventory } = this.#options;
     const dataPath = inventory.dataPath(record.volumeId);
     makeFolder(dataPath);
@@ -311,7 +311,7 @@ export class Member {
     derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath, quiesceMillis()));
   }
 
-  #writeCertificates({ caPem, certificatePem }: MemberSnapshot): void {
+  #writeCertificates({ caPem, certificatePem }: MemberGoalConfig): void {
     const { paths } = this.#options;
     derivedWriteIfChanged(paths.ca, caPem);
     derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
@@ -361,7 +361,7 @@ export class Member {
   }
 
   /** What is reported is what the process presents; without TLS, what it would. */
-  async #lookAtCertificate(snapshot: MemberSnapshot): Promise<void> {
+  async #lookAtCertificate(snapshot: MemberGoalConfig): Promise<void> {
     const served = snapshot.tlsMode === 'disabled' ? null : await servedCertificate(snapshot.port);
     if (snapshot !== this.#snapshot || !this.#ownsPort(snapshot)) return;
     this.#certificate = served ?? certificateOf(snapshot);
@@ -408,7 +408,7 @@ export class Member {
   }
 
   /** False while somebody else answers where the member's own process ought to; what they say is not of its data. */
-  #ownsPort({ port }: MemberSnapshot): boolean {
+  #ownsPort({ port }: MemberGoalConfig): boolean {
     return listenerFor(port, this.#supervisor.pid).kind !== 'other';
   }
 
@@ -464,7 +464,7 @@ export class Member {
   /** Files first, then the server's own command, then the proof: what it presents from now on. */
   async #rotateCertificates(
     { configVersion }: Extract<MemberCommand, { kind: 'rotateCertificates' }>,
-    snapshot: MemberSnapshot,
+    snapshot: MemberGoalConfig,
     run: () => Promise<CommandOutcome>,
   ): Promise<CommandOutcome> {
     if (snapshot.configVersion !== configVersion)
@@ -550,7 +550,7 @@ function refusedHere(
   return { kind: 'refused', code: null, codeName, message, class: kind };
 }
 
-function certificateOf(snapshot: MemberSnapshot): MemberFacts['certificate'] {
+function certificateOf(snapshot: MemberGoalConfig): MemberFacts['certificate'] {
   try {
     const { validTo, fingerprint256 } = new X509Certificate(snapshot.certificatePem.reveal());
     return { notAfter: Date.parse(validTo), fingerprint: printOf(fingerprint256) };

@@ -5,7 +5,7 @@ import { type Document, MongoClient, type MongoClientOptions, MongoServerError }
 import type { Clock } from '../base/clock.ts';
 import { Secret } from '../base/secret.ts';
 import { HOUR, type Millis } from '../base/units.ts';
-import type { Login, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { Login, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { type Refusal, refused } from './commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from './limits.ts';
 
@@ -15,7 +15,7 @@ export interface Endpoint {
   readonly caPem: string | null;
 }
 
-export const endpointOf = (snapshot: MemberSnapshot): Endpoint => ({
+export const endpointOf = (snapshot: MemberGoalConfig): Endpoint => ({
   port: snapshot.port,
   caPem: snapshot.tlsMode === 'disabled' ? null : snapshot.caPem,
 });
@@ -27,7 +27,7 @@ interface PeerEndpoint {
 }
 
 /** The keyfile credentials with which members authenticate to each other. */
-export const internalLogin = ({ keyFile }: MemberSnapshot): Login => ({
+export const internalLogin = ({ keyFile }: MemberGoalConfig): Login => ({
   user: '__system',
   db: 'local',
   password: new Secret(keyFile.reveal().replace(/\s/g, '')),

@@ -16,7 +16,7 @@ import {
   ROUTER_UNREACHED,
   type RouterFacts,
 } from '../mongodb/plan/facts.ts';
-import type { Login, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { Login, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { bounded } from './clock.ts';
 import { plain } from './commands/members.ts';
 import { LAG_CONFIRM, type LagMemory, settleLag } from './lag.ts';
@@ -78,7 +78,7 @@ export class Observer {
   readonly #options: ObserverOptions;
   readonly #lags = new Map<number, LagMemory>();
   #facts: DatabaseFacts | null = null;
-  #snapshot: MemberSnapshot | null = null;
+  #snapshot: MemberGoalConfig | null = null;
   #watched: Watched | null = null;
   #loggedIn = false;
   /** The snapshot's own login was refused: the one to come is tried. */
@@ -119,7 +119,7 @@ export class Observer {
   }
 
   /** A process runs with this snapshot: watch it. `adopted`: it ran before this agent did. */
-  start(snapshot: MemberSnapshot, adopted = false): void {
+  start(snapshot: MemberGoalConfig, adopted = false): void {
     this.#reset();
     this.#reconnectWait = 0;
     this.#whole = !adopted;
@@ -129,7 +129,7 @@ export class Observer {
   }
 
   /** A newer snapshot that the running process was not restarted for: only the login may differ. */
-  update(snapshot: MemberSnapshot): void {
+  update(snapshot: MemberGoalConfig): void {
     const before = this.#snapshot;
     if (!before) return;
     this.#snapshot = snapshot;
@@ -257,7 +257,7 @@ export class Observer {
   }
 
   /** A client whose hellos count as long as it is the one in use; the newest is kept for the moment it becomes that. */
-  #connect(snapshot: MemberSnapshot, login: Login | null): Watched {
+  #connect(snapshot: MemberGoalConfig, login: Login | null): Watched {
     const round = this.#round;
     const client = openClient(endpointOf(snapshot), login, {
       hello: (reply) => {
@@ -435,7 +435,7 @@ export class Observer {
     seen.authenticated = true;
   }
 
-  #usable({ monitor, nextMonitor }: MemberSnapshot): Login {
+  #usable({ monitor, nextMonitor }: MemberGoalConfig): Login {
     return this.#triedNext && nextMonitor !== null ? nextMonitor : monitor;
   }
 

@@ -11,7 +11,7 @@ import { formatBytes } from '../base/units.ts';
 import type { HostOperation } from '../channel/agents.ts';
 import { majorOf } from '../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../mongodb/plan/facts.ts';
-import type { ServiceSpec } from '../mongodb/plan/snapshot.ts';
+import type { ServiceSpec } from '../mongodb/plan/goalConfig.ts';
 import type { Executables } from './executables.ts';
 import { isEmpty } from './files.ts';
 import { type Inventory, isId, type ServiceRecord, sameOwner } from './inventory.ts';

@@ -3,9 +3,9 @@
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { OperationFacts } from '../mongodb/plan/facts.ts';
 import { RETRY_CAP, RETRY_FIRST } from '../mongodb/plan/limits.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
 import { backoff } from '../mongodb/plan/state.ts';
 import { checkConfig } from './checkConfig.ts';
 import type { Executables } from './executables.ts';
@@ -18,7 +18,7 @@ const RESULTS_KEPT = 500;
 
 interface Options {
   readonly executables: Executables;
-  readonly install: (inputs: SnapshotInputs, progress: (message: string) => void) => Promise<void>;
+  readonly install: (inputs: ConfigInputs, progress: (message: string) => void) => Promise<void>;
   readonly scratch: string;
   readonly clock: Clock;
 }
@@ -39,7 +39,7 @@ export class Preflights {
   }
 
   /** Starts the check or reports on it. A failed check is repeated with backoff and stays failed until it passes. */
-  async ask(inputs: SnapshotInputs): Promise<OperationFacts> {
+  async ask(inputs: ConfigInputs): Promise<OperationFacts> {
     const { executables, clock } = this.#options;
     const { product, version } = inputs;
     const executable = await executables.find(product, version).catch(() => null);
@@ -67,7 +67,7 @@ export class Preflights {
     return check.facts;
   }
 
-  async #run(check: Check, inputs: SnapshotInputs): Promise<void> {
+  async #run(check: Check, inputs: ConfigInputs): Promise<void> {
     const { executables, install, scratch, clock } = this.#options;
     check.retryAt = Number.POSITIVE_INFINITY;
     try {

@@ -10,7 +10,7 @@ import type { Document } from 'mongodb';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { hideSnapshot } from '../channel/index.ts';
 import type { MemberStateName } from '../mongodb/plan/facts.ts';
-import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { readJson } from './files.ts';
 import type { ServiceRecord, VolumeRecord } from './inventory.ts';
 import { layoutOf, servicePaths } from './layout.ts';
@@ -87,7 +87,7 @@ function wasInitiated(folder: string): boolean {
   return (volume?.replicaSetId ?? null) !== null;
 }
 
-async function askReadiness(snapshot: MemberSnapshot, initiated: boolean): Promise<Verdict> {
+async function askReadiness(snapshot: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
   const client = openClient(endpointOf(snapshot), null);
   try {
     const reply = readHello(await client.db('admin').command({ hello: 1 }));
@@ -97,7 +97,7 @@ async function askReadiness(snapshot: MemberSnapshot, initiated: boolean): Promi
   }
 }
 
-async function askLiveness(snapshot: MemberSnapshot, initiated: boolean): Promise<Verdict> {
+async function askLiveness(snapshot: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
   const client = openClient(endpointOf(snapshot), snapshot.monitor);
   try {
     const status = await client.db('admin').command({ replSetGetStatus: 1 });

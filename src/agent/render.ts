@@ -4,7 +4,7 @@ import { stringify } from 'yaml';
 import { nestConfig } from '../model/managedKeys.ts';
 import { enforcedMechanisms } from '../model/mechanisms.ts';
 import { mapAt } from '../model/paths.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { ServicePaths } from './layout.ts';
 
 type Tree = Record<string, unknown>;
@@ -14,7 +14,7 @@ type Tree = Record<string, unknown>;
  * at admission); everything else of the user's is kept, and wins over our defaults for it (the cache size, RES-02).
  */
 export function renderConfig(
-  snapshot: SnapshotInputs,
+  snapshot: ConfigInputs,
   paths: ServicePaths,
   dataPath: string,
   quiesceMillis: number | null = null,
@@ -28,18 +28,18 @@ export function renderConfig(
 }
 
 /** The host's default for the quiesce period after SIGTERM; null keeps the server's 15 s. */
-function quiesce({ product }: SnapshotInputs, millis: number | null): Tree {
+function quiesce({ product }: ConfigInputs, millis: number | null): Tree {
   const prefix = product === 'mongos' ? 'mongosShutdown' : 'shutdown';
   return millis === null ? {} : { setParameter: { [`${prefix}TimeoutMillisForSignaledShutdown`]: millis } };
 }
 
-function defaults(snapshot: SnapshotInputs, user: Tree): Tree {
+function defaults(snapshot: ConfigInputs, user: Tree): Tree {
   // mongod aborts when it is given both cache sizes.
   if ('cacheSizePct' in mapAt(user, 'storage', 'wiredTiger', 'engineConfig')) return {};
   return { storage: { wiredTiger: { engineConfig: { cacheSizeGB: snapshot.cacheGb } } } };
 }
 
-function managed(snapshot: SnapshotInputs, paths: ServicePaths, dataPath: string): Tree {
+function managed(snapshot: ConfigInputs, paths: ServicePaths, dataPath: string): Tree {
   return {
     ...common(snapshot, paths),
     security: { authorization: 'enabled', keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
@@ -50,7 +50,7 @@ function managed(snapshot: SnapshotInputs, paths: ServicePaths, dataPath: string
 }
 
 /** A router keeps no data, and whom it lets in is what its config servers say. */
-function managedRouter(snapshot: SnapshotInputs, paths: ServicePaths): Tree {
+function managedRouter(snapshot: ConfigInputs, paths: ServicePaths): Tree {
   return {
     ...common(snapshot, paths),
     security: { keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
@@ -58,7 +58,7 @@ function managedRouter(snapshot: SnapshotInputs, paths: ServicePaths): Tree {
   };
 }
 
-function common(snapshot: SnapshotInputs, paths: ServicePaths): Tree {
+function common(snapshot: ConfigInputs, paths: ServicePaths): Tree {
   const authenticationMechanisms = enforcedMechanisms(snapshot.userConfig);
   return {
     ...(authenticationMechanisms === null ? {} : { setParameter: { authenticationMechanisms } }),
@@ -80,7 +80,7 @@ function bindAddresses(addresses: readonly string[]): string {
 }
 
 /** Without TLS the server refuses TLS files, so only the mode is given. */
-function tls(snapshot: SnapshotInputs, paths: ServicePaths): Tree {
+function tls(snapshot: ConfigInputs, paths: ServicePaths): Tree {
   if (snapshot.tlsMode === 'disabled') return { mode: 'disabled' };
   return {
     mode: snapshot.tlsMode,
@@ -90,7 +90,7 @@ function tls(snapshot: SnapshotInputs, paths: ServicePaths): Tree {
   };
 }
 
-function clusterRole(role: SnapshotInputs['role']): Tree {
+function clusterRole(role: ConfigInputs['role']): Tree {
   if (role === 'replicaSet' || role === 'router') return {};
   return { sharding: { clusterRole: role === 'shardServer' ? 'shardsvr' : 'configsvr' } };
 }

@@ -2,19 +2,19 @@
 import { createHash } from 'node:crypto';
 import { BelayError } from '../base/error.ts';
 import type { OwnerMarker } from '../mongodb/plan/facts.ts';
-import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type { RunPlan } from './supervisor.ts';
 
 interface Recipient {
   readonly serviceId: string;
   readonly owner: OwnerMarker | undefined;
-  readonly current: MemberSnapshot | null;
+  readonly current: MemberGoalConfig | null;
   readonly leaving: boolean;
 }
 
 /** Throws if the configuration is another member's or outdated, or if the service is being removed. */
 export function checkSnapshot(
-  snapshot: MemberSnapshot,
+  snapshot: MemberGoalConfig,
   { serviceId, owner, current, leaving }: Recipient,
 ): void {
   if (owner?.clusterUid !== snapshot.clusterUid || owner.member !== snapshot.member) {
@@ -39,7 +39,7 @@ export function checkSnapshot(
 
 /** The part of a run plan that follows from the configuration and the binary version. */
 export const runOf = (
-  snapshot: MemberSnapshot,
+  snapshot: MemberGoalConfig,
   version: string,
 ): Omit<RunPlan, 'environment' | 'prepare'> => ({
   version,
@@ -51,13 +51,13 @@ export const runOf = (
 });
 
 /** What a process can be given while it runs. */
-function certificatesOf({ tlsMode, caPem, certificatePem }: MemberSnapshot): string {
+function certificatesOf({ tlsMode, caPem, certificatePem }: MemberGoalConfig): string {
   if (tlsMode === 'disabled') return '';
   return createHash('sha256').update(`${caPem}\n${certificatePem.reveal()}`).digest('hex');
 }
 
 /** What decides whether a process must be restarted: everything else that goes into its files, and nothing else. */
-function inputsOf(snapshot: MemberSnapshot, version: string): string {
+function inputsOf(snapshot: MemberGoalConfig, version: string): string {
   const { port, bindIp, tlsMode, cacheGb, userConfig, replicaSet, role, limits, restartToken } = snapshot;
   const { configServers } = snapshot;
   const secrets = [snapshot.keyFile.reveal()];

@@ -7,7 +7,7 @@ import type { Db } from 'mongodb';
 import type { Clock } from '../base/clock.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { DatabaseFacts } from '../mongodb/plan/facts.ts';
-import type { MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { bounded } from './clock.ts';
 import { dropClient, internalLogin, openClient } from './mongo.ts';
 
@@ -19,7 +19,7 @@ const TIMEOUT: Millis = 3 * SECOND;
 
 /** Best effort; never rejects. `self` is the `host:port` of the member that restarts, `facts` its latest observation. */
 export async function redirectSecondaries(
-  snapshot: MemberSnapshot,
+  snapshot: MemberGoalConfig,
   self: string,
   facts: DatabaseFacts | null,
   clock: Clock,

@@ -1,9 +1,14 @@
 import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot, ServiceSpec } from '../mongodb/plan/snapshot.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type {
+  CommandOutcome,
+  MemberCommand,
+  MemberGoalConfig,
+  ServiceSpec,
+} from '../mongodb/plan/goalConfig.ts';
 
 export interface MemberRef {
   readonly host: string;
@@ -35,7 +40,7 @@ export interface Agents {
   /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
   observe(ref: MemberRef): Promise<MemberFacts>;
   /** Resolves when the member config is durable, which may be before it takes effect. */
-  publish(ref: MemberRef, snapshot: MemberSnapshot, fence: Fence, proviso?: Precondition): Promise<void>;
+  publish(ref: MemberRef, snapshot: MemberGoalConfig, fence: Fence, proviso?: Precondition): Promise<void>;
   run(
     ref: MemberRef,
     command: MemberCommand,
@@ -47,7 +52,7 @@ export interface Agents {
   operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts>;
   services(host: string): Promise<readonly ServiceFacts[]>;
   /** Has the host install this version and check this configuration. Touches no member, and is repeated to poll. */
-  preflight?(host: string, inputs: SnapshotInputs): Promise<OperationFacts>;
+  preflight?(host: string, inputs: ConfigInputs): Promise<OperationFacts>;
   /** Accesses a backup storage from the host. */
   storage?(
     host: string,

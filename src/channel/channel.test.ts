@@ -15,7 +15,7 @@ import {
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import type { Fence } from '../engine/store.ts';
-import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
+import type { MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type { AgentChange } from './agents.ts';
 import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
 
@@ -90,7 +90,7 @@ test('an unchanged report wakes nobody, and changes made together travel togethe
 
 test('S8 a published snapshot arrives whole; its secrets are readable only where they are revealed', async () => {
   const control = await plane();
-  const got: MemberSnapshot[] = [];
+  const got: MemberGoalConfig[] = [];
   await agent('host-a', [control.url], {
     handlers: { ...noHandlers, publish: async (_id, given) => void got.push(given) },
   });

@@ -4,9 +4,9 @@ import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
@@ -14,7 +14,7 @@ import type { FenceGate } from './fence.ts';
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
   /** Resolves when the member config is durable. */
-  publish(serviceId: string, snapshot: MemberSnapshot, proviso: Precondition): Promise<void>;
+  publish(serviceId: string, snapshot: MemberGoalConfig, proviso: Precondition): Promise<void>;
   run(
     serviceId: string,
     command: MemberCommand,
@@ -24,7 +24,7 @@ export interface AgentHandlers {
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;
   storage?(command: StorageCommand, timeoutMillis: Millis, signal?: AbortSignal): Promise<StorageResult>;
-  preflight?(inputs: SnapshotInputs): Promise<OperationFacts>;
+  preflight?(inputs: ConfigInputs): Promise<OperationFacts>;
   /** Renews and stores the certificate and trust bundle. */
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;

@@ -9,7 +9,7 @@ import type {
   ProcessFacts,
   ServiceFacts,
 } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome } from '../mongodb/plan/snapshot.ts';
+import type { CommandOutcome } from '../mongodb/plan/goalConfig.ts';
 import { pbmFacts } from './pbm.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 

@@ -11,9 +11,9 @@ import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand } from '../mongodb/plan/backup/pbm.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../mongodb/plan/facts.ts';
-import type { MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
@@ -77,7 +77,7 @@ export type AgentAsk =
   | {
       readonly method: 'publish';
       readonly serviceId: string;
-      readonly snapshot: MemberSnapshot;
+      readonly snapshot: MemberGoalConfig;
       readonly fence: Fence;
       readonly proviso?: Precondition;
     }
@@ -91,7 +91,7 @@ export type AgentAsk =
     }
   | { readonly method: 'startOperation'; readonly operation: HostOperation; readonly fence: Fence }
   | { readonly method: 'operation'; readonly id: string; readonly fence?: Fence }
-  | { readonly method: 'preflight'; readonly inputs: SnapshotInputs }
+  | { readonly method: 'preflight'; readonly inputs: ConfigInputs }
   | {
       readonly method: 'storage';
       readonly command: StorageCommand;
@@ -147,10 +147,10 @@ const snapshot = snapshotInputs.extend({
   nextMonitor: login.nullable().default(null),
 });
 
-export const revealSnapshot = (value: MemberSnapshot): Readonly<Record<string, unknown>> => reveal(value);
+export const revealSnapshot = (value: MemberGoalConfig): Readonly<Record<string, unknown>> => reveal(value);
 
 /** Reads a member config from the agent's cache. */
-export const hideSnapshot = (value: unknown): MemberSnapshot => decode(snapshot, value, 'snapshot');
+export const hideSnapshot = (value: unknown): MemberGoalConfig => decode(snapshot, value, 'snapshot');
 
 const role = object({
   role: text,

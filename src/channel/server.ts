@@ -12,9 +12,9 @@ import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
+import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberSnapshot } from '../mongodb/plan/snapshot.ts';
-import type { SnapshotInputs } from '../mongodb/plan/snapshotInputs.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type {
   AgentChange,
   Agents,
@@ -140,7 +140,7 @@ class ChannelServer implements AgentServer {
 
   async publish(
     ref: MemberRef,
-    snapshot: MemberSnapshot,
+    snapshot: MemberGoalConfig,
     fence: Fence,
     proviso: Precondition = {},
   ): Promise<void> {
@@ -172,7 +172,7 @@ class ChannelServer implements AgentServer {
     return readOperationFacts(await this.#look(host, fence === undefined ? ask : { ...ask, fence }));
   }
 
-  async preflight(host: string, inputs: SnapshotInputs): Promise<OperationFacts> {
+  async preflight(host: string, inputs: ConfigInputs): Promise<OperationFacts> {
     return readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
   }
 

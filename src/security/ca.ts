@@ -7,8 +7,8 @@ import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
-import { type AuthorityPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
-import type { Authority } from '../mongodb/plan/types.ts';
+import { type CaRotationPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
+import type { CaInfo } from '../mongodb/plan/types.ts';
 import type { CertificateAuthority, CertificateRequest, IssuedCertificate, Secrets } from './types.ts';
 
 type Key = webcrypto.CryptoKey;
@@ -55,7 +55,7 @@ export async function openCertificateAuthority(
 
 /** An authority that can be replaced by another, phase by phase. Whether the next phase may come is not decided here. */
 export interface ReplaceableAuthority extends CertificateAuthority {
-  readonly phase: AuthorityPhase;
+  readonly phase: CaRotationPhase;
   /** When this process first read the current phase. */
   readonly changedAt: Millis;
   /** Creates another CA in phase `introduced`, rotating away from this one. Does nothing if that CA exists. */
@@ -89,7 +89,7 @@ class StoredAuthority implements ReplaceableAuthority {
   readonly #listeners = new Set<() => void>();
   caPem = '';
   changedAt: Millis = 0;
-  authority: Authority = { trust: '', issuer: '', notAfter: 0, rotating: false };
+  authority: CaInfo = { trust: '', issuer: '', notAfter: 0, rotating: false };
 
   constructor(secrets: Secrets, clock: Clock, options: Required<CaOptions>) {
     this.#secrets = secrets;
@@ -98,7 +98,7 @@ class StoredAuthority implements ReplaceableAuthority {
     this.#secretName = `${options.prefix}ca`;
   }
 
-  get phase(): AuthorityPhase {
+  get phase(): CaRotationPhase {
     return this.#next !== null ? 'introduced' : this.#left.length > 0 ? 'switched' : 'stable';
   }
 

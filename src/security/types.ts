@@ -1,6 +1,6 @@
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
-import type { Authority } from '../mongodb/plan/types.ts';
+import type { CaInfo } from '../mongodb/plan/types.ts';
 
 /** The sealed secret store. Names are paths: `clusters/<uid>/users/userAdmin`, `installation/ca`. Values are text. */
 export interface Secrets {
@@ -17,7 +17,7 @@ export interface CertificateAuthority {
   /** The bundle everybody trusts, as last read. */
   readonly caPem: string;
   /** The same in the planner's terms. */
-  readonly authority: Authority;
+  readonly authority: CaInfo;
   /** Reads it again: another control plane may have gone on with its replacement (S12). */
   refresh(): Promise<void>;
   /** Fingerprint of the trusted authority that issued a certificate; null: none of them did. */

@@ -476,8 +476,8 @@
   source: issue
   area: backup-restore
   title: Schedule shorter than the backup piles up hundreds
-  symptom: 'Every 10 minutes a backup that takes 30-60: queue explodes; after clean-up two of four clusters no longer process any.'
-  input: 'schedule: ''*/10 * * * *''; duration 45 min'
+  symptom: "Every 10 minutes a backup that takes 30-60: queue explodes; after clean-up two of four clusters no longer process any."
+  input: "schedule: '*/10 * * * *'; duration 45 min"
   cause: No coalescing; leftover lock suspected.
   cause_basis: inferred
   expected: Skip a scheduled run while one is pending (record skipped), bounded queue, start deadline; queue is per cluster.
@@ -487,7 +487,7 @@
   source: issue
   area: backup-restore
   title: Agent lost without a reason
-  symptom: 'Backup of one cluster always fails: agents lost; the agent exits with -1 in mid-dump.'
+  symptom: "Backup of one cluster always fails: agents lost; the agent exits with -1 in mid-dump."
   input: large collection; agent memory limit low
   cause: Probably killed for memory; not proven in the thread part read.
   cause_basis: unknown
@@ -510,7 +510,7 @@
   area: backup-restore
   title: Several storages, chunks go to whichever was used last
   symptom: Point-in-time data scattered over storages made recovery impossible, and switching meant long re-listing.
-  input: 'storages: {a: s3, b: s3}; pitr on; backup to b; backup to a'
+  input: "storages: {a: s3, b: s3}; pitr on; backup to b; backup to a"
   cause: Global config rewritten for each operation.
   cause_basis: reported
   expected: One main storage for PITR, others as profiles; chunks always on main; changing main needs a new base.
@@ -521,7 +521,7 @@
   area: backup-restore
   title: Failed backups are never pruned and count wrongly
   symptom: Keep-N applies to successful ones; failed ones stay forever (documentation remark).
-  input: 'keep: 3; 2 ok, 5 failed, 2 ok'
+  input: "keep: 3; 2 ok, 5 failed, 2 ok"
   cause: By design then.
   cause_basis: reported
   expected: Keep N good ones; prune failed by age; never delete the last good base that PITR depends on, nor a parent of kept increments.

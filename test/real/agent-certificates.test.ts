@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { servedCertificate } from '../../src/agent/served.ts';
 import { secret } from '../../src/base/secret.ts';
-import type { CommandOutcome, MemberSnapshot } from '../../src/mongodb/plan/snapshot.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../src/mongodb/plan/goalConfig.ts';
 import {
   type Bench,
   configOf,
@@ -52,7 +52,7 @@ const printOf = (pem: string): string =>
   `sha256:${new X509Certificate(pem).fingerprint256.replaceAll(':', '').toLowerCase()}`;
 
 /** Gives another certificate; `configVersion` is the next. */
-async function give(change: Partial<MemberSnapshot> = {}): Promise<string> {
+async function give(change: Partial<MemberGoalConfig> = {}): Promise<string> {
   const leaf = await bench.ca.issue('orders-0', ['localhost', 'orders-0', '127.0.0.1']);
   const certificatePem = secret(leaf.keyPem + leaf.certificatePem);
   await member.publish({ certificatesOnline: true, configVersion: ++version, certificatePem, ...change });

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { checkConfig } from '../../src/agent/checkConfig.ts';
-import { type SnapshotInputs, snapshotInputs } from '../../src/mongodb/plan/snapshotInputs.ts';
+import { type ConfigInputs, configInputs } from '../../src/mongodb/plan/configInputs.ts';
 import type { MemberState } from '../../src/mongodb/plan/types.ts';
 import { scratch } from '../support/agent/scratch.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
@@ -14,7 +14,7 @@ const folder = scratch();
 afterAll(() => folder.remove());
 
 const { state } = new Play(desired());
-const ROLES: readonly Partial<SnapshotInputs>[] = [
+const ROLES: readonly Partial<ConfigInputs>[] = [
   { replicaSet: '', tlsMode: 'disabled' },
   { role: 'replicaSet', tlsMode: 'allowTLS' },
   { role: 'configServer', tlsMode: 'preferTLS' },
@@ -22,8 +22,8 @@ const ROLES: readonly Partial<SnapshotInputs>[] = [
   { role: 'router', product: 'mongos', configServers: 'cfg/localhost:1' },
 ];
 
-function check(version: string, change: Partial<SnapshotInputs>): Promise<string | null> {
-  const inputs = { ...snapshotInputs(state, desired(), state.members[0] as MemberState, 1), ...change };
+function check(version: string, change: Partial<ConfigInputs>): Promise<string | null> {
+  const inputs = { ...configInputs(state, desired(), state.members[0] as MemberState, 1), ...change };
   return checkConfig(path.join(MONGODB_DIR, version, 'bin', inputs.product), inputs, folder.path);
 }
 

@@ -23,7 +23,7 @@ import type {
   DatabaseFacts,
   MemberCommand,
   MemberFacts,
-  MemberSnapshot,
+  MemberGoalConfig,
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
@@ -60,7 +60,7 @@ export type Deed =
   | {
       readonly kind: 'publish';
       readonly serviceId: string;
-      readonly snapshot: MemberSnapshot;
+      readonly snapshot: MemberGoalConfig;
       readonly fence: Fence;
     }
   | {
@@ -365,7 +365,7 @@ export class Agent {
   }
 
   /** The set's id goes into the volume's marker when first seen; data with another one is not ours. */
-  #identify(member: Member, id: string | null, setName: string | null, snapshot: MemberSnapshot): void {
+  #identify(member: Member, id: string | null, setName: string | null, snapshot: MemberGoalConfig): void {
     const volume = this.#volumeOf(member);
     const wrongName = setName !== null && setName !== snapshot.replicaSet;
     if (id !== null && volume?.replicaSetId === null) volume.replicaSetId = id;
@@ -430,7 +430,7 @@ export class Agent {
 
   publish(
     serviceId: string,
-    snapshot: MemberSnapshot,
+    snapshot: MemberGoalConfig,
     fence: Fence,
     { unlessPrimary }: Precondition,
   ): Promise<void> {
@@ -573,7 +573,7 @@ export class Agent {
 }
 
 /** Everything of a snapshot, its secrets included. */
-function snapshotText(snapshot: MemberSnapshot): string {
+function snapshotText(snapshot: MemberGoalConfig): string {
   const { certificatePem, keyFile, monitor, nextMonitor, ...plain } = snapshot;
   const logins = [monitor, nextMonitor].map((login) => [login?.user, login?.password.reveal()]);
   const secrets = [certificatePem.reveal(), keyFile.reveal(), logins];

@@ -23,7 +23,7 @@ import type {
   HostFacts,
   MemberCommand,
   MemberFacts,
-  MemberSnapshot,
+  MemberGoalConfig,
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
@@ -309,7 +309,7 @@ export class Channel implements Agents {
 
   publish(
     { host, serviceId }: MemberRef,
-    snapshot: MemberSnapshot,
+    snapshot: MemberGoalConfig,
     fence: Fence,
     proviso: Precondition = {},
   ): Promise<void> {

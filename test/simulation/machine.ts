@@ -5,7 +5,7 @@ import type { RunRecord } from '../../src/agent/supervisor.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
-import type { HostFacts, MemberFacts, MemberSnapshot } from '../../src/mongodb/plan/index.ts';
+import type { HostFacts, MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
 import { Agent, type AgentOutside } from './agent.ts';
 import type { DataFolder } from './data.ts';
 import type { Mongod, Neighbourhood } from './mongod.ts';
@@ -22,7 +22,7 @@ export interface Volume extends VolumeRecord {
 export interface HostDisk {
   readonly services: Map<string, ServiceRecord>;
   readonly volumes: Map<string, Volume>;
-  readonly snapshots: Map<string, MemberSnapshot>;
+  readonly snapshots: Map<string, MemberGoalConfig>;
   readonly operations: Map<string, Entry>;
   readonly runRecords: Map<string, RunRecord>;
   /** Newest epoch seen per lease (S9). */

@@ -9,7 +9,7 @@ import { type Millis, SECOND } from '../../src/base/units.ts';
 import type {
   DatabaseFacts,
   Login,
-  MemberSnapshot,
+  MemberGoalConfig,
   MemberStateName,
   PeerFacts,
   ReplSetConfig,
@@ -22,7 +22,7 @@ export type Lags = Map<number, LagMemory>;
 /** One look at a process that listens. */
 export function readDatabase(
   mongod: Mongod,
-  snapshot: MemberSnapshot,
+  snapshot: MemberGoalConfig,
   lags: Lags,
   now: Millis,
 ): Extract<DatabaseFacts, { kind: 'reachable' }> {

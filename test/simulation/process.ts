@@ -5,7 +5,7 @@ import type { ProcessIdentity } from '../../src/agent/procfs.ts';
 import type { ProcessControl } from '../../src/agent/supervisor.ts';
 import { remembered } from '../../src/base/memo.ts';
 import type { Millis } from '../../src/base/units.ts';
-import type { MemberFacts, MemberSnapshot } from '../../src/mongodb/plan/index.ts';
+import type { MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
 import type { DataFolder } from './data.ts';
 import type { Machine, Run } from './machine.ts';
 import { type Exit, Mongod } from './mongod.ts';
@@ -13,7 +13,7 @@ import { Router } from './router.ts';
 
 /** What a process would read from its files at startup. */
 export interface Startup {
-  readonly snapshot: MemberSnapshot;
+  readonly snapshot: MemberGoalConfig;
   readonly record: ServiceRecord;
   readonly data: DataFolder;
   readonly startMillis: Millis;
@@ -85,7 +85,7 @@ function spawn(
     : new Mongod(machine.near, { ...common, setName, configServer: role === 'configServer', data }, pid);
 }
 
-export function certificateOf({ certificatePem }: MemberSnapshot): MemberFacts['certificate'] {
+export function certificateOf({ certificatePem }: MemberGoalConfig): MemberFacts['certificate'] {
   const pem = certificatePem.reveal();
   return certificateFacts(pem.slice(pem.indexOf('-----BEGIN CERTIFICATE')));
 }
@@ -100,6 +100,6 @@ const certificateFacts = remembered(1000, (part): NonNullable<MemberFacts['certi
 /** The only option that the simulated server rejects. */
 export const BAD_OPTION = 'noSuchOption';
 
-function badOption(config: MemberSnapshot['userConfig']): string | null {
+function badOption(config: MemberGoalConfig['userConfig']): string | null {
   return JSON.stringify(config).includes(BAD_OPTION) ? `unrecognised option '${BAD_OPTION}'` : null;
 }

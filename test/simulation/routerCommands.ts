@@ -8,7 +8,7 @@ import {
   type DatabaseFacts,
   type Login,
   type MemberCommand,
-  type MemberSnapshot,
+  type MemberGoalConfig,
   ROUTER_UNREACHED,
   type RouterFacts,
 } from '../../src/mongodb/plan/index.ts';
@@ -209,7 +209,7 @@ function setFcv({ router, timeline }: RouterContext, config: Mongod, version: st
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /** One look at a router that listens and answers. */
-export function readRouter(router: Router, snapshot: MemberSnapshot): Reachable {
+export function readRouter(router: Router, snapshot: MemberGoalConfig): Reachable {
   const primary = router.configPrimary();
   const logins = [snapshot.monitor, ...(snapshot.nextMonitor === null ? [] : [snapshot.nextMonitor])];
   const fits = (as: Login): boolean => primary !== null && login(primary, as) === null;

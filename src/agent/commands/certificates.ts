@@ -1,4 +1,4 @@
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
 import { admin, type CommandContext, done } from './context.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import type { DataCheck } from '../../mongodb/plan/drill/dataCheck.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/goalConfig.ts';
 import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../mongo.ts';
 import { type CommandContext, done } from './context.ts';
 

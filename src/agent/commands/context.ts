@@ -1,12 +1,12 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
-import type { CommandOutcome, Login, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, Login, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
 import { type ClientPool, codeOf, dropClient, endpointOf, openClient, refusal } from '../mongo.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 export interface CommandContext {
   /** The snapshot the process runs with. */
-  readonly snapshot: MemberSnapshot;
+  readonly snapshot: MemberGoalConfig;
   readonly clients: ClientPool;
   /** False when the port is somebody else's: nothing may be said to a stranger (S6). */
   readonly ownsPort: () => boolean;

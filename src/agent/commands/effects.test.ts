@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
 import type { ConfigMember, ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome, DatabaseCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 
@@ -31,7 +31,7 @@ function at(replies: Replies, ownsPort = true) {
     db: (name: string) => ({ client, command: (command: Document) => answer(name, command) }),
   };
   const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
-  const snapshot = { product: 'mongod', port: 1, tlsMode: 'disabled' } as MemberSnapshot;
+  const snapshot = { product: 'mongod', port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
   const context = { snapshot, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {

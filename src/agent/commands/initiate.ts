@@ -2,7 +2,7 @@
 
 import { BSON, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome } from '../../mongodb/plan/goalConfig.ts';
 import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
 import { probe } from '../peers.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';

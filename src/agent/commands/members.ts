@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { BSON, type Db, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
 import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';
 import { whenStale } from './refusals.ts';

@@ -2,7 +2,7 @@ import { type Document, MongoNetworkError } from 'mongodb';
 import { expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import type { CommandOutcome, DatabaseCommand, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
 import type { ClientPool } from '../mongo.ts';
 import { runCommand } from './run.ts';
 
@@ -22,7 +22,7 @@ function at(answer: (command: Document) => Promise<Document>) {
   const abort = new AbortController();
   let cleared = 0;
   const clients = { get: () => ({ db: () => ({ command: answer }) }), clear: () => cleared++ };
-  const snapshot = { port: 1, tlsMode: 'disabled' } as MemberSnapshot;
+  const snapshot = { port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
   const context = { snapshot, clients: clients as unknown as ClientPool, ownsPort: () => true };
   const run = (command: DatabaseCommand): Promise<CommandOutcome> =>
     runCommand(context, command, { timeoutMillis: 15_000, signal: abort.signal, clock });

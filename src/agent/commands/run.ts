@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { rotateCertificates } from './certificates.ts';
 import { checkData } from './checkData.ts';

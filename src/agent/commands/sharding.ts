@@ -1,5 +1,5 @@
 /** Commands that only a router knows. */
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { type Ask, readAutoMerge, writeAutoMerge } from '../router.ts';
 import { admin, type CommandContext, done } from './context.ts';

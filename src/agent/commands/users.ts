@@ -7,7 +7,7 @@ import type {
   ManagedRole,
   ManagedUser,
   MemberCommand,
-} from '../../mongodb/plan/snapshot.ts';
+} from '../../mongodb/plan/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../mongo.ts';
 import { admin, type CommandContext, done, notPrimary, tryLogin, unless } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';

@@ -5,7 +5,7 @@ import { asBelayError } from '../../base/error.ts';
 import { pbmGoal } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { PbmCommand, PbmFacts, PbmGoal } from '../../mongodb/plan/backup/pbm.ts';
-import type { CommandOutcome } from '../../mongodb/plan/snapshot.ts';
+import type { CommandOutcome } from '../../mongodb/plan/goalConfig.ts';
 import { done } from '../commands/context.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../files.ts';
 import { Sidecar, type SidecarOptions } from './sidecar.ts';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmFacts } from '../../mongodb/plan/backup/pbm.ts';
-import type { Login } from '../../mongodb/plan/snapshot.ts';
+import type { Login } from '../../mongodb/plan/goalConfig.ts';
 import { backoff } from '../../mongodb/plan/state.ts';
 import { derivedWrite, PRIVATE, readJson, readTail, readText, removeQuietly, writeJson } from '../files.ts';
 import type { PbmBuild } from '../install/pbm.ts';

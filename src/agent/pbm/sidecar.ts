@@ -7,7 +7,7 @@ import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { PbmFacts, PbmGoal, PbmInventory } from '../../mongodb/plan/backup/pbm.ts';
 import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
-import type { Login, MemberSnapshot } from '../../mongodb/plan/snapshot.ts';
+import type { Login, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
 import { codeOf, dropClient, type Endpoint, internalLogin, openClient } from '../mongo.ts';
 import { PbmCollections } from './collections.ts';
 import { PbmJournal } from './journal.ts';
@@ -21,7 +21,7 @@ const INVENTORY_INTERVAL: Millis = 2 * SECOND;
 const AUTHENTICATION_FAILED = 18;
 
 export interface SidecarOptions extends PbmProcessOptions {
-  readonly config: () => MemberSnapshot | null;
+  readonly config: () => MemberGoalConfig | null;
   readonly database: () => DatabaseFacts | null;
   readonly mongodVersion: () => string | null;
   readonly changed: () => void;
@@ -29,7 +29,7 @@ export interface SidecarOptions extends PbmProcessOptions {
 }
 
 /** PBM also connects to other members, which may be one TLS mode ahead or behind. */
-const endpointOf = ({ port, tlsMode, caPem }: MemberSnapshot): Endpoint => ({
+const endpointOf = ({ port, tlsMode, caPem }: MemberGoalConfig): Endpoint => ({
   port,
   caPem: tlsMode === 'preferTLS' || tlsMode === 'requireTLS' ? caPem : null,
 });
@@ -115,7 +115,7 @@ export class Sidecar {
     ).unref();
   }
 
-  async #converge(config: MemberSnapshot): Promise<void> {
+  async #converge(config: MemberGoalConfig): Promise<void> {
     const goal = this.#goal;
     const process = this.#process;
     const database = this.#options.database();

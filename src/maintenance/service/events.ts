@@ -3,7 +3,7 @@ import type { Millis } from '../../base/units.ts';
 import type { NewEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import type { Action, Entry, Permission } from '../availability/index.ts';
-import { TASK_KIND, type TaskPlace } from './ledger.ts';
+import { type StoredTaskRef, TASK_KIND } from './taskStore.ts';
 
 /** The maximum number of names in a message. */
 const SHOWN = 5;
@@ -47,7 +47,7 @@ export function switchEvent(off: boolean, by: string, at: Millis): NewEvent {
  * is the requester, or empty if there is none or it is unknown.
  */
 export function eventsOf(
-  place: TaskPlace,
+  place: StoredTaskRef,
   before: Entry | null,
   after: Entry | null,
   now: Millis,

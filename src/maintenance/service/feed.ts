@@ -5,8 +5,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
-import { TASK_KIND } from './ledger.ts';
 import { ADOPT_DELAY, SWEEP_RETRY } from './limits.ts';
+import { TASK_KIND } from './taskStore.ts';
 
 export interface TaskListener {
   /** Evaluates an applied document. */

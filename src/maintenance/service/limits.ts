@@ -4,9 +4,9 @@ import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 /** Attempts at a decision that conflicts with other control planes. One of them succeeds in each round. */
 export const ATTEMPTS = 20;
 /** The engine's pending lock request is dropped as abandoned unless it is repeated within this time. */
-export const WISH_PATIENCE: Millis = 2 * MINUTE;
+export const PENDING_REQUEST_TTL: Millis = 2 * MINUTE;
 /** The minimum interval between writes that only refresh a pending lock request. */
-export const WISH_REFRESH: Millis = 30 * SECOND;
+export const PENDING_REQUEST_REFRESH: Millis = 30 * SECOND;
 /** The delay before evaluating an undecided task found in the store. */
 export const ADOPT_DELAY: Millis = 5 * SECOND;
 /** The retry delay after a store failure. */

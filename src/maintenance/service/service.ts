@@ -46,19 +46,19 @@ import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
 import { TaskFeed } from './feed.ts';
 import { LiveFleet } from './fleet.ts';
-import { goOn, isHandingOver, waitsForHandOver } from './handOvers.ts';
+import { ATTEMPTS, PENDING_REQUEST_REFRESH, PENDING_REQUEST_TTL, SWEEP_RETRY } from './limits.ts';
+import type { FleetSource, Holder } from './ports.ts';
+import { isSteppingDown, recheckAfterStepDown, waitsForStepDown } from './stepDowns.ts';
+import { hostHolders, nodeHolder, taskWaitingForBackup } from './taskHolders.ts';
 import {
-  Ledger,
-  placeOf,
+  type StoredTaskRef,
   type Switched,
   TASK_KIND,
   type TaskDocument,
-  type TaskPlace,
+  TaskStore,
   taskKey,
-} from './ledger.ts';
-import { ATTEMPTS, SWEEP_RETRY, WISH_PATIENCE, WISH_REFRESH } from './limits.ts';
-import type { FleetSource, Holder } from './ports.ts';
-import { hostHolders, nodeHolder, taskWaitingForBackup } from './taskHolders.ts';
+  taskRefOf,
+} from './taskStore.ts';
 import {
   type HostView,
   hostViews,
@@ -80,7 +80,7 @@ type Work<T> = (desk: Desk, now: Millis) => T | Promise<T>;
 
 export class MaintenanceService {
   readonly #options: MaintenanceServiceOptions;
-  readonly #ledger: Ledger;
+  readonly #taskStore: TaskStore;
   readonly #live: LiveFleet;
   readonly #feed: TaskFeed;
   readonly #abort = new AbortController();
@@ -90,17 +90,17 @@ export class MaintenanceService {
   #switched: Switched | undefined;
   /** False if the in-memory state may differ from the store. */
   #loaded = false;
-  #places = new Map<string, TaskPlace>();
+  #taskRefs = new Map<string, StoredTaskRef>();
   #turn: Promise<unknown> = Promise.resolve();
   #cancelTimer: (() => void) | null = null;
   #following: Promise<void> = Promise.resolve();
   #stopSource: () => void = () => {};
   /** A recheck of the tasks that wait for a step-down is queued. */
-  #looking = false;
+  #recheckQueued = false;
 
   constructor(options: MaintenanceServiceOptions) {
     this.#options = options;
-    this.#ledger = new Ledger(options.store);
+    this.#taskStore = new TaskStore(options.store);
     this.#live = new LiveFleet(options.source);
     this.#desk = new Desk(new Fleet({ nodes: [] }), undefined, options.desk);
     const { store, clock, log } = options;
@@ -109,7 +109,7 @@ export class MaintenanceService {
       {
         adopt: (object) => this.adopt(object),
         gone: (object) => this.#gone(object),
-        decided: () => this.#hear(),
+        decided: () => this.#syncExternal(),
         missed: () => {
           this.#loaded = false;
         },
@@ -122,7 +122,7 @@ export class MaintenanceService {
     const { resourceVersion } = await this.#options.store.list({ kind: TASK_KIND, limit: 1 });
     await this.#transact(() => undefined);
     this.#following = this.#feed.follow(resourceVersion);
-    this.#stopSource = this.#options.source.onChange(() => this.#lookSoon());
+    this.#stopSource = this.#options.source.onChange(() => this.#scheduleRecheck());
   }
 
   async close(): Promise<void> {
@@ -152,28 +152,32 @@ export class MaintenanceService {
       });
     const name = isDnsName(uid) ? uid : `task-${crypto.randomUUID()}`;
     const release = this.#feed.claim(name);
-    let place: TaskPlace | null = null;
+    let place: StoredTaskRef | null = null;
     try {
       return await this.#transact(async (desk, now) => {
         // An earlier attempt created the object, and another control plane has evaluated it.
         const ours = desk.task(uid);
-        if (place !== null && ours !== undefined && this.#places.get(ours.id)?.uid === place.uid)
+        if (place !== null && ours !== undefined && this.#taskRefs.get(ours.id)?.uid === place.uid)
           return getTask(desk, uid, now);
         const reply = createTask(desk, spec, now, options);
         if (reply.entry === null) return reply;
         // The object is created without a status first. The first control plane to commit evaluates it, exactly once.
-        place ??= await this.#place(name, specDocument(spec, topology, name, options.compat === ORIGINAL));
+        place ??= await this.#createObject(
+          name,
+          specDocument(spec, topology, name, options.compat === ORIGINAL),
+        );
         if (place === null) {
           desk.drop(reply.entry.id);
           const issues = [`Maintenance task already exists: ${uid}`];
           return { ...reply, status: 'BAD_REQUEST' as const, issues, groups: [], entry: null };
         }
-        this.#places.set(reply.entry.id, place);
+        this.#taskRefs.set(reply.entry.id, place);
         return reply;
       }).then(async (reply) => {
-        if (reply.entry === null && place !== null) await this.#ledger.remove(taskKey(name));
+        if (reply.entry === null && place !== null) await this.#taskStore.remove(taskKey(name));
         // An unevaluated task has this uid, left by an earlier attempt whose reply was lost.
-        const taken = reply.entry === null && place === null && (await this.#ledger.undecided(uid)) !== null;
+        const taken =
+          reply.entry === null && place === null && (await this.#taskStore.undecided(uid)) !== null;
         return taken ? { ...reply, issues: [`Maintenance task already exists: ${uid}`] } : reply;
       });
     } finally {
@@ -181,9 +185,9 @@ export class MaintenanceService {
     }
   }
 
-  async #place(name: string, spec: TaskDocument): Promise<TaskPlace | null> {
+  async #createObject(name: string, spec: TaskDocument): Promise<StoredTaskRef | null> {
     try {
-      return await this.#ledger.place(name, spec);
+      return await this.#taskStore.place(name, spec);
     } catch (failure) {
       if (failure instanceof BelayError && failure.code === 'AlreadyExists') return null;
       throw failure;
@@ -193,7 +197,7 @@ export class MaintenanceService {
   refresh(uid: string): Promise<TaskReply> {
     return this.#transact((desk, now) => {
       const entry = desk.task(uid);
-      const keeps = entry !== undefined && waitsForHandOver(entry) && isHandingOver(desk, entry, now);
+      const keeps = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(desk, entry, now);
       if (keeps) {
         desk.stillWanted(entry.id, now);
         return { ...getTask(desk, uid, now), retryAfter: now + HAND_OVER_TAKES };
@@ -206,7 +210,7 @@ export class MaintenanceService {
     return this.#transact(
       (desk, now) => {
         const entry = desk.task(uid);
-        const handing = entry !== undefined && waitsForHandOver(entry) && isHandingOver(desk, entry, now);
+        const handing = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(desk, entry, now);
         return handing ? getTask(desk, uid, now) : currentTask(desk, uid, now);
       },
       { readOnly: true },
@@ -216,8 +220,8 @@ export class MaintenanceService {
   /** An unknown task may be a rejected document, or an unevaluated one whose creation was interrupted. */
   async #orUndecided(uid: string, reply: TaskReply): Promise<TaskReply> {
     if (reply.entry !== null) return reply;
-    const object = await this.#ledger.undecided(uid);
-    const refused = object === null ? await this.#ledger.refused(uid) : null;
+    const object = await this.#taskStore.undecided(uid);
+    const refused = object === null ? await this.#taskStore.refused(uid) : null;
     if (refused !== null) {
       const why = (refused.status as { readonly message?: string }).message ?? '';
       return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`] };
@@ -237,9 +241,9 @@ export class MaintenanceService {
   async drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
     const reply = await this.#transact((desk, now) => dropTask(desk, uid, now, options), { by });
     if (reply.status === 'SUCCESS') return reply;
-    const object = (await this.#ledger.undecided(uid)) ?? (await this.#ledger.refused(uid));
+    const object = (await this.#taskStore.undecided(uid)) ?? (await this.#taskStore.refused(uid));
     if (object === null) return reply;
-    await this.#ledger.remove(taskKey(object.metadata.name));
+    await this.#taskStore.remove(taskKey(object.metadata.name));
     return { ...reply, status: 'SUCCESS', issues: [] };
   }
 
@@ -305,19 +309,20 @@ export class MaintenanceService {
 
   /** The name of the task's stored object. */
   nameOf(entry: Entry): string | null {
-    return this.#places.get(entry.id)?.key.name ?? null;
+    return this.#taskRefs.get(entry.id)?.key.name ?? null;
   }
 
   // ── the engine's locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Locks a member until release or expiry. A refused request stays queued ahead of lower priorities while it is
-   * repeated within `WISH_PATIENCE`.
+   * repeated within `PENDING_REQUEST_TTL`.
    */
   async acquire(ask: LockRequest): Promise<Admission> {
     return this.#transact((desk, now) => {
       const known = desk.task(`hold:${ask.id}`);
-      const fresh = known !== undefined && sameAsk(known, ask) && known.refreshedAt + WISH_REFRESH > now;
+      const fresh =
+        known !== undefined && sameAsk(known, ask) && known.refreshedAt + PENDING_REQUEST_REFRESH > now;
       if (fresh) {
         const tried = admitMember(desk, ask, now, { dry: true });
         if (tried.kind === 'refused') return tried;
@@ -450,13 +455,13 @@ export class MaintenanceService {
   /** Syncs the in-memory state with the store and the fleet source. */
   async #catchUp(): Promise<void> {
     const { clock } = this.#options;
-    if (!this.#loaded || !(await this.#ledger.isCurrent())) {
+    if (!this.#loaded || !(await this.#taskStore.isCurrent())) {
       this.#loaded = false;
-      const loaded = await this.#ledger.load();
+      const loaded = await this.#taskStore.load();
       this.#live.refresh(clock.now());
       this.#disabled = loaded.disabled;
       this.#switched = loaded.switched;
-      this.#places = new Map(loaded.places);
+      this.#taskRefs = new Map(loaded.places);
       this.#desk.replaceBook(loaded.book);
       this.#loaded = true;
       this.#feed.found(loaded.undecided);
@@ -469,9 +474,9 @@ export class MaintenanceService {
   }
 
   /** Deletes a finished task's leftover object, retrying on failure. */
-  #clear(key: TaskPlace['key']): void {
+  #clear(key: StoredTaskRef['key']): void {
     if (this.#abort.signal.aborted) return;
-    this.#ledger.remove(key).catch(() => {
+    this.#taskStore.remove(key).catch(() => {
       const { clock } = this.#options;
       clock.at(clock.now() + SWEEP_RETRY, () => this.#clear(key));
     });
@@ -481,46 +486,47 @@ export class MaintenanceService {
     const ids = this.#desk.takeChanges();
     const real = ids.filter((id) => before.get(id) !== this.#desk.entry(id));
     if (real.length === 0 && !switches) return;
-    const changed: { place: TaskPlace; entry: Entry | null }[] = [];
+    const changed: { place: StoredTaskRef; entry: Entry | null }[] = [];
     const events: NewEvent[] = [];
     const now = this.#options.clock.now();
     for (const id of real) {
       const entry = this.#desk.entry(id) ?? null;
-      const place = this.#places.get(id);
+      const place = this.#taskRefs.get(id);
       if (place === undefined) continue;
       changed.push({ place, entry });
       events.push(...eventsOf(place, before.get(id) ?? null, entry, now, by));
     }
     const holds = [...this.#desk.entries()].filter(isHold);
     if (switches) events.push(switchEvent(this.#disabled, this.#switched?.by ?? '', now));
-    await this.#ledger.commit(this.#desk.book(), holds, changed, events, this.#disabled, this.#switched);
+    await this.#taskStore.commit(this.#desk.book(), holds, changed, events, this.#disabled, this.#switched);
     for (const { place, entry } of changed) {
       if (entry !== null) continue;
       // The commit released the locks, so a delayed deletion is harmless.
-      await this.#ledger.remove(place.key).catch(() => this.#clear(place.key));
+      await this.#taskStore.remove(place.key).catch(() => this.#clear(place.key));
     }
-    for (const id of real) if (this.#desk.entry(id) === undefined) this.#places.delete(id);
+    for (const id of real) if (this.#desk.entry(id) === undefined) this.#taskRefs.delete(id);
     this.#schedule();
-    this.#tellListeners();
+    this.#notifyListeners();
   }
 
-  #tellListeners(): void {
+  #notifyListeners(): void {
     for (const listener of this.#listeners) listener();
-    this.#lookSoon();
+    this.#scheduleRecheck();
   }
 
   // ── step-downs ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Rechecks the tasks that wait for a step-down. Concurrent changes share one check. */
-  #lookSoon(): void {
-    if (this.#looking || this.#abort.signal.aborted || this.#desk.handOvers().length === 0) return;
-    this.#looking = true;
+  #scheduleRecheck(): void {
+    if (this.#recheckQueued || this.#abort.signal.aborted || this.#desk.handOvers().length === 0) return;
+    this.#recheckQueued = true;
     const looked = this.#transact((desk, now) => {
-      this.#looking = false;
-      for (const entry of [...desk.entries()]) if (waitsForHandOver(entry)) goOn(desk, entry, now);
+      this.#recheckQueued = false;
+      for (const entry of [...desk.entries()])
+        if (waitsForStepDown(entry)) recheckAfterStepDown(desk, entry, now);
     });
     looked.catch((failure) => {
-      this.#looking = false;
+      this.#recheckQueued = false;
       this.#options.log.warn('failed to refresh task after step-down', { failure: String(failure) });
     });
   }
@@ -531,7 +537,7 @@ export class MaintenanceService {
     this.#cancelTimer?.();
     const { clock } = this.#options;
     const wishes = [...this.#desk.entries()].filter((e) => isHold(e) && e.held.length === 0);
-    const next = Math.min(this.#desk.nextDeadline, ...wishes.map((e) => e.refreshedAt + WISH_PATIENCE));
+    const next = Math.min(this.#desk.nextDeadline, ...wishes.map((e) => e.refreshedAt + PENDING_REQUEST_TTL));
     if (!Number.isFinite(next)) return;
     this.#cancelTimer = clock.at(Math.max(next, clock.now()), () => this.#sweep());
   }
@@ -542,7 +548,8 @@ export class MaintenanceService {
     const swept = this.#transact((desk, now) => {
       desk.expire(now);
       for (const entry of [...desk.entries()]) {
-        const idle = isHold(entry) && entry.held.length === 0 && entry.refreshedAt + WISH_PATIENCE <= now;
+        const idle =
+          isHold(entry) && entry.held.length === 0 && entry.refreshedAt + PENDING_REQUEST_TTL <= now;
         if (idle) desk.drop(entry.id);
       }
     });
@@ -557,15 +564,15 @@ export class MaintenanceService {
   }
 
   /** Loads other control planes' decisions and notifies the listeners. */
-  async #hear(): Promise<void> {
-    const current = this.#loaded && (await this.#ledger.isCurrent().catch(() => true));
+  async #syncExternal(): Promise<void> {
+    const current = this.#loaded && (await this.#taskStore.isCurrent().catch(() => true));
     if (current || this.#abort.signal.aborted) return;
     await this.#transact(() => undefined).catch(() => undefined);
-    this.#tellListeners();
+    this.#notifyListeners();
   }
 
   async #gone(object: StoredObject): Promise<void> {
-    const id = [...this.#places].find(([, place]) => place.uid === object.metadata.uid)?.[0];
+    const id = [...this.#taskRefs].find(([, place]) => place.uid === object.metadata.uid)?.[0];
     if (id === undefined) return;
     await this.#transact((desk) => desk.drop(id)).catch((failure) => {
       this.#loaded = false;
@@ -588,8 +595,8 @@ export class MaintenanceService {
         compat: spec.compat === true ? ORIGINAL : BETTER,
       });
       if (reply.entry === null && reply.status === 'UNAVAILABLE' && this.#disabled) return reply;
-      if (reply.entry === null) await this.#ledger.refuse(object, reply.issues.join('; '));
-      else this.#places.set(reply.entry.id, placeOf(object));
+      if (reply.entry === null) await this.#taskStore.refuse(object, reply.issues.join('; '));
+      else this.#taskRefs.set(reply.entry.id, taskRefOf(object));
       return reply;
     });
   }

@@ -26,7 +26,7 @@ const member = (at: number, address: string): MemberState => ({
   address,
 });
 
-async function scene() {
+async function input() {
   const clock = new ManualClock(Date.UTC(2030, 0, 1));
   const store = openMemoryStore({ clock });
   const secrets = await openSecrets(store, masterKeyFrom(randomBytes(32)));
@@ -45,7 +45,7 @@ const parsed = (pem: { reveal(): string }): X509Certificate =>
   );
 
 test('A9.7 a member’s certificate has every name it is reached by, and O and OU that all members of the cluster share', async () => {
-  const { credentials, clock, requests } = await scene();
+  const { credentials, clock, requests } = await input();
   const d = desired({ security: { tls: { additionalCertificateDomains: ['example.org'] } } });
   const { pem } = await credentials.certificate(d, UID, member(0, 'db1.lan'), clock.now());
   const certificate = parsed(pem);
@@ -63,7 +63,7 @@ test('A9.7 a member’s certificate has every name it is reached by, and O and O
 });
 
 test('A9.7 A9.4 a certificate is kept until its names change or a month before it ends', async () => {
-  const { credentials, clock } = await scene();
+  const { credentials, clock } = await input();
   const of = async (d: Desired, address: string, after = 0): Promise<string> =>
     (await given(d, address, after)).given.fingerprint;
   const given = async (d: Desired, address: string, after: number): Promise<MemberCertificate> => {
@@ -83,7 +83,7 @@ test('A9.7 A9.4 a certificate is kept until its names change or a month before i
 });
 
 test('A9.4 A13.5 S10 a successor is staged beside the certificate in use, is one however often it is asked for, and follows it when it was given', async () => {
-  const { credentials, secrets, clock } = await scene();
+  const { credentials, secrets, clock } = await input();
   const first = await credentials.certificate(desired(), UID, member(0, 'db1'), clock.now());
   const using = (certificate: MemberCertificate): MemberState => ({
     ...member(0, 'db1'),
@@ -104,7 +104,7 @@ test('A9.4 A13.5 S10 a successor is staged beside the certificate in use, is one
 });
 
 test('A13.5 a certificate is followed by another one also where nobody knows that its member was given it', async () => {
-  const { credentials, clock } = await scene();
+  const { credentials, clock } = await input();
   const first = await credentials.certificate(desired(), UID, member(0, 'db1'), clock.now());
   const next = await credentials.certificate(desired(), UID, member(0, 'db1'), clock.now(), true);
   expect([first.staged, next.staged]).toEqual([false, true]);
@@ -112,7 +112,7 @@ test('A13.5 a certificate is followed by another one also where nobody knows tha
 });
 
 test('A9.4 TLS-05 a certificate is kept to its end where the authority ends with it, and no longer', async () => {
-  const { credentials, ca, clock } = await scene();
+  const { credentials, ca, clock } = await input();
   const first = await credentials.certificate(desired(), UID, member(0, 'db1'), clock.now());
   const { notAfter, fingerprint } = first.given;
   Object.defineProperty(ca, 'authority', { value: { ...ca.authority, notAfter: notAfter + DAY / 2 } });
@@ -123,7 +123,7 @@ test('A9.4 TLS-05 a certificate is kept to its end where the authority ends with
 });
 
 test('A13.5 S10 what was left of a promotion that died half-way is not taken for a successor', async () => {
-  const { credentials, clock, secrets } = await scene();
+  const { credentials, clock, secrets } = await input();
   const using = ({ given }: MemberCertificate): MemberState => {
     const target = member(0, 'db1');
     const activated = { certificate: given } as NonNullable<MemberState['activated']>;
@@ -145,7 +145,7 @@ test('A13.5 S10 what was left of a promotion that died half-way is not taken for
 });
 
 test('S12 TLS-02 while an authority is replaced, a certificate comes with a bundle that holds its issuer, and every bundle fits the certificates before and after', async () => {
-  const { credentials, ca, clock } = await scene();
+  const { credentials, ca, clock } = await input();
   const give = async (): Promise<MemberCertificate> => {
     const made = await credentials.certificate(desired(), UID, member(0, 'db1'), clock.now());
     await credentials.promote(UID, 'orders-0', made);
@@ -171,7 +171,7 @@ test('S12 TLS-02 while an authority is replaced, a certificate comes with a bund
 });
 
 test('A4.3 a marker is genuine only with the proof made for exactly this member of this cluster', async () => {
-  const { credentials } = await scene();
+  const { credentials } = await input();
   await credentials.ensure(UID);
   await credentials.ensure('uid-2');
   const marker = await credentials.marker('home', UID, 'orders-0', 'orders-0');
@@ -192,14 +192,14 @@ test('CRD-02 passwords are long, safe in URLs and never equal; a keyfile is what
   const passwords = Array.from({ length: 50 }, newPassword);
   for (const password of passwords) expect(password).toMatch(/^[A-Za-z0-9_-]{32}$/);
   expect(new Set(passwords).size).toBe(50);
-  const { credentials, secrets } = await scene();
+  const { credentials, secrets } = await input();
   await credentials.ensure(UID);
   const keyfile = (await secrets.get(keyFileSecret(UID)))?.reveal() ?? '';
   expect(keyfile).toMatch(/^[A-Za-z0-9+/]{756,1024}$/);
 });
 
 test('CRD-08 S10 secrets of a cluster are made once: asked for again they are the same; a lost one is not replaced', async () => {
-  const { credentials, secrets } = await scene();
+  const { credentials, secrets } = await input();
   await credentials.ensure(UID);
   const all = async (): Promise<readonly string[]> => {
     const names = await secrets.list(`clusters/${UID}/`);

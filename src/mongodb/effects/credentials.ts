@@ -10,10 +10,10 @@ import { DAY, type Millis } from '../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import {
-  type Authority,
+  type AssignedCertificate,
+  type CaInfo,
   CERTIFICATE_RENEWAL,
   type Desired,
-  type GivenCertificate,
   type Login,
   type MemberState,
   type OwnerMarker,
@@ -44,7 +44,7 @@ export interface MemberCertificate {
   readonly pem: Secret<string>;
   /** The CA bundle to send with it. */
   readonly caPem: string;
-  readonly given: GivenCertificate;
+  readonly given: AssignedCertificate;
   /** Call `promote` once the member has accepted the certificate. */
   readonly staged: boolean;
 }
@@ -124,12 +124,12 @@ export class Credentials {
   }
 
   /** The database's CA as last read, or null if it must be read. */
-  cachedAuthority(uid: string): Authority | null {
+  cachedAuthority(uid: string): CaInfo | null {
     return this.#cas.cached(uid)?.authority ?? null;
   }
 
   /** Null if the database has no CA yet or has lost it. Only the steps that need a certificate fail then. */
-  async readAuthority(uid: string): Promise<Authority | null> {
+  async readAuthority(uid: string): Promise<CaInfo | null> {
     await this.#cas.read(uid).catch((failure: unknown) => {
       if (!['SecretMissing', 'CertificateAuthorityDamaged'].includes(asBelayError(failure).code))
         throw failure;
@@ -153,7 +153,7 @@ export class Credentials {
     const names = certificateNames(desired, member);
     const current = await this.#stored(memberCertificateSecret(uid, member.name));
     const used = member.activated?.certificate?.fingerprint ?? null;
-    const again = current !== null && successor && (used === null || printOf(current) === used);
+    const again = current !== null && successor && (used === null || fingerprintOf(current) === used);
     const good = current !== null && !again && this.#isGood(ca, current, names, now);
     if (good && !successor) return this.#given(ca, current, false);
     const staged = await this.#stored(stagedCertificateSecret(uid, member.name));
@@ -164,7 +164,7 @@ export class Credentials {
       await this.#secrets.put(memberCertificateSecret(uid, member.name), first);
       return this.#given(ca, read(first), false);
     }
-    const other = staged !== null && printOf(staged) !== used;
+    const other = staged !== null && fingerprintOf(staged) !== used;
     if (other && this.#isGood(ca, staged, names, now)) return this.#given(ca, staged, true);
     const next = await this.#issue(ca, desired, uid, member, names);
     await this.#secrets.put(stagedCertificateSecret(uid, member.name), next);
@@ -222,7 +222,7 @@ export class Credentials {
     const { pem, part, certificate } = stored;
     const { trust, issuer } = ca.authority;
     const given = {
-      fingerprint: printOf(stored),
+      fingerprint: fingerprintOf(stored),
       notAfter: certificate.validToDate.getTime(),
       issuer: ca.issuerOf(part) ?? issuer,
       trust,
@@ -303,5 +303,5 @@ function read(pem: Secret<string>): Stored {
 const parsed = remembered(1000, (part) => new X509Certificate(part));
 
 /** The SHA-256 fingerprint in the agents' format: hex without colons. */
-const printOf = ({ certificate }: Stored): string =>
+const fingerprintOf = ({ certificate }: Stored): string =>
   certificate.fingerprint256.replaceAll(':', '').toLowerCase();

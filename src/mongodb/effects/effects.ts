@@ -6,7 +6,7 @@ import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
 import { BACKUP_EFFECTS } from './backup/steps.ts';
 import type { Effect } from './effect.ts';
-import type { Reading } from './observe.ts';
+import type { Observation } from './observe.ts';
 import { RESTORE_EFFECTS } from './restore/effects.ts';
 import { BOOTSTRAP_EFFECTS } from './steps/bootstrap.ts';
 import { MEMBERSHIP_EFFECTS } from './steps/membership.ts';
@@ -37,7 +37,7 @@ export function perform(
   deps: EffectDeps,
   step: Step,
   subject: Subject<Desired, State>,
-  context: { readonly stepId: string; readonly fence: Fence; readonly observed: Reading },
+  context: { readonly stepId: string; readonly fence: Fence; readonly observed: Observation },
 ): Promise<Effect> {
   const { observed, stepId, fence } = context;
   const work: Work = { ...deps, ...subject, reading: observed, stepId, fence };

@@ -5,8 +5,8 @@ import { placed } from '../../../test/support/effects/steps.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { desiredFrom, initialState, type State, type Step, startStep } from '../plan/index.ts';
-import { type MongoDBDeps, mongodbProvider, urgency } from './mongodb.ts';
-import type { Reading } from './observe.ts';
+import { lockPriority, type MongoDBDeps, mongodbProvider } from './mongodb.ts';
+import type { Observation } from './observe.ts';
 
 const metadata = { uid: 'u1', namespace: 'default', name: 'orders', generation: 1, deletionTimestamp: null };
 const spec = admitted('MongoDB', 'orders', replicaSet()) as MongoDBSpec;
@@ -39,9 +39,9 @@ test('S10 only work on hosts is over when nothing is pending of it; what was sai
 test('C3.2 C2.5 what takes a member down is asked for by its name, with the installation’s urgency', () => {
   const reload: Step = { kind: 'reload', member: 'orders-2', configVersion: 2 };
   const state = placed(desired);
-  const reading = { members: [] } as unknown as Reading;
+  const observation = { members: [] } as unknown as Observation;
   const ask = (change: Partial<MongoDBDeps>) =>
-    provider(change).disruptions?.(reload, reading, { object, desired, state });
+    provider(change).disruptions?.(reload, observation, { object, desired, state });
   expect(ask({})).toMatchObject([
     {
       id: 'u1/orders-2',
@@ -63,7 +63,7 @@ test('S2 S14 what is under way is told under the ids it was asked for by', () =>
 });
 
 test('C3.2 our own work is as urgent as it is set to be; what is done for a more urgent task is as urgent as that', () => {
-  expect(urgency(undefined, 100)).toBe(100);
-  expect(urgency(undefined, 20)).toBe(20);
-  expect([urgency(5, 20), urgency(50, 20)]).toEqual([5, 20]);
+  expect(lockPriority(undefined, 100)).toBe(100);
+  expect(lockPriority(undefined, 20)).toBe(20);
+  expect([lockPriority(5, 20), lockPriority(50, 20)]).toEqual([5, 20]);
 });

@@ -14,7 +14,6 @@ import {
   advance,
   applyOutcome,
   cancelStep,
-  causedByUs,
   type Desired,
   type Disruption,
   desiredFrom,
@@ -25,10 +24,11 @@ import {
   initialState,
   isInfrastructure,
   knownStatus,
+  migrateState,
   operationStatus,
   type Plan,
   plan,
-  recordOf,
+  plannedDisruptions,
   type State,
   type Step,
   type StepResult,
@@ -40,16 +40,16 @@ import {
 } from '../plan/index.ts';
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
-import { basis, expecting, type ObserveDeps, observe, type Reading } from './observe.ts';
+import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';
 import { askedBy, requestOf } from './operationObjects.ts';
 import { restoreStatuses } from './restore/objects.ts';
 import type { EffectDeps } from './steps/work.ts';
 import type { UserObject } from './userObjects.ts';
 import { userStatus, userWarnings } from './userStatus.ts';
 
-export interface MongoDBProvider extends Provider<Desired, State, Reading, Step, StepResult> {
+export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult> {
   /** An observation for previews and admission, which includes hosts without members. */
-  readonly look: (cluster: Cluster) => Promise<Reading>;
+  readonly look: (cluster: Cluster) => Promise<Observation>;
   /** The maintenance lock request for a disruption. */
   readonly askOf: (metadata: StoredObject['metadata'], disruption: Disruption) => LockRequest;
 }
@@ -57,10 +57,10 @@ export interface MongoDBProvider extends Provider<Desired, State, Reading, Step,
 const ENGINE_PRIORITY = 100;
 
 /** A smaller number is a higher priority. */
-export const urgency = (wanted: number | undefined, own: number): number =>
+export const lockPriority = (wanted: number | undefined, own: number): number =>
   wanted === undefined ? own : Math.min(wanted, own);
 /** The default lock duration. A member that has not recovered by then counts as down without the lock. */
-const HOLD: Millis = 15 * MINUTE;
+const LOCK_DURATION: Millis = 15 * MINUTE;
 
 export type MongoDBDeps = ObserveDeps & EffectDeps & { readonly maintenancePriority?: number };
 type Cluster = Subject<Desired, State>;
@@ -75,29 +75,29 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     node: memberKey(namespace, member),
     holder: `MongoDB ${namespace}/${name}`,
     why,
-    priority: urgency(priority, deps.maintenancePriority ?? ENGINE_PRIORITY),
+    priority: lockPriority(priority, deps.maintenancePriority ?? ENGINE_PRIORITY),
     mode,
-    duration: duration ?? HOLD,
+    duration: duration ?? LOCK_DURATION,
   });
   return {
     kind: 'MongoDB',
     finalizer: CLUSTER_FINALIZER,
     desired: desiredOf,
     initialState: async (_, desired) => initialState(desired),
-    migrateState: recordOf,
-    deferUntil: (cluster) => expecting(deps, cluster),
-    cachedInputs: (cluster) => basis(deps, cluster),
+    migrateState,
+    deferUntil: (cluster) => reconnectDeadline(deps, cluster),
+    cachedInputs: (cluster) => cachedInputs(deps, cluster),
     observe: (cluster, fresh) => observe(deps, cluster, fresh),
     look: (cluster) => observe(deps, cluster, false, true),
-    advance: (cluster, reading, now) => {
-      const state = advance(cluster.state, cluster.desired, reading, now);
+    advance: (cluster, observation, now) => {
+      const state = advance(cluster.state, cluster.desired, observation, now);
       seen({ ...cluster, state });
       return state;
     },
-    plan: ({ state, desired }, reading, now) =>
+    plan: ({ state, desired }, observation, now) =>
       withBackupSteps(
-        { observed: reading, desired, state, now, all: views(state, reading) },
-        plan(reading, desired, state, now),
+        { observed: observation, desired, state, now, all: views(state, observation) },
+        plan(observation, desired, state, now),
       ),
     target: targetOf,
     intentMatching: INTENT_MATCHING,
@@ -105,10 +105,12 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     cancel: cancelStep,
     isFinished: (step, stepId, state) =>
       isInfrastructure(step.kind) && !state.pending.some((pending) => pending.stepId === stepId),
-    guard: (step, reading, { state, desired }, stepId, now) =>
-      guard(step, reading, desired, state, now, stepId),
-    disruptions: (step, reading, { object, state, desired }) =>
-      disruptionsOf(step, state, reading, desired).map((disruption) => askOf(object.metadata, disruption)),
+    guard: (step, observation, { state, desired }, stepId, now) =>
+      guard(step, observation, desired, state, now, stepId),
+    disruptions: (step, observation, { object, state, desired }) =>
+      disruptionsOf(step, state, observation, desired).map((disruption) =>
+        askOf(object.metadata, disruption),
+      ),
     askOf,
     locksInUse: ({ object, state, desired }) =>
       underWay(state, desired).map((member) => `${object.metadata.uid}/${member}`),
@@ -130,49 +132,50 @@ const translated = new WeakMap<StoredObject, Desired>();
 
 function report(
   { object, desired, state }: Cluster,
-  reading: Reading,
+  observation: Observation,
   decided: AnyPlan<Step>,
   before: unknown,
   now: number,
 ): Report {
   const was = knownStatus(before);
   const planned = withoutBackupSteps(decided as Plan);
-  const scene = { observed: reading, desired, state, now, all: views(state, reading) };
-  const warnings = [...warningsOf(object), ...userWarnings(reading.userObjects, state)];
+  const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
+  const warnings = [...warningsOf(object), ...userWarnings(observation.userObjects, state)];
   // Changing a MongoDBUser does not take a Ready database out of Ready.
   const staysReady =
     planned.usersOnly === true && was?.phase === 'Ready' && was.observedGeneration === desired.generation;
   const shown = staysReady ? { ...planned, act: null, converged: true } : planned;
-  const input = { observed: reading, desired, state, plan: shown, now, warnings, before: was };
+  const input = { observed: observation, desired, state, plan: shown, now, warnings, before: was };
   const is = status(input);
   const regarding = { kind: 'MongoDB', name: desired.name, uid: object.metadata.uid };
-  const events = [...eventsFor(was, is, now, causedByUs(input)), ...backupEvents(scene, was, is)].map(
-    (draft): NewEvent => ({ namespace: desired.namespace, regarding, ...draft, at: now }),
-  );
-  const leaving = reading.userObjects.filter((user) => mayLeave(user, desired, state));
+  const events = [
+    ...eventsFor(was, is, now, plannedDisruptions(input)),
+    ...backupEvents(plannerInput, was, is),
+  ].map((draft): NewEvent => ({ namespace: desired.namespace, regarding, ...draft, at: now }));
+  const leaving = observation.userObjects.filter((user) => mayLeave(user, desired, state));
   return {
     status: { ...is, ...drillSummary(object.metadata.annotations) },
     events,
     others: [
-      ...restoreStatuses(object, reading.restoreObjects, input),
-      ...backupStatuses(scene, planned).map(({ uid, name, status: value }) => ({
+      ...restoreStatuses(object, observation.restoreObjects, input),
+      ...backupStatuses(plannerInput, planned).map(({ uid, name, status: value }) => ({
         key: { kind: 'Backup', namespace: desired.namespace, name },
         uid,
         value,
       })),
-      ...reading.userObjects
+      ...observation.userObjects
         .filter((user) => !leaving.includes(user))
         .map((user) => ({
           key: keyOf(user.object),
           uid: user.object.metadata.uid,
           value: userStatus(user, { state, desired }, planned),
         })),
-      ...reading.operationObjects.map((operation) => ({
+      ...observation.operationObjects.map((operation) => ({
         key: keyOf(operation),
         uid: operation.metadata.uid,
         value: {
           ...operationStatus(requestOf(operation), {
-            observed: reading,
+            observed: observation,
             desired,
             state,
             plan: planned,
@@ -188,7 +191,7 @@ function report(
         uid: user.metadata.uid,
         finalizer: USER_FINALIZER,
       })),
-      ...reading.operationObjects
+      ...observation.operationObjects
         .filter((operation) => state.ended.some((ended) => ended.uid === operation.metadata.uid))
         .map((operation) => ({
           key: keyOf(operation),

@@ -13,20 +13,20 @@ import {
   activeOverride,
   CERTIFICATE_RENEWAL,
   type Desired,
-  type HandOverRequest,
   type InMaintenance,
   type MemberState,
   type Observed,
   type ObservedMember,
   type State,
+  type StepDownRequest,
 } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';
+import type { ReconnectGrace } from './reconnectGrace.ts';
 import { observeRestores } from './restore/objects.ts';
-import type { Returning } from './returning.ts';
 import {
   plannedUser,
   type UserIndex,
@@ -36,7 +36,7 @@ import {
 } from './userObjects.ts';
 
 /** The planner's observation with its source documents. */
-export interface Reading extends Observed {
+export interface Observation extends Observed {
   readonly userObjects: readonly UserObject[];
   /** Documents behind `requests`. */
   readonly operationObjects: readonly StoredObject[];
@@ -48,7 +48,7 @@ export interface ObserveDeps extends PlatformDeps, BackupDeps {
   readonly userIndex: UserIndex;
   readonly operationIndex: OperationIndex;
   readonly userSecrets: UserSecrets;
-  readonly returning: Returning;
+  readonly returning: ReconnectGrace;
 }
 
 type Cluster = Subject<Desired, State>;
@@ -59,13 +59,13 @@ export async function observe(
   cluster: Cluster,
   fresh: boolean,
   everywhere = false,
-): Promise<Reading> {
+): Promise<Observation> {
   const { object, state } = cluster;
   // A preview must not start an installation.
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();
   const wanted = deps.operationIndex.open(object);
-  const mayPlace = everywhere || wanted.some(looksForPlace);
+  const mayPlace = everywhere || wanted.some(needsPlacement);
   const [preflights, platform, users] = await Promise.all([
     checks,
     observePlatform(deps, cluster, { fresh, mayPlace }),
@@ -82,7 +82,7 @@ export async function observe(
     operationObjects: wanted,
     requests: wanted.map(requestOf),
     ...observeRestores(deps.informer, object, deps.backupIndex.restoresOf(object)),
-    handOvers: handOversOf(deps, cluster),
+    handOvers: stepDownsOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),
     authority:
       deps.credentials.cachedAuthority(state.uid) ?? (await deps.credentials.readAuthority(state.uid)),
@@ -93,7 +93,7 @@ export async function observe(
  * After startup, defers the reconcile while a member's agent has yet to reconnect, so that it is not reported as
  * unreachable. An agent that connected and disconnected again is not waited for.
  */
-export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null {
+export function reconnectDeadline(deps: ObserveDeps, { state }: Cluster): Millis | null {
   const until = deps.returning.until;
   if (deps.clock.now() >= until) return null;
   return state.members.some(({ host }) => host !== null && deps.agents.host(host) === null) ? until : null;
@@ -103,7 +103,7 @@ export function expecting(deps: ObserveDeps, { state }: Cluster): Millis | null 
  * The cached inputs of `observe`, compared by reference to skip an unchanged reconcile, which keeps idle clusters
  * cheap. Null if observing needs I/O.
  */
-export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
+export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0) return null;
@@ -115,11 +115,11 @@ export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] |
     parts.push(facts, report?.facts, report?.connected, deps.informer.get(hostKey(host)));
   }
   const asked = deps.operationIndex.open(object);
-  if (asked.some(looksForPlace)) return null;
+  if (asked.some(needsPlacement)) return null;
   parts.push(
     ...asked,
-    ...certificateBasis(deps, state),
-    JSON.stringify([handOversOf(deps, cluster), maintenanceOf(deps, cluster)]),
+    ...certificateInputs(deps, state),
+    JSON.stringify([stepDownsOf(deps, cluster), maintenanceOf(deps, cluster)]),
     // An override expires without an event, and the status must show that.
     activeOverride(cluster.desired, state, deps.clock.now()) !== null,
   );
@@ -132,7 +132,7 @@ export function basis(deps: ObserveDeps, cluster: Cluster): readonly unknown[] |
 }
 
 /** The members that must step down for a maintenance task. */
-function handOversOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly HandOverRequest[] {
+function stepDownsOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly StepDownRequest[] {
   const all = gate?.handOvers() ?? [];
   if (all.length === 0) return [];
   const names = new Map(state.members.map(({ name }) => [memberKey(desired.namespace, name), name]));
@@ -152,7 +152,7 @@ function maintenanceOf({ gate }: ObserveDeps, { desired, state }: Cluster): read
 }
 
 /** No event signals an approaching expiry, so the inputs include the days left once renewal is due. */
-function certificateBasis({ credentials, clock }: ObserveDeps, state: State): readonly unknown[] {
+function certificateInputs({ credentials, clock }: ObserveDeps, state: State): readonly unknown[] {
   const authority = credentials.cachedAuthority(state.uid);
   if (authority === null) return [null];
   const { trust, issuer, notAfter } = authority;
@@ -176,5 +176,5 @@ function readMember(agents: Agents, member: MemberState): ObservedMember {
 }
 
 /** These operations check placement before they start. */
-const looksForPlace = ({ spec }: StoredObject): boolean =>
+const needsPlacement = ({ spec }: StoredObject): boolean =>
   ['Replace', 'Move'].includes((spec as { readonly type?: string }).type ?? '');

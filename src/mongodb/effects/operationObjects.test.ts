@@ -8,7 +8,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { OperationIndex, requestOf } from './operationObjects.ts';
 
-async function scene() {
+async function input() {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const informer = new Informer({ store, clock, log: silentLog, kinds: ['MongoDB', 'Operation'] });
@@ -33,14 +33,14 @@ async function scene() {
 }
 
 test('A13.6 operations come in the order in which they were asked for, whatever their names', async () => {
-  const { store, ask, open } = await scene();
+  const { store, ask, open } = await input();
   const cluster = await create(store, 'MongoDB', 'orders', replicaSet());
   for (const name of ['zebra', 'apple', 'mole']) await ask(name);
   expect(open(cluster)).toEqual(['zebra', 'apple', 'mole']);
 });
 
 test('A13.1 what was asked of an earlier database of that name, or of another one, is nothing to this one', async () => {
-  const { clock, store, ask, open } = await scene();
+  const { clock, store, ask, open } = await input();
   await ask('before');
   await clock.advance(1_000);
   const cluster = await create(store, 'MongoDB', 'orders', replicaSet());
@@ -52,7 +52,7 @@ test('A13.1 what was asked of an earlier database of that name, or of another on
 });
 
 test('A13.1 one that ended or vanished is open no more', async () => {
-  const { store, informer, ask, open } = await scene();
+  const { store, informer, ask, open } = await input();
   const cluster = await create(store, 'MongoDB', 'orders', replicaSet());
   for (const name of ['a', 'b', 'c']) await ask(name);
   const key = { kind: 'Operation', namespace: 'default', name: 'a' };
@@ -64,7 +64,7 @@ test('A13.1 one that ended or vanished is open no more', async () => {
 });
 
 test('A13.1 to cancel and to delete one both ask that it be stopped', async () => {
-  const { ask, learn } = await scene();
+  const { ask, learn } = await input();
   for (const name of ['plain', 'cancelled', 'deleted']) await ask(name);
   const wanted = async (name: string, change: object) => requestOf(await learn(name, change)).cancelRequested;
   expect(await wanted('plain', { annotations: { note: 'x' } })).toBe(false);

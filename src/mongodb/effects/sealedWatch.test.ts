@@ -5,7 +5,7 @@ import { SECOND } from '../../base/units.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { watchSealed } from './sealedWatch.ts';
 
-async function scene() {
+async function input() {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const put = (name: string, byte: number) =>
@@ -26,7 +26,7 @@ async function scene() {
 }
 
 test('secrets that came, changed or went elsewhere are told within half a minute, and only those people name', async () => {
-  const { clock, store, put, told, stop, firstLooks } = await scene();
+  const { clock, store, put, told, stop, firstLooks } = await input();
   await clock.advance(60 * SECOND);
   expect([told, firstLooks()]).toEqual([[], 1]);
   await put('users/default/app/password', 2);
@@ -41,7 +41,7 @@ test('secrets that came, changed or went elsewhere are told within half a minute
 });
 
 test('a store that does not answer is looked at again, and nothing is forgotten meanwhile', async () => {
-  const { clock, store, put, told, stop } = await scene();
+  const { clock, store, put, told, stop } = await input();
   const marks = store.sealedMarks.bind(store);
   store.sealedMarks = () => Promise.reject(new Error('down'));
   await put('users/default/app/password', 3);

@@ -10,7 +10,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { Store } from '../../engine/store.ts';
 import { NAMED_SECRETS } from './names.ts';
 
-const LOOK_EVERY: Millis = 30 * SECOND;
+const POLL_INTERVAL: Millis = 30 * SECOND;
 
 export interface SealedWatchOptions {
   readonly store: Pick<Store, 'sealedMarks'>;
@@ -41,7 +41,7 @@ export function watchSealed(options: SealedWatchOptions): () => void {
       const { code, message } = asBelayError(failure);
       if (!stopped) log.warn('failed to check secrets', { code, error: message });
     }
-    if (!stopped) cancel = clock.at(clock.now() + LOOK_EVERY, () => void look());
+    if (!stopped) cancel = clock.at(clock.now() + POLL_INTERVAL, () => void look());
   };
   void look();
   return () => {

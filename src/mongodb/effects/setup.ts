@@ -22,7 +22,7 @@ import type { DatabaseCas } from './databaseCas.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
 import { OperationIndex, operationTarget } from './operationObjects.ts';
 import { orphanedUsers } from './orphans.ts';
-import { Returning } from './returning.ts';
+import { ReconnectGrace } from './reconnectGrace.ts';
 import { watchSealed } from './sealedWatch.ts';
 import { clusterKeyOf, passwordSecret, UserIndex, UserSecrets } from './userObjects.ts';
 
@@ -72,8 +72,8 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const userSecrets = new UserSecrets(secrets);
   const userIndex = new UserIndex(informer);
   const operationIndex = new OperationIndex(informer);
-  const places = new Places();
-  const returning = new Returning(clock);
+  const places = new PlacementIndex();
+  const returning = new ReconnectGrace(clock);
   const deps = {
     ...options,
     fenceOf: (uid: string) => leases.fence(uid),
@@ -148,7 +148,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   };
 }
 
-function clustersOf(change: AgentChange, places: Places): Iterable<string> {
+function clustersOf(change: AgentChange, places: PlacementIndex): Iterable<string> {
   if (change.kind === 'host') return places.touchedBy(change.host);
   return change.clusterUid === null ? places.on(change.host) : [places.objectOf(change.clusterUid)];
 }
@@ -181,7 +181,7 @@ interface Placed {
 }
 
 /** Tracks the clusters on each host and those awaiting placement, so that a host event requeues only those. */
-class Places {
+class PlacementIndex {
   readonly #byHost = new Map<string, Set<string>>();
   readonly #hosts = new Map<string, readonly string[]>();
   readonly #looking = new Set<string>();

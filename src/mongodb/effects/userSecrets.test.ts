@@ -10,7 +10,7 @@ import { openSecrets } from '../../security/secrets.ts';
 import { openMemoryStore } from '../../store/memory.ts';
 import { UserSecrets } from './userObjects.ts';
 
-async function scene(change: Readonly<Record<string, unknown>> = {}) {
+async function input(change: Readonly<Record<string, unknown>> = {}) {
   const store = openMemoryStore({ clock: new ManualClock() });
   const secrets = await openSecrets(store, masterKeyFrom(randomBytes(32)));
   const user = await create(store, 'MongoDBUser', 'app', appUser(change));
@@ -19,7 +19,7 @@ async function scene(change: Readonly<Record<string, unknown>> = {}) {
 }
 
 test('DEL-01 B3.4 what held the strings before goes only when it says that it was this user’s', async () => {
-  const { put, user, users } = await scene({ connectionStringSecretName: 'new' });
+  const { put, user, users } = await input({ connectionStringSecretName: 'new' });
   for (const name of ['mine', 'foreign', 'bare'])
     await put(`${name}/connectionString.standard`, 'mongodb://');
   await put('mine/.owner', user.metadata.uid);
@@ -32,10 +32,10 @@ test('DEL-01 B3.4 what held the strings before goes only when it says that it wa
 
 test('B3.5 a password that somebody gave stays, also in the secret that the strings are written to', async () => {
   const given = { passwordSecretKeyRef: { name: 'shared', key: 'password' } };
-  const own = await scene({ ...given, connectionStringSecretName: 'strings' });
+  const own = await input({ ...given, connectionStringSecretName: 'strings' });
   await own.put('strings/.owner', own.user.metadata.uid);
   expect(await own.users.ownedRows(own.user)).toEqual(['users/default/strings/']);
-  const both = await scene({ ...given, connectionStringSecretName: 'shared' });
+  const both = await input({ ...given, connectionStringSecretName: 'shared' });
   await both.put('shared/.owner', both.user.metadata.uid);
   const rows = await both.users.ownedRows(both.user);
   expect(rows).toEqual(
@@ -44,7 +44,7 @@ test('B3.5 a password that somebody gave stays, also in the secret that the stri
 });
 
 test('B3.2 a password that changes while it is read is read again', async () => {
-  const { secrets, put, user } = await scene({ passwordSecretKeyRef: { name: 'shared', key: 'password' } });
+  const { secrets, put, user } = await input({ passwordSecretKeyRef: { name: 'shared', key: 'password' } });
   await put('shared/password', 'old');
   let meanwhile = async (): Promise<void> => {};
   const slow = Object.assign(Object.create(secrets) as typeof secrets, {

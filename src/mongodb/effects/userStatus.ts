@@ -18,7 +18,7 @@ export interface UserCluster {
   readonly desired: Desired;
 }
 
-interface Standing {
+interface UserPhase {
   readonly phase: 'Pending' | 'Reconciling' | 'Ready' | 'Failed' | 'Deleting';
   readonly reason: string;
   readonly message: string;
@@ -41,13 +41,18 @@ export function userStatus(
       (name) =>
         `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
     );
-  return { ...statusOf(user.object, standing(user, applied, cluster, plan), applied, user), warnings };
+  return { ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user), warnings };
 }
 
 const sameName = (applied: AppliedUser, user: UserObject): boolean =>
   applied.username === user.desired.username && applied.db === user.desired.db;
 
-function standing(user: UserObject, applied: AppliedUser | null, cluster: UserCluster, plan: Plan): Standing {
+function userPhase(
+  user: UserObject,
+  applied: AppliedUser | null,
+  cluster: UserCluster,
+  plan: Plan,
+): UserPhase {
   const { state } = cluster;
   const { desired } = user;
   const problem = problemOf(user, state);
@@ -66,7 +71,7 @@ function standing(user: UserObject, applied: AppliedUser | null, cluster: UserCl
     : { phase: 'Pending', reason: 'WaitingForCluster', message: 'waiting for the cluster to become ready' };
 }
 
-function problemOf(user: UserObject, state: State): Standing | null {
+function problemOf(user: UserObject, state: State): UserPhase | null {
   const { desired, refused } = user;
   const names = state.users
     .filter((u) => u.uid === desired.uid && (desired.deleting || !sameName(u, user)))
@@ -101,7 +106,7 @@ export const orphanStatus = (user: StoredObject, message: string): Readonly<Reco
 
 function statusOf(
   object: StoredObject,
-  { phase, reason, message }: Standing,
+  { phase, reason, message }: UserPhase,
   applied: AppliedUser | null,
   user: UserObject | null,
 ): Readonly<Record<string, unknown>> {

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import { desired, markerOf, ref, requested, serviceOf } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { ConfigMember, ServiceFacts } from './facts.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { memberOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, disruptionsOf, guard, startStep } from './steps.ts';
 import { memberHost } from './topology.ts';
 import type { State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const hidden = { votes: 1, priority: 0, hidden: true, secondaryDelaySecs: 0, tags: {} } as const;
 const stageOf = (state: State, name: string): string | undefined => memberOf(state, name)?.stage;
@@ -119,10 +119,12 @@ test('S1 S2 who was taken out of the set by hand comes back like a new one', () 
         }
       : m,
   );
-  const reading = { ...o, members };
-  const state = advance(play.state, play.desired, reading, 1);
+  const observation = { ...o, members };
+  const state = advance(play.state, play.desired, observation, 1);
   expect(stageOf(state, 'orders-2')).toBe('healthy');
-  expect(plan(reading, play.desired, state, 1).act?.detail).toBe('orders-2 join without vote and priority');
+  expect(plan(observation, play.desired, state, 1).act?.detail).toBe(
+    'orders-2 join without vote and priority',
+  );
   // Its own word alone, or the primary's alone, may be from before it joined.
   const full = {
     ...play.config,
@@ -182,7 +184,7 @@ test('S2 nobody else is touched while a voter has not taken over what it was giv
   const o = play.reading();
   const given = { ...state.members[2]!.activated!, configVersion: 9 };
   const before = withMember(state, 'orders-2', { activated: given });
-  const reading = {
+  const observation = {
     ...o,
     members: o.members.map((m) =>
       m.name === 'orders-2' ? { ...m, facts: { ...m.facts!, configVersion: 1 } } : m,
@@ -190,8 +192,8 @@ test('S2 nobody else is touched while a voter has not taken over what it was giv
   };
   const reload = { kind: 'reload', member: 'orders-1', configVersion: 2 } as const;
   expect(guard(reload, o, want, state, 1)).toBeNull();
-  expect(guard(reload, reading, want, before, 1)).toMatchObject({ reason: 'OperationPending' });
-  expect(plan(reading, want, before, 1).act?.steps ?? []).not.toContainEqual(
+  expect(guard(reload, observation, want, before, 1)).toMatchObject({ reason: 'OperationPending' });
+  expect(plan(observation, want, before, 1).act?.steps ?? []).not.toContainEqual(
     expect.objectContaining({ member: 'orders-1' }),
   );
 });

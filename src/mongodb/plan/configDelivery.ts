@@ -1,12 +1,12 @@
 /** State updates and predictions shared by the steps that send a member its config. */
 import type { Cluster } from './cluster.ts';
+import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
 import { type Model, updateFacts, withRecovered } from './preview/model.ts';
-import { activatedSnapshot } from './snapshotInputs.ts';
 import { memberOf, withMember } from './state.ts';
 import type { Attempt } from './stepDefinition.ts';
 import { modelCertificate } from './tls/certificates.ts';
-import { isSubstitute } from './topology.ts';
+import { isReplacement } from './topology.ts';
 import type { State } from './types.ts';
 
 interface Delivery {
@@ -42,7 +42,7 @@ export function withConfigRejected(state: State, step: Delivery, code: string): 
 export function withRestartAbandoned(state: State, name: string): State {
   const member = memberOf(state, name);
   if (member?.stage !== 'reloading') return state;
-  const stage = !isSubstitute(state, member) ? 'active' : member.role === 'router' ? 'healthy' : 'syncing';
+  const stage = !isReplacement(state, member) ? 'active' : member.role === 'router' ? 'healthy' : 'syncing';
   return withMember(state, name, { stage });
 }
 
@@ -52,7 +52,7 @@ export function predictConfigResult(
   { stepId, now }: Attempt,
 ): StepResult {
   const certificate = modelCertificate(state, observed, step.member, stepId, now);
-  return { snapshot: activatedSnapshot(state, desired, step.member, step.configVersion, certificate) };
+  return { snapshot: assignedConfig(state, desired, step.member, step.configVersion, certificate) };
 }
 
 export function predictConfigApplied(model: Model, { member, configVersion }: Delivery): Model {

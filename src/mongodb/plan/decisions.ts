@@ -10,7 +10,7 @@ import type { ActiveRestore, RestoreStep } from './restore/types.ts';
 import type { RolloutStep } from './rollout/types.ts';
 import type { ShardingStep } from './sharding/types.ts';
 import type { TlsStep } from './tls/types.ts';
-import type { ActivatedSnapshot } from './types.ts';
+import type { AssignedConfig } from './types.ts';
 import type { UserStep } from './users/types.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
@@ -175,7 +175,7 @@ export type StepOutcome =
 export interface StepResult {
   /** Infrastructure steps: the platform operation to observe. */
   readonly operationId?: string;
-  readonly snapshot?: ActivatedSnapshot;
+  readonly snapshot?: AssignedConfig;
   readonly usersHash?: string;
   readonly restore?: Pick<ActiveRestore, 'location' | 'balancer'>;
   /** stopBalancer: the previous settings. */

@@ -14,10 +14,10 @@ function askedFor(members: number): readonly string[] {
   set.requests = [{ uid: 'op', name: 'orders-replace', spec, createdAt: 0, cancelRequested: false }];
   const asked: string[] = [];
   for (let pass = 0; pass < 60 && set.state.ended.length === 0; pass++) {
-    const reading = set.reading();
-    const steps = plan(reading, set.desired, set.state, set.now).act?.steps ?? [];
+    const observation = set.reading();
+    const steps = plan(observation, set.desired, set.state, set.now).act?.steps ?? [];
     for (const step of steps)
-      for (const { member, why } of disruptionsOf(step, set.state, reading, set.desired))
+      for (const { member, why } of disruptionsOf(step, set.state, observation, set.desired))
         asked.push(`${member} ${why}`);
     set.pass();
   }
@@ -39,10 +39,10 @@ test('A6.4 L1 a set that shrinks to one member asks for nothing at its last step
   set.desired = desired({ generation: 2 }, 1);
   const asked: string[] = [];
   for (let pass = 0; pass < 60 && set.config.members.length > 1; pass++) {
-    const reading = set.reading();
-    for (const step of plan(reading, set.desired, set.state, set.now).act?.steps ?? [])
+    const observation = set.reading();
+    for (const step of plan(observation, set.desired, set.state, set.now).act?.steps ?? [])
       if (set.config.members.length === 2)
-        asked.push(...disruptionsOf(step, set.state, reading, set.desired).map((d) => d.why));
+        asked.push(...disruptionsOf(step, set.state, observation, set.desired).map((d) => d.why));
     set.pass();
   }
   expect(set.config.members.length).toBe(1);

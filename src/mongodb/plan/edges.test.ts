@@ -7,16 +7,16 @@ import { DAY, GIB } from '../../base/units.ts';
 import type { Step } from './decisions.ts';
 import type { ProcessFacts } from './facts.ts';
 import { views } from './interpret.ts';
-import { advance } from './learn.ts';
 import { RETRY_CAP } from './limits.ts';
 import { plan } from './plan.ts';
 import { isDue } from './planner.ts';
-import { foresee } from './preview/preview.ts';
+import { detailedPreview } from './preview/preview.ts';
 import { notOfSeries } from './rollout/fcv.ts';
 import { spaceOf } from './space.ts';
 import { initialState, retryOf, withFailure, withMember } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
 import type { Desired, DesiredUser, DesiredWindow, MemberState, Observed } from './types.ts';
+import { advance } from './updateState.ts';
 import { type WindowState, windowAt } from './windows.ts';
 
 const steps = (set: Play, state = set.state): readonly Step[] =>
@@ -254,9 +254,9 @@ test('A13.4 S12 passwords are the cluster’s only when every one of its sets ha
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
   );
-  const made = foresee(observed({ hosts }), want, initialState(want), 0);
+  const made = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const requests = [requested({ type: 'RotateUsers', mongodbResourceRef: { name: 'events' }, users: [] })];
-  const told = foresee({ ...made.observed, requests }, want, made.state, 0);
+  const told = detailedPreview({ ...made.observed, requests }, want, made.state, 0);
   const verbs = told.steps.map((s) => s.verb).filter((v) => v === 'rotateUsers' || v === 'keepLogins');
   expect(verbs).toEqual([...made.state.replicaSets.map(() => 'rotateUsers'), 'keepLogins']);
 });

@@ -8,7 +8,7 @@ export interface EventDraft {
   readonly message: string;
 }
 
-/** `ours`: the members in a planned disruption (`causedByUs`). */
+/** `ours`: the members in a planned disruption (`plannedDisruptions`). */
 export function eventsFor(
   before: MongoDBStatus | null,
   after: MongoDBStatus,

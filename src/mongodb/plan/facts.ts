@@ -232,7 +232,7 @@ export interface HostIdentity {
   readonly notAfter: Millis;
   /** Fingerprint of the issuing CA; null if it is not a trusted one. */
   readonly issuer: string | null;
-  /** As `Authority.trust`. */
+  /** As `CaInfo.trust`. */
   readonly trust: string;
 }
 

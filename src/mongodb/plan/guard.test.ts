@@ -231,7 +231,7 @@ test('S3 one that is handing over and takes no writes meanwhile is not restarted
       ? { ...m, facts: { ...m.facts, database: { ...m.facts.database, writablePrimary: false } } }
       : m,
   );
-  const reading = { ...o, members };
+  const observation = { ...o, members };
   const step = { kind: 'reload', member: 'orders-0', configVersion: 2 } as const;
-  expect(guard(step, reading, play.desired, play.state, 1)?.reason).toBe('NotSecondary');
+  expect(guard(step, observation, play.desired, play.state, 1)?.reason).toBe('NotSecondary');
 });

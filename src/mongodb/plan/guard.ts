@@ -1,9 +1,16 @@
 /** Guards that several features share. A guard uses the planner's own predicates, and refuses when a fact is unknown. */
 import type { Millis } from '../../base/units.ts';
 import { type Cluster, findView, viewsOfSet } from './cluster.ts';
-import { isBehind, isHealthy, primaryOf, replicaSetIds, takesOver, views } from './interpret.ts';
-import { goalHash, restartToken } from './snapshotInputs.ts';
-import { losesItsRuntime, memberOf, pendingOf } from './state.ts';
+import { goalHash, restartToken } from './configInputs.ts';
+import {
+  isConfigStale,
+  isHealthy,
+  isVoterApplyingConfig,
+  primaryOf,
+  replicaSetIds,
+  views,
+} from './interpret.ts';
+import { isRuntimeBeingDeleted, memberOf, pendingOf } from './state.ts';
 import { majorStep, newestRunOf } from './versions.ts';
 
 /** Why a step may not run now. The next reconcile plans again. */
@@ -74,8 +81,8 @@ export function guardNoOtherDisruption({ member }: OnMember, { state, observed }
       v.member.name !== member &&
       (v.member.stage === 'reloading' ||
         v.member.stage === 'upgrading' ||
-        losesItsRuntime(state, v.member) ||
-        takesOver(v, all)),
+        isRuntimeBeingDeleted(state, v.member) ||
+        isVoterApplyingConfig(v, all)),
   );
   return other === undefined
     ? null
@@ -115,4 +122,4 @@ export const guardPrimaryOrRouter = (step: Via, cluster: Cluster): Refusal | nul
 
 /** The observation predates the replica set's last reconfiguration. */
 export const predatesReconfig = (cluster: Cluster, set: string): boolean =>
-  cluster.state.replicaSets.some((r) => r.name === set && isBehind(r, viewsOfSet(cluster, set)));
+  cluster.state.replicaSets.some((r) => r.name === set && isConfigStale(r, viewsOfSet(cluster, set)));

@@ -4,12 +4,12 @@ import { desired, host, observed, running, seen, sharded } from '../../../test/s
 import { Play } from '../../../test/support/plan/play.ts';
 import type { Step } from './decisions.ts';
 import type { Refusal } from './guard.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { foresee } from './preview/preview.ts';
+import { detailedPreview } from './preview/preview.ts';
 import { initialState, withMember } from './state.ts';
 import { guard, startStep } from './steps.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const d = desired();
 const HEALTHY = ['PRIMARY', 'SECONDARY', 'SECONDARY'] as const;
@@ -170,21 +170,21 @@ test('A8.3 S14 no member of a set is taken down before the balancer was stopped;
   const want = sharded();
   const executables = { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] };
   const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
-  const { state, observed: reading } = foresee(observed({ hosts }), want, initialState(want), 0);
+  const { state, observed: observation } = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const shard = state.members.findLast((m) => m.role === 'shardServer')?.name ?? '';
   const router = state.members.find((m) => m.role === 'router')?.name ?? '';
   const reload = (member: string): Step => ({ kind: 'reload', member, configVersion: 2 });
-  expect(reasonOf(reload(shard), state, reading, want)).toBe('BalancerRuns');
-  expect(reasonOf(reload(router), state, reading, want)).not.toBe('BalancerRuns');
+  expect(reasonOf(reload(shard), state, observation, want)).toBe('BalancerRuns');
+  expect(reasonOf(reload(router), state, observation, want)).not.toBe('BalancerRuns');
   // A stop that nobody has answered yet is none.
   const asked = { ...state, balancer: { wasEnabled: true, confirmed: false } };
-  expect(reasonOf(reload(shard), asked, reading, want)).toBe('BalancerRuns');
+  expect(reasonOf(reload(shard), asked, observation, want)).toBe('BalancerRuns');
   const rests = { ...state, balancer: { wasEnabled: true, confirmed: true } };
-  expect(reasonOf(reload(shard), rests, reading, want)).not.toBe('BalancerRuns');
+  expect(reasonOf(reload(shard), rests, observation, want)).not.toBe('BalancerRuns');
   // One of which it is not known how far behind it is runs all the same.
   const unsure = {
-    ...reading,
-    members: reading.members.map((m) =>
+    ...observation,
+    members: observation.members.map((m) =>
       m.name === shard && m.facts?.database?.kind === 'reachable'
         ? { ...m, facts: { ...m.facts, database: { ...m.facts.database, state: 'RECOVERING' as const } } }
         : m,

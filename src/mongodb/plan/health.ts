@@ -2,45 +2,45 @@ import { formatDuration } from '../../base/units.ts';
 import { noPrimary } from './bootstrap/bootstrap.ts';
 import type { Decision } from './decisions.ts';
 import {
-  doubterOf,
   isHealthy,
-  isOut,
+  isOutsideSet,
   isStalePrimary,
   isStopping,
   lagOf,
   type MemberView,
+  peerReportingDown,
   primaryOf,
   stateOf,
 } from './interpret.ts';
 import { lostQuorum, quorumLost } from './membership/quorum.ts';
-import { type Planner, type Scene, soon, verdict, wait } from './planner.ts';
+import { type Planner, type PlannerInput, soon, verdict, wait } from './planner.ts';
 import { isRouter, stayingMembers, wantedMembers } from './topology.ts';
 
 /** A running cluster has converged only when every member is known to be healthy. Reports a wait for each that is not. */
-export const planHealth: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
+export const planHealth: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions: Decision[] = [];
-  for (const set of scene.state.replicaSets.filter((r) => r.stage === 'ready')) {
-    const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+  for (const set of input.state.replicaSets.filter((r) => r.stage === 'ready')) {
+    const members = input.all.filter((v) => v.member.replicaSet === set.name);
     if (members.some((v) => v.database) && primaryOf(members) === null)
-      decisions.push(noPrimary(scene, set, members));
+      decisions.push(noPrimary(input, set, members));
     // The first member to start after a suspension finds the others down.
-    const lost = scene.state.resumingSince === undefined ? lostQuorum(members) : null;
-    if (lost !== null) decisions.push(quorumLost(scene, set.name, lost));
-    for (const view of members) decisions.push(...notHealthyYet(scene, view, members));
+    const lost = input.state.resumingSince === undefined ? lostQuorum(members) : null;
+    if (lost !== null) decisions.push(quorumLost(input, set.name, lost));
+    for (const view of members) decisions.push(...notHealthyYet(input, view, members));
   }
-  for (const view of scene.all.filter((v) => isRouter(v.member) && v.database !== null)) {
-    if (isHealthy(view, scene.all)) continue;
+  for (const view of input.all.filter((v) => isRouter(v.member) && v.database !== null)) {
+    if (isHealthy(view, input.all)) continue;
     const { name } = view.member;
     const why = isStopping(view) ? 'is being stopped' : 'cannot reach the config servers';
-    decisions.push(wait('WaitingForMembers', soon(scene), `router ${name} ${why}`, name));
+    decisions.push(wait('WaitingForMembers', soon(input), `router ${name} ${why}`, name));
   }
-  const [has, wanted] = [stayingMembers(scene.state).length, wantedMembers(scene.desired)];
+  const [has, wanted] = [stayingMembers(input.state).length, wantedMembers(input.desired)];
   if (has !== wanted && decisions.length === 0) {
     decisions.push(
       wait(
         'WaitingForMembers',
-        soon(scene),
+        soon(input),
         `waiting for ${has} members to start before scaling to ${wanted}`,
       ),
     );
@@ -49,23 +49,27 @@ export const planHealth: Planner = (scene) => {
 };
 
 /** Empty for a healthy or unreachable member. */
-function notHealthyYet(scene: Scene, view: MemberView, members: readonly MemberView[]): readonly Decision[] {
+function notHealthyYet(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): readonly Decision[] {
   if (view.database === null || isHealthy(view, members)) return [];
   const { name, stage } = view.member;
-  if (stage === 'removing' && isOut(scene, view.member)) return []; // expected to stop
+  if (stage === 'removing' && isOutsideSet(input, view.member)) return []; // expected to stop
   const state = stateOf(view) ?? 'unknown';
   const waiting = (what: string): readonly Decision[] => [
-    wait('WaitingForMembers', soon(scene), `${name} ${what}`, name),
+    wait('WaitingForMembers', soon(input), `${name} ${what}`, name),
   ];
   if (isStopping(view)) return waiting('is being stopped');
   if (isStalePrimary(view, members))
     return waiting('last reported PRIMARY, but another member has been elected');
-  const doubter = doubterOf(view, members);
-  if (doubter !== null) return waiting(`is unreachable from ${doubter.member.name}`);
+  const reporter = peerReportingDown(view, members);
+  if (reporter !== null) return waiting(`is unreachable from ${reporter.member.name}`);
   if (state === 'STARTUP2') {
     const percent = view.database.initialSyncPercent;
     const far = percent === null ? '' : ` ${Math.round(percent)} %`;
-    return [wait('InitialSync', soon(scene), `${name} initial sync${far}`, name)];
+    return [wait('InitialSync', soon(input), `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
   // The state alone does not explain why a secondary is unhealthy, so report its lag.

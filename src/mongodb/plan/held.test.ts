@@ -3,13 +3,13 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, ref, requested, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { Step } from './decisions.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { foresee } from './preview/preview.ts';
+import { detailedPreview } from './preview/preview.ts';
 import { shardAddress } from './sharding/sharding.ts';
 import { initialState, withMember } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
 import type { Desired, DesiredMember, Observed } from './types.ts';
+import { advance } from './updateState.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({
   generation,
@@ -115,7 +115,7 @@ test('A8.5 L2 FCV that was raised is not raised again while the report of it is 
 
 const executables = { mongod: ['8.0.29-13', '8.0.32-14'], mongos: ['8.0.29-13', '8.0.32-14'] };
 const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
-const made = (want: Desired) => foresee(observed({ hosts }), want, initialState(want), 0);
+const made = (want: Desired) => detailedPreview(observed({ hosts }), want, initialState(want), 0);
 
 test('A8.5 of a sharded cluster one step raises it for all', () => {
   const want = sharded();

@@ -1,36 +1,41 @@
 /** The MongoDB planner: pure decisions about one cluster. */
 
+export {
+  assignedConfig,
+  type ConfigInputs,
+  cacheGb,
+  configFingerprint,
+  configInputs,
+  goalOf,
+  nextTlsMode,
+} from './configInputs.ts';
 export type * from './decisions.ts';
 export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
 export { type EventDraft, eventsFor } from './events.ts';
 export * from './facts.ts';
 export { type FreshHealth, freshHealth } from './freshHealth.ts';
+export type * from './goalConfig.ts';
 export type { Refusal } from './guard.ts';
 export { stateOf, views } from './interpret.ts';
-export { advance } from './learn.ts';
 export * from './limits.ts';
-export { taskText } from './maintained.ts';
+export { taskText } from './maintenanceLocks.ts';
+export { migrateState } from './migrateState.ts';
 export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './nameClash.ts';
 export { OPERATION_TYPES, operationIdle, operationRefusal, operationWait } from './operations/index.ts';
-export { loginsNow } from './operations/rotateUsers.ts';
+export { agentCredentialPhase } from './operations/rotateUsers.ts';
 export { operationStatus } from './operations/status.ts';
 export { plan } from './plan.ts';
-export { type Foreseen, foresee, type Preview, type PreviewStep, preview } from './preview/preview.ts';
-export type { Placement } from './provisioning/types.ts';
-export { recordOf } from './record.ts';
-export type * from './snapshot.ts';
 export {
-  activatedSnapshot,
-  cacheGb,
-  configFingerprint,
-  goalOf,
-  nextTlsMode,
-  type SnapshotInputs,
-  snapshotInputs,
-} from './snapshotInputs.ts';
-export { changeRemarks, remarks } from './specWarnings.ts';
+  type DetailedPreview,
+  detailedPreview,
+  type Preview,
+  type PreviewStep,
+  preview,
+} from './preview/preview.ts';
+export type { Placement } from './provisioning/types.ts';
+export { fieldChangeWarnings, fieldWarnings } from './specWarnings.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './state.ts';
-export { causedByUs, knownStatus, type StatusInput, status } from './status.ts';
+export { knownStatus, plannedDisruptions, type StatusInput, status } from './status.ts';
 export type { Disruption } from './stepDefinition.ts';
 export {
   applyOutcome,
@@ -43,15 +48,16 @@ export {
   underWay,
 } from './steps.ts';
 export {
-  type AuthorityHolder,
-  type AuthorityPhase,
+  type CaRotationPhase,
+  type CertificateHolder,
   holdersOf,
-  lackingIn,
+  outdatedHolders,
   trustOf,
 } from './tls/caRotation.ts';
-export { certificateNeed, takesOnline } from './tls/certificates.ts';
+export { certificateNeed, supportsOnlineRotation } from './tls/certificates.ts';
 export * from './topology.ts';
 export type * from './types.ts';
+export { advance } from './updateState.ts';
 export { enablesMechanism } from './users/mechanisms.ts';
 export { oldestVersion, systemUsersHash, userHash } from './users/users.ts';
 export { activeOverride } from './windows.ts';

@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import { desired, host, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { DatabaseFacts, MemberStateName } from './facts.ts';
-import { initiated, isHealthy, majority, primaryOf, quorumOf, runsItsSnapshot, views } from './interpret.ts';
+import {
+  initiated,
+  isHealthy,
+  majority,
+  primaryOf,
+  quorumOf,
+  runsAssignedConfig,
+  views,
+} from './interpret.ts';
 import { plan } from './plan.ts';
 import { withMember } from './state.ts';
 import type { Observed } from './types.ts';
@@ -90,8 +98,8 @@ test('of two members that think they are primary the one of the newer term count
 test('S1 a majority is more than half, counted over the voters of the configuration in force', () => {
   expect([1, 2, 3, 4, 5, 6, 7].map(majority)).toEqual([1, 2, 2, 3, 3, 4, 4]);
   const o = [0, 1, 2].reduce(
-    (reading, at) =>
-      changed(reading, at, ({ config }) => ({
+    (observation, at) =>
+      changed(observation, at, ({ config }) => ({
         config: config && {
           ...config,
           members: config.members.map((m, i) => (i === 2 ? { ...m, votes: 0 } : m)),
@@ -144,7 +152,7 @@ test('A9.4 a member runs its snapshot when process, answer and version all say s
       },
     })),
   });
-  const runs = (reading: Observed): boolean => runsItsSnapshot(views(wanted, reading)[0]!);
+  const runs = (observation: Observed): boolean => runsAssignedConfig(views(wanted, observation)[0]!);
   expect([runs(reported(1)), runs(reported(2)), runs(reported(3)), runs(reported(2, 'starting'))]).toEqual([
     false,
     true,

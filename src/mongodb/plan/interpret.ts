@@ -9,7 +9,7 @@ import type {
   ReplSetConfig,
 } from './facts.ts';
 import { LAG_LIMIT } from './limits.ts';
-import { memberHost, untouched } from './topology.ts';
+import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } from './types.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
@@ -46,7 +46,7 @@ export function view(member: MemberState, observed: ObservedMember | null): Memb
 }
 
 /** The process runs its assigned config and responds. */
-export function runsItsSnapshot(view: MemberView): boolean {
+export function runsAssignedConfig(view: MemberView): boolean {
   const wanted = view.member.activated?.configVersion ?? 0;
   return (
     view.database !== null &&
@@ -57,11 +57,11 @@ export function runsItsSnapshot(view: MemberView): boolean {
 }
 
 /** A config was sent without a reply, so the member may run a newer one than `activated`. */
-export const isUnanswered = ({ unanswered = [], activated }: MemberState): boolean =>
+export const hasUnacknowledgedConfig = ({ unanswered = [], activated }: MemberState): boolean =>
   unanswered.some((version) => version > (activated?.configVersion ?? 0));
 
 /** A voting member has not applied its assigned config yet, so it is about to restart. */
-export function takesOver(view: MemberView, all: readonly MemberView[]): boolean {
+export function isVoterApplyingConfig(view: MemberView, all: readonly MemberView[]): boolean {
   const given = view.member.activated?.configVersion ?? 0;
   return view.facts !== null && view.facts.configVersion < given && configRowOf(view, all)?.votes === 1;
 }
@@ -79,7 +79,7 @@ export function isAboutToRestart({ member, facts, database }: MemberView, state:
   if (facts === null || database === null) return false;
   if (member.stage === 'upgrading') return database.binaryVersion !== member.deployedVersion;
   const behind = facts.configVersion < (member.activated?.configVersion ?? 0);
-  return member.stage === 'reloading' && (behind || isUnanswered(member));
+  return member.stage === 'reloading' && (behind || hasUnacknowledgedConfig(member));
 }
 
 /** Platform operations that may stop the process at any time while they are pending. */
@@ -139,7 +139,7 @@ export const isStopping = ({ facts }: MemberView): boolean =>
  * reach it. The report alone is not enough, because the last report of a partitioned host stays good.
  */
 export function isHealthy(view: MemberView, all: readonly MemberView[]): boolean {
-  return reportsHealthy(view, all) && doubterOf(view, all) === null;
+  return reportsHealthy(view, all) && peerReportingDown(view, all) === null;
 }
 
 /**
@@ -163,20 +163,20 @@ function delayOf(view: MemberView, all: readonly MemberView[]): number {
 }
 
 /** A peer that cannot reach this member although the member's own report is good; otherwise null. */
-export function doubterOf(view: MemberView, all: readonly MemberView[]): MemberView | null {
+export function peerReportingDown(view: MemberView, all: readonly MemberView[]): MemberView | null {
   if (!reportsHealthy(view, all)) return null;
   const { members } = setOf(view, all);
   const host = memberHost(view.member);
-  const found = doubted.get(members) ?? doubtsAmong(members);
-  doubted.set(members, found);
+  const found = downReports.get(members) ?? downReportsAmong(members);
+  downReports.set(members, found);
   return host === null ? null : (found.get(host)?.find((peer) => peer !== view) ?? null);
 }
 
 /** By `host:port`, the peers that report that member as unhealthy. */
-type Doubts = ReadonlyMap<string, readonly MemberView[]>;
-const doubted = new WeakMap<readonly MemberView[], Doubts>();
+type DownReports = ReadonlyMap<string, readonly MemberView[]>;
+const downReports = new WeakMap<readonly MemberView[], DownReports>();
 
-function doubtsAmong(members: readonly MemberView[]): Doubts {
+function downReportsAmong(members: readonly MemberView[]): DownReports {
   const found = new Map<string, MemberView[]>();
   for (const peer of members) {
     if (!isWitness(peer, members)) continue;
@@ -223,7 +223,7 @@ export function primaryOf(members: readonly MemberView[]): MemberView | null {
 }
 
 /** This secondary may have been elected since its report: no member reports being primary or names an unobserved one. */
-export function mayLeadByNow(view: MemberView, members: readonly MemberView[]): boolean {
+export function mayBePrimary(view: MemberView, members: readonly MemberView[]): boolean {
   if (stateOf(view) !== 'SECONDARY' || members.length === 1 || primaryOf(members) !== null) return false;
   const following = new Set(members.filter((v) => v.database !== null).map((v) => memberHost(v.member)));
   return members.every((v) => !v.database?.primary || following.has(v.database.primary));
@@ -237,7 +237,7 @@ export const configOf = (members: readonly MemberView[]): ReplSetConfig | null =
  * The observation predates the last reconfiguration, so its votes may be outdated. A newer term is never stale, because
  * that reconfiguration may have been lost with its primary. Forced configurations have no term.
  */
-export function isBehind(
+export function isConfigStale(
   { reconfigured }: Pick<ReplicaSetState, 'reconfigured'>,
   members: readonly MemberView[],
 ): boolean {
@@ -258,21 +258,21 @@ export function configRowOf(view: MemberView, all: readonly MemberView[]): Confi
  * The replica set is uninitiated, or the primary's current configuration omits the member. Having no member config is
  * no proof, because suspension also removes it.
  */
-export function isOut(
+export function isOutsideSet(
   { all, state }: { readonly all: readonly MemberView[]; readonly state: State },
   member: MemberState,
 ): boolean {
   const set = state.replicaSets.find((r) => r.name === member.replicaSet);
   // Routers belong to no replica set.
-  if (set === undefined || untouched(set)) return true;
+  if (set === undefined || isBeforeInitiate(set)) return true;
   const members = all.filter((v) => v.member.replicaSet === member.replicaSet);
   const config = configOf(members);
   const host = memberHost(member);
-  return config !== null && !isBehind(set, members) && !config.members.some((row) => row.host === host);
+  return config !== null && !isConfigStale(set, members) && !config.members.some((row) => row.host === host);
 }
 
 /** A joining member without a vote. Restarting it is harmless, so it gets changes directly instead of through a rollout. */
-export function isNewcomer(view: MemberView, all: readonly MemberView[]): boolean {
+export function isJoining(view: MemberView, all: readonly MemberView[]): boolean {
   const { stage } = view.member;
   if (stage !== 'deployed' && stage !== 'healthy' && stage !== 'syncing') return false;
   if (view.member.voteSent === true) return false;
@@ -284,7 +284,7 @@ export function isNewcomer(view: MemberView, all: readonly MemberView[]): boolea
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /** `old` is the only electable member, not counting its replacement. */
-export function isIrreplaceable(
+export function isOnlyElectable(
   config: ReplSetConfig,
   old: ConfigMember,
   substitute: ConfigMember | null = null,

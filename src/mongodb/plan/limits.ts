@@ -23,17 +23,17 @@ export const CERTIFICATE_RENEWAL: Millis = 30 * DAY;
 /** Warn below this fraction of free disk space, which at typical growth leaves days to react. */
 export const SPACE_WARNING = 0.1;
 /** The minimum interval between the two observations that confirm that a member has caught up. */
-export const SECOND_LOOK: Millis = 1 * SECOND;
+export const CATCH_UP_RECHECK: Millis = 1 * SECOND;
 /** MongoDB's default port; the first the platform tries. */
 export const FIRST_PORT = 27017;
 export const LAST_PORT = 65_535;
 /** The drivers' default `heartbeatFrequencyMS`: the time they need to rediscover a restarted member. */
-export const CLIENTS_LOOK: Millis = 10 * SECOND;
+export const DRIVER_HEARTBEAT: Millis = 10 * SECOND;
 /** How long the election after a planned step-down may take before the cluster is Degraded. */
-export const ELECTION_PATIENCE: Millis = 15 * SECOND;
+export const ELECTION_GRACE: Millis = 15 * SECOND;
 /** MongoDB's limit on voting members in a replica set. */
 export const MAX_VOTERS = 7;
 /** The hash of a user that may or may not have been created. It is still dropped with its document. */
 export const UNCONFIRMED = '';
 /** The time within which all routers report a balancer change made through one of them. */
-export const BALANCER_KNOWN: Millis = 30 * SECOND;
+export const BALANCER_PROPAGATION: Millis = 30 * SECOND;

@@ -12,14 +12,14 @@ import {
   primaryOf,
   quorumOf,
 } from './interpret.ts';
-import { holderOf, maintenanceText } from './maintained.ts';
-import { withoutClock } from './planner.ts';
+import { holderOf, maintenanceText } from './maintenanceLocks.ts';
+import { withoutElapsedTime } from './planner.ts';
 import { pendingOf } from './state.ts';
 import { isRouter, memberHost } from './topology.ts';
 import type { Desired, InMaintenance, MemberState, Observed, ReplicaSetState, State } from './types.ts';
 import { newestRunOf } from './versions.ts';
 
-interface Scene {
+interface MemberStatusInput {
   readonly observed: Observed;
   readonly desired: Desired;
   readonly state: State;
@@ -37,7 +37,7 @@ const ROLES = {
 export function memberStatus(
   view: MemberView,
   all: readonly MemberView[],
-  { desired, state, plan, observed }: Scene,
+  { desired, state, plan, observed }: MemberStatusInput,
 ): MemberStatus {
   const { member, database, facts } = view;
   const holder = holderOf(observed, member.name);
@@ -145,7 +145,7 @@ function shownRow({ member }: MemberView, all: readonly MemberView[]): ConfigMem
 
 function memberMessage(view: MemberView, plan: Plan): string | null {
   const wait = plan.waits.find((w) => w.member === view.member.name);
-  if (wait) return withoutClock(wait.detail);
+  if (wait) return withoutElapsedTime(wait.detail);
   if (view.facts?.configError) return view.facts.configError;
   if (view.facts?.process.kind === 'exited') return view.facts.process.message;
   return view.member.replacement === undefined ? null : `replaces ${view.member.replacement.of}`;

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import type { TlsMode } from '../../model/index.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
 import { backoff, initialState } from './state.ts';
 import { applyOutcome, guard, startStep } from './steps.ts';
 import { connectionString } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const transcript = (o: Observed, d: Desired, s: State): string =>
   preview(o, d, s, 0)
@@ -384,25 +384,25 @@ test('USR-08 USR-10 a renamed user is made under the new name first, then the ol
     passwordFingerprint: 'f1',
     deleting: false,
   };
-  const reading = (users: Parameters<typeof plan>[0]['users']): Observed => ({
+  const observation = (users: Parameters<typeof plan>[0]['users']): Observed => ({
     ...seen(s0, d, ['PRIMARY', 'SECONDARY', 'SECONDARY']),
     users,
   });
-  const first = plan(reading([user]), d, s0, 0).act?.steps[0];
+  const first = plan(observation([user]), d, s0, 0).act?.steps[0];
   expect(first?.kind).toBe('applyUser');
   if (first === undefined) return;
   const s1 = applyOutcome(s0, first, 'a', { kind: 'done', result: {} }, 0);
-  expect(plan(reading([user]), d, s1, 0).converged).toBe(true);
+  expect(plan(observation([user]), d, s1, 0).converged).toBe(true);
   const renamed = { ...user, username: 'app2' };
-  const second = plan(reading([renamed]), d, s1, 0).act?.steps;
+  const second = plan(observation([renamed]), d, s1, 0).act?.steps;
   expect(second).toMatchObject([{ kind: 'applyUser', user: { username: 'app2' } }]);
   const s2 = applyOutcome(s1, second![0]!, 'b', { kind: 'done', result: {} }, 0);
-  expect(plan(reading([renamed]), d, s2, 0).act?.steps).toEqual([
+  expect(plan(observation([renamed]), d, s2, 0).act?.steps).toEqual([
     { kind: 'dropUser', via: 'orders-0', uid: 'u1', username: 'app', db: 'admin' },
   ]);
-  expect(plan(reading([]), d, s1, 0).act?.steps[0]?.kind).toBe('dropUser');
-  expect(plan(reading([{ ...user, passwordFingerprint: null }]), d, s0, 0).converged).toBe(true);
-  expect(plan(reading([{ ...renamed, skipped: true }]), d, s1, 0).converged).toBe(true);
+  expect(plan(observation([]), d, s1, 0).act?.steps[0]?.kind).toBe('dropUser');
+  expect(plan(observation([{ ...user, passwordFingerprint: null }]), d, s0, 0).converged).toBe(true);
+  expect(plan(observation([{ ...renamed, skipped: true }]), d, s1, 0).converged).toBe(true);
 });
 
 test('TLS-08 clients use TLS once every member accepts it and while any demands it', () => {

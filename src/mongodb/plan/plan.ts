@@ -7,18 +7,18 @@ import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
-import { asMaintenance } from './maintained.ts';
+import { asMaintenance } from './maintenanceLocks.ts';
 import { planMembership, planRetirement } from './membership/membership.ts';
 import { planForcedReconfig } from './membership/quorum.ts';
 import { planSuspension } from './operations/suspension.ts';
-import { blocked, type Planner, type Scene } from './planner.ts';
+import { blocked, type Planner, type PlannerInput } from './planner.ts';
 import {
   planCredentials,
   planDeploy,
   planFirstPublish,
-  planImport,
   planOtherPort,
   planPending,
+  planProvisioning,
   planStarting,
 } from './provisioning/infrastructure.ts';
 import { planOwnership } from './provisioning/ownership.ts';
@@ -28,10 +28,10 @@ import { planActiveRestore, planQueuedRestore } from './restore/planner.ts';
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
-import { planHandOver } from './rollout/stepDown.ts';
+import { planStepDown } from './rollout/stepDown.ts';
 import { planBalancer, planShards } from './sharding/sharding.ts';
 import type { Desired, Observed, State } from './types.ts';
-import { planLogins } from './users/passwordRotation.ts';
+import { planPasswordRotation } from './users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
@@ -47,7 +47,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['ownership', planOwnership],
   ['forced reconfiguration', planForcedReconfig],
   ['volumes', planVolumes],
-  ['import', planImport],
+  ['import', planProvisioning],
   ['other port', planOtherPort],
   ['deploy', planDeploy],
   ['publish', planFirstPublish],
@@ -56,13 +56,13 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['initiate', planInitiate],
   ['first user', planFirstUser],
   ['system users', planSystemUsers],
-  ['logins', planLogins],
+  ['logins', planPasswordRotation],
   ['shards', planShards],
   ['users', planUsers],
   ['oplog', planOplog],
   ['membership', planMembership],
   ['retirement', planRetirement],
-  ['hand-over for maintenance', planHandOver],
+  ['hand-over for maintenance', planStepDown],
   ['fcv', planFcv],
   ['queued restore', planQueuedRestore],
   ['balancer', planBalancer],
@@ -72,18 +72,18 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */
 export function plan(observed: Observed, desired: Desired, state: State, now: Millis): Plan {
-  const scene: Scene = { observed, desired, state, now, all: views(state, observed) };
+  const input: PlannerInput = { observed, desired, state, now, all: views(state, observed) };
   if (desired.paused && desired.deleting === null) return collect([pausedBlock(desired)]);
   const decisions: Decision[] = [];
   for (const [, planner] of PLANNERS) {
-    const verdict = planner(scene);
+    const verdict = planner(input);
     if (verdict === null) continue;
     decisions.push(...verdict.decisions);
     if (verdict.barrier) break;
   }
   return {
     ...collect(decisions.map((decision) => asMaintenance(observed, decision))),
-    ...userWork(scene, decisions),
+    ...userWork(input, decisions),
   };
 }
 

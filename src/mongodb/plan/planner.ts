@@ -7,7 +7,7 @@ import { retryOf } from './state.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
-export interface Scene {
+export interface PlannerInput {
   readonly observed: Observed;
   readonly desired: Desired;
   readonly state: State;
@@ -20,7 +20,7 @@ export interface Verdict {
   readonly decisions: readonly Decision[];
   readonly barrier: boolean;
 }
-export type Planner = (scene: Scene) => Verdict | null;
+export type Planner = (input: PlannerInput) => Verdict | null;
 
 export const act = (because: Reason, steps: readonly Step[], detail: string): Decision => ({
   kind: 'act',
@@ -51,27 +51,27 @@ export const blocked = (
 });
 
 /** The requeue time of a wait that an event will probably end sooner. */
-export const soon = (scene: Scene): Millis => scene.now + REQUEUE_PENDING;
+export const soon = (input: PlannerInput): Millis => input.now + REQUEUE_PENDING;
 
 /** A delay above the cap means that the clock was set back. */
 export const isDue = ({ nextTryAt }: { readonly nextTryAt: Millis }, now: Millis): boolean =>
   nextTryAt <= now || nextTryAt - now > RETRY_CAP;
 
 /** The wait or block until the action's next retry; null if it may run now. */
-export function backingOff(scene: Scene, action: string, target: string): Decision | null {
-  const retry = retryOf(scene.state, action, target);
-  if (retry === null || isDue(retry, scene.now)) return null;
-  if (retry.refused !== undefined) return helpNeeded(scene, action, target) ?? refusedFor(retry);
+export function backingOff(input: PlannerInput, action: string, target: string): Decision | null {
+  const retry = retryOf(input.state, action, target);
+  if (retry === null || isDue(retry, input.now)) return null;
+  if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(retry);
   const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
-  return wait('Backoff', retry.nextTryAt, `${action} of ${target} ${times}: ${saidOf(retry)}`, target);
+  return wait('Backoff', retry.nextTryAt, `${action} of ${target} ${times}: ${failureText(retry)}`, target);
 }
 
 /** The failure message, for a sentence that already names the member. */
-export const saidOf = ({ member, message }: Pick<RetryState, 'member' | 'message'>): string =>
+export const failureText = ({ member, message }: Pick<RetryState, 'member' | 'message'>): string =>
   message.startsWith(`${member} `) ? `it${message.slice(member.length)}` : message;
 
 /** Removes elapsed times, which would change the status on every reconcile. */
-export const withoutClock = (text: string): string =>
+export const withoutElapsedTime = (text: string): string =>
   text.replace(/ has been running for [^:]*/, ' is in progress');
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
@@ -79,12 +79,12 @@ const refusedFor = (retry: RetryState): Decision =>
   blocked(
     'Refused',
     'person',
-    `${retry.action} of ${retry.member} was refused: ${saidOf(retry)}`,
+    `${retry.action} of ${retry.member} was refused: ${failureText(retry)}`,
     'correct the spec or the reported cause; Belay retries after any change, or within ten minutes',
   );
 
 /** Failures that need intervention. Retries continue. */
-const NEEDS_HELP: Readonly<
+const BLOCKING_FAILURES: Readonly<
   Record<
     string,
     { readonly by: BlockReason; readonly needs: 'person' | 'spec' | 'capacity'; readonly fix: string }
@@ -128,24 +128,29 @@ const NEEDS_HELP: Readonly<
   },
 };
 
-export const fixOf = (code: 'DiskFull'): string => NEEDS_HELP[code]?.fix ?? '';
+export const fixOf = (code: 'DiskFull'): string => BLOCKING_FAILURES[code]?.fix ?? '';
 
 /** The block for a failing action that retries alone will not fix. */
-export function helpNeeded(scene: Scene, action: string, target: string): Decision | null {
-  const retry = retryOf(scene.state, action, target);
-  return retry === null ? null : helpFor(scene, retry.code, target, retry.message);
+export function blockForRetry(input: PlannerInput, action: string, target: string): Decision | null {
+  const retry = retryOf(input.state, action, target);
+  return retry === null ? null : blockForFailure(input, retry.code, target, retry.message);
 }
 
 /** The same for an observed failure. */
-export function helpFor(scene: Scene, code: string, target: string, detail: string): Decision | null {
-  const help = NEEDS_HELP[code];
+export function blockForFailure(
+  input: PlannerInput,
+  code: string,
+  target: string,
+  detail: string,
+): Decision | null {
+  const help = BLOCKING_FAILURES[code];
   if (help === undefined) return null;
-  const verb = help.by === 'VolumeLost' ? `: belay replace ${scene.desired.name} ${target}` : '';
+  const verb = help.by === 'VolumeLost' ? `: belay replace ${input.desired.name} ${target}` : '';
   return blocked(help.by, help.needs, detail, `${help.fix}${verb}`);
 }
 
 /** Merges independent actions, so that replica sets start in parallel. */
-export function together(decisions: readonly (Decision | null)[]): readonly (Decision | null)[] {
+export function mergeActions(decisions: readonly (Decision | null)[]): readonly (Decision | null)[] {
   const acts = decisions.filter((d) => d?.kind === 'act');
   const first = acts[0];
   if (first === undefined || acts.length === 1) return decisions;
@@ -164,5 +169,5 @@ export function verdict(decisions: readonly (Decision | null)[], barrier: boolea
 }
 
 /** Waits for an observation of the latest reconfiguration. */
-export const behind = (scene: Scene, set: string): Decision =>
-  wait('ObservationStale', soon(scene), `waiting for ${set} to report its new configuration`);
+export const behind = (input: PlannerInput, set: string): Decision =>
+  wait('ObservationStale', soon(input), `waiting for ${set} to report its new configuration`);

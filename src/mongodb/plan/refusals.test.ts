@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
 import type { Plan, Step, StepOutcome } from './decisions.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { applyOutcome } from './steps.ts';
 import type { Desired, Observed, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const want = desired();
 const refusal = (code: string, message: string): StepOutcome => ({

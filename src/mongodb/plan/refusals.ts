@@ -3,14 +3,14 @@
  * a password reset in the database, so the step is also retried after `RETRY_CAP`.
  */
 import { hash } from '../../base/rng.ts';
+import { stable } from './configInputs.ts';
 import type { DatabaseFacts } from './facts.ts';
-import { stable } from './snapshotInputs.ts';
 import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
 
 /** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */
-export function learnRefusals(state: State, desired: Desired, observed: Observed): State {
+export function updateRefusals(state: State, desired: Desired, observed: Observed): State {
   if (!state.retries.some((r) => r.refused !== undefined)) return state;
-  const now = markOf(desired, observed);
+  const now = fingerprintOf(desired, observed);
   const retries = state.retries.map((retry) => bound(retry, now));
   return retries.every((retry, i) => retry === state.retries[i]) ? state : { ...state, retries };
 }
@@ -22,16 +22,16 @@ function bound(retry: RetryState, now: number): RetryState {
 }
 
 /** A fingerprint of the possible causes of a rejection: the spec, the users and the members' reports. */
-const markOf = ({ generation, deleting }: Desired, { members, users }: Observed): number =>
-  hash(stable([generation, deleting, users, members.map(memberMark)]));
+const fingerprintOf = ({ generation, deleting }: Desired, { members, users }: Observed): number =>
+  hash(stable([generation, deleting, users, members.map(memberInputs)]));
 
-function memberMark({ name, connected, facts }: ObservedMember): unknown {
+function memberInputs({ name, connected, facts }: ObservedMember): unknown {
   if (!connected || facts === null) return [name, connected];
   const { configVersion, configError, process, database } = facts;
-  return [name, configVersion, configError, process.kind, databaseMark(database)];
+  return [name, configVersion, configError, process.kind, databaseInputs(database)];
 }
 
-function databaseMark(database: DatabaseFacts | null): unknown {
+function databaseInputs(database: DatabaseFacts | null): unknown {
   if (database?.kind !== 'reachable') return database?.kind ?? null;
   const { peers: _, initialSyncPercent: __, ...rest } = database;
   return rest;

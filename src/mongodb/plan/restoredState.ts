@@ -1,6 +1,6 @@
 /** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
 import { type Millis, SECOND } from '../../base/units.ts';
-import { isOut, type MemberView, views } from './interpret.ts';
+import { isOutsideSet, type MemberView, views } from './interpret.ts';
 import { pendingOf, withMember } from './state.ts';
 import type { MemberState, Observed, State } from './types.ts';
 
@@ -17,7 +17,7 @@ export function adoptRunningConfigs(state: State, observed: Observed): State {
   const all = views(state, observed);
   return all.reduce((next, view) => {
     if (pendingOf(state, view.member.name) !== null) return next;
-    const removed = isDeleted(view.member, observed) && isOut({ all, state }, view.member);
+    const removed = isDeleted(view.member, observed) && isOutsideSet({ all, state }, view.member);
     const change = removed
       ? ({ stage: 'removing', volumeId: null } as const)
       : adopt(view, observed, restoredAtVersion);

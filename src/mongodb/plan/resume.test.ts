@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { plan } from './plan.ts';
 import { RESUME_GRACE, trackResume } from './resume.ts';
-import { causedByUs, type StatusInput, status } from './status.ts';
+import { plannedDisruptions, type StatusInput, status } from './status.ts';
 import type { Observed, State } from './types.ts';
 
 const want = desired();
@@ -25,7 +25,7 @@ function inputAt(now: number, before: State, observed: Observed): StatusInput {
 
 test('members that start after a suspension raise no alarm until the grace period is over', () => {
   expect(status(inputAt(1_000, resuming, electing)).phase).toBe('Reconciling');
-  expect(causedByUs(inputAt(1_000, resuming, electing)).size).toBe(3);
+  expect(plannedDisruptions(inputAt(1_000, resuming, electing)).size).toBe(3);
   expect(status(inputAt(RESUME_GRACE + 1, resuming, electing)).phase).toBe('Degraded');
 });
 

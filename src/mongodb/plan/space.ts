@@ -36,7 +36,7 @@ export function spaceOf(all: readonly MemberView[], observed: Observed): SpaceVe
 }
 
 /** Warns about volumes whose requested size exceeds their disk's capacity. */
-export function promisedTooMuch(all: readonly MemberView[], observed: Observed): string[] {
+export function overcommitWarnings(all: readonly MemberView[], observed: Observed): string[] {
   if (observed.capabilities.volumesOnHostDisk !== true) return [];
   return all.flatMap(({ member, facts }) => {
     const [promised, total] = [member.volumeBytes ?? 0, facts?.volume?.totalBytes ?? 0];

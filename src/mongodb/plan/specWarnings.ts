@@ -1,7 +1,7 @@
 /** Warnings about fields of a MongoDB spec that are accepted but have no effect, or only part of it. */
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../model/specRevision.ts';
-import { stable } from './snapshotInputs.ts';
+import { stable } from './configInputs.ts';
 
 const MODES = 'spec.security.authentication.modes';
 const NO_CLASSES = 'has no effect on hosts, which have no storage classes';
@@ -10,7 +10,7 @@ const when = (applies: boolean, path: string, message: string): readonly Warning
   applies ? [{ path, message }] : [];
 
 /** Changes that do not reach existing members or users. */
-export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
+export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
   const kept = 'applies only to new members; existing members are not moved';
   const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
   return [
@@ -24,7 +24,7 @@ export function changeRemarks(before: MongoDBSpec, after: MongoDBSpec): readonly
   ];
 }
 
-export function remarks(spec: MongoDBSpec): readonly Warning[] {
+export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { tls, authentication } = spec.security;
   return [
     ...when(
@@ -48,11 +48,11 @@ export function remarks(spec: MongoDBSpec): readonly Warning[] {
       'spec.security.tls.additionalCertificateDomains',
       'has no effect while spec.security.tls.mode is disabled',
     ),
-    ...componentRemarks(spec),
+    ...componentWarnings(spec),
   ];
 }
 
-function componentRemarks(spec: MongoDBSpec): readonly Warning[] {
+function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
   if (spec.type !== 'ShardedCluster') return [];
   const { shard, configSrv, storage } = spec;
   const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
@@ -72,7 +72,7 @@ export function earlierRevisionWarnings(spec: MongoDBSpec): readonly string[] {
   const listed = new Set<string>(spec.security.authentication.modes);
   const extra = ['SCRAM-SHA-1', 'X509'].filter((mode) => !listed.has(mode));
   return [
-    ...remarks(spec),
+    ...fieldWarnings(spec),
     ...when(
       extra.length > 0,
       MODES,

@@ -6,9 +6,9 @@ import { formatDuration, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Plan, WaitReason } from './decisions.ts';
 import { views } from './interpret.ts';
-import { holderOf } from './maintained.ts';
+import { holderOf } from './maintenanceLocks.ts';
 import { operationWait } from './operations/index.ts';
-import { type Scene, withoutClock } from './planner.ts';
+import { type PlannerInput, withoutElapsedTime } from './planner.ts';
 
 interface Bound {
   readonly limit: Millis;
@@ -61,7 +61,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   MaintenanceGrant: 'scheduled',
 };
 
-interface StallInput extends Omit<Scene, 'all'> {
+interface StallInput extends Omit<PlannerInput, 'all'> {
   readonly plan: Plan;
   readonly before: MongoDBStatus | null;
 }
@@ -84,7 +84,7 @@ export function stallMessage(input: StallInput): string | null {
     .filter(({ since, limit }) => input.now - since >= limit)
     .map(
       ({ limit, detail, advice }) =>
-        `no progress for over ${formatDuration(limit)}: ${withoutClock(detail)}; ${advice}`,
+        `no progress for over ${formatDuration(limit)}: ${withoutElapsedTime(detail)}; ${advice}`,
     );
   return messages.length === 0 ? null : messages.join(' · ');
 }

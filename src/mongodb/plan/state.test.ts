@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { desired, observed } from '../../../test/support/plan/fixtures.ts';
-import { advance } from './learn.ts';
 import { initialState, retryOf } from './state.ts';
 import { status } from './status.ts';
 import { startStep } from './steps.ts';
 import type { State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const d = desired();
 const HOST = { host: 'db1', address: 'db1', port: 27017, portFixed: false };

@@ -134,7 +134,7 @@ export const pendingOf = (state: State, member: string): PendingOperation | null
   state.pending.find((p) => p.member === member) ?? null;
 
 /** A cancelled suspension is still deleting the runtime, so the member will go down even if it looks healthy. */
-export const losesItsRuntime = (state: State, { name, stage }: MemberState): boolean =>
+export const isRuntimeBeingDeleted = (state: State, { name, stage }: MemberState): boolean =>
   stage !== 'removing' && pendingOf(state, name)?.action === 'deleteRuntime';
 
 export const retryOf = (state: State, action: string, target: string): RetryState | null =>

@@ -3,12 +3,12 @@ import { desired, host, observed, running, seen } from '../../../test/support/pl
 import { DAY } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { eventsFor } from './events.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { initialState, withMember } from './state.ts';
-import { causedByUs, status } from './status.ts';
+import { plannedDisruptions, status } from './status.ts';
 import { startStep } from './steps.ts';
 import type { Desired, Observed, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const d = desired();
 const state = running(d);
@@ -211,7 +211,7 @@ test('S3 A7.5 an election that we asked for, and a member that we restart, give 
       warnings: [],
     };
     const is = status({ ...input, before });
-    const events = eventsFor(before, is, now, causedByUs({ ...input, before }));
+    const events = eventsFor(before, is, now, plannedDisruptions({ ...input, before }));
     return [is.phase, events.filter((e) => e.type === 'Warning').map((e) => e.reason)];
   };
   expect(told(leaderless, 10_000, handedOver)).toEqual(['Reconciling', []]);

@@ -7,22 +7,22 @@ import { isBackupAction } from './backup/state.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, quorumOf, stateOf, views } from './interpret.ts';
-import { ELECTION_PATIENCE, RETRY_KEEPS_FAILING } from './limits.ts';
-import { holderOf, maintenanceText } from './maintained.ts';
+import { ELECTION_GRACE, RETRY_KEEPS_FAILING } from './limits.ts';
+import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
-import { operationsTold } from './operations/told.ts';
-import { saidOf, withoutClock } from './planner.ts';
+import { operationSummaries } from './operations/summary.ts';
+import { failureText, withoutElapsedTime } from './planner.ts';
 import { holdOf } from './restore/planner.ts';
 import { awaitsClone } from './restore/state.ts';
 import { restorePhase } from './restore/status.ts';
 import { isPlannedOutage } from './resume.ts';
 import { workingRouter } from './sharding/routers.ts';
-import { promisedTooMuch, spaceOf } from './space.ts';
+import { overcommitWarnings, spaceOf } from './space.ts';
 import { stallMessage, waitsStatus } from './stalls.ts';
 import { isUserAction } from './state.ts';
-import { leftBehind, placementWarnings } from './statusWarnings.ts';
+import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';
 import { certificateCondition } from './tls/certificateStatus.ts';
-import { connectionString, isRouter, isSubstitute, wantedMember, wantedMembers } from './topology.ts';
+import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from './topology.ts';
 import type { Desired, Observed, ReplicaSetState, State } from './types.ts';
 import { unappliedFields } from './unappliedFields.ts';
 import { activeOverride } from './windows.ts';
@@ -74,8 +74,8 @@ export function status(input: StatusInput): MongoDBStatus {
     warnings: [
       ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
       ...placementWarnings(input),
-      ...promisedTooMuch(all, input.observed),
-      ...leftBehind(input),
+      ...overcommitWarnings(all, input.observed),
+      ...cleanupWarnings(input),
     ],
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
@@ -89,7 +89,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...(state.balancer === null ? {} : { balancerBefore: state.balancer.wasEnabled ? 'on' : 'off' }),
     endpoints: own.filter((v) => desired.sharded === null || isRouter(v.member)).flatMap((v) => endpoint(v)),
     ...(uri === null ? {} : { connectionString: uri }),
-    ...operationsTold(state, input.observed, input.before),
+    ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
     ...waitsStatus(input),
     ...backupSummary({ ...input, all }, plan),
@@ -115,10 +115,10 @@ const isStray = ({ member, database }: MemberView, state: State): boolean => {
 
 /** The members that the spec asks for. Members being removed are listed but not counted. */
 const counted = (all: readonly MemberView[], state: State, desired: Desired): readonly MemberView[] =>
-  all.filter((v) => !isSubstitute(state, v.member) && wantedMember(state, desired, v.member) !== null);
+  all.filter((v) => !isReplacement(state, v.member) && wantedMember(state, desired, v.member) !== null);
 
 /** The member is being removed and has left the replica set, so its shutdown is not a fault. */
-const isOnItsWayOut = (view: MemberView, all: readonly MemberView[]): boolean =>
+const hasLeftSet = (view: MemberView, all: readonly MemberView[]): boolean =>
   view.member.stage === 'removing' && (configRowOf(view, all) === null || view.database?.state === 'REMOVED');
 
 /** Stages before a member first ran. */
@@ -137,15 +137,15 @@ function phaseOf(input: StatusInput, all: readonly MemberView[]): Phase {
   if (restoring !== null) return restoring;
   if (plan.converged && !desired.suspend) return 'Ready';
   // A replacement does not affect the phase while the old member is still present.
-  const own = all.filter((v) => !isSubstitute(state, v.member));
+  const own = all.filter((v) => !isReplacement(state, v.member));
   const ran =
     state.replicaSets.every((r) => r.stage === 'ready') && own.every((v) => !STARTING.has(v.member.stage));
   if (ran) {
     if (isPlannedOutage(state, desired) && plan.blocks.length === 0) return 'Reconciling';
-    if (isLeaderless(input, all)) return 'Degraded';
+    if (lacksPrimary(input, all)) return 'Degraded';
     // A planned restart counts as progress unless the plan is blocked.
-    const sick = own.filter((v) => !isHealthy(v, all) && !isOnItsWayOut(v, all));
-    const ours = sick.every((v) => isAwaited(input, v, all));
+    const sick = own.filter((v) => !isHealthy(v, all) && !hasLeftSet(v, all));
+    const ours = sick.every((v) => isExpectedDown(input, v, all));
     return sick.length > 0 && (!ours || plan.blocks.length > 0) ? 'Degraded' : 'Reconciling';
   }
   const works = plan.act !== null || state.pending.length > 0;
@@ -159,26 +159,24 @@ const serves = ({ role, stage, registered }: ReplicaSetState): boolean =>
   stage === 'ready' && (role === 'replicaSet' || registered);
 
 /** A replica set has no primary, and so accepts no writes. An election after a planned step-down has a grace period. */
-function isLeaderless({ state, now }: StatusInput, all: readonly MemberView[]): boolean {
+function lacksPrimary({ state, now }: StatusInput, all: readonly MemberView[]): boolean {
   return state.replicaSets.some((set) => {
     const members = all.filter((v) => v.member.replicaSet === set.name);
     if (primaryOf(members) !== null || members.every((v) => v.database === null)) return false;
-    return !isHandingOver(set, members, now);
+    return !isSteppingDown(set, members, now);
   });
 }
 
 /** The election after a planned step-down is in progress. */
-const isHandingOver = (
+const isSteppingDown = (
   { handedOverAt }: ReplicaSetState,
   members: readonly MemberView[],
   now: Millis,
 ): boolean =>
-  handedOverAt !== undefined &&
-  Math.abs(now - handedOverAt) <= ELECTION_PATIENCE &&
-  primaryOf(members) === null;
+  handedOverAt !== undefined && Math.abs(now - handedOverAt) <= ELECTION_GRACE && primaryOf(members) === null;
 
 /** The member's unavailability is caused by Belay or by a maintenance task, and is not a fault. */
-const isAwaited = (input: StatusInput, view: MemberView, all: readonly MemberView[]): boolean =>
+const isExpectedDown = (input: StatusInput, view: MemberView, all: readonly MemberView[]): boolean =>
   UNDER_WAY.has(view.member.stage) ||
   holderOf(input.observed, view.member.name) !== null ||
   isElecting(input, view, all);
@@ -188,7 +186,7 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
   if (stateOf(view) !== 'SECONDARY') return false;
   const members = all.filter((v) => v.member.replicaSet === view.member.replicaSet);
   return state.replicaSets.some(
-    (set) => set.name === view.member.replicaSet && isHandingOver(set, members, now),
+    (set) => set.name === view.member.replicaSet && isSteppingDown(set, members, now),
   );
 }
 
@@ -196,7 +194,7 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
  * Members in a planned restart or election, whose events are not warnings. A failure to recover is reported as Blocked
  * or Degraded instead.
  */
-export function causedByUs(input: StatusInput): ReadonlySet<string> {
+export function plannedDisruptions(input: StatusInput): ReadonlySet<string> {
   const all = views(input.state, input.observed);
   const planned = isPlannedOutage(input.state, input.desired) || input.state.restore?.active !== undefined;
   const ours = all.filter((v) => planned || RESTARTED.has(v.member.stage) || isElecting(input, v, all));
@@ -222,7 +220,7 @@ function degraded(all: readonly MemberView[], state: State): string {
   const groups = [...new Set(all.map((v) => v.member.replicaSet))];
   if (groups.length <= 1) return degradedSet(all, state);
   const members = groups.map((name) => all.filter((v) => v.member.replicaSet === name));
-  const sick = members.filter((group) => group.some((v) => !isHealthy(v, all) && !isOnItsWayOut(v, all)));
+  const sick = members.filter((group) => group.some((v) => !isHealthy(v, all) && !hasLeftSet(v, all)));
   const spare = (group: readonly MemberView[]): number =>
     quorumOf(group).healthyVoters - quorumOf(group).needed;
   const worst = sick.sort((a, b) => spare(a) - spare(b))[0] ?? all;
@@ -265,14 +263,14 @@ function doing(plan: Plan): string | null {
   const [block] = plan.blocks;
   if (block !== undefined) return `${block.by}: ${block.detail}; ${block.fix}`;
   const wait = plan.waits[0];
-  return wait ? withoutClock(wait.detail) : null;
+  return wait ? withoutElapsedTime(wait.detail) : null;
 }
 
 const verb = (act: Extract<Decision, { kind: 'act' }>): string => act.steps[0]?.kind ?? 'working';
 
 /** Describes the unhealthy members if all of them are in maintenance; otherwise null. */
 function onlyMaintenance({ observed, state }: StatusInput, all: readonly MemberView[]): string | null {
-  const sick = all.filter((v) => !isSubstitute(state, v.member) && !isHealthy(v, all));
+  const sick = all.filter((v) => !isReplacement(state, v.member) && !isHealthy(v, all));
   const held = sick.flatMap((v) => {
     const holder = holderOf(observed, v.member.name);
     return holder === null ? [] : [`${v.member.name} ${maintenanceText(holder)}`];
@@ -326,7 +324,7 @@ function progressing(input: StatusInput, phase: Phase): Draft {
   const stuck = stuckMembers(input);
   const wait = plan.waits.find((w) => w.member === undefined || !stuck.has(w.member));
   if (wait)
-    return { type: 'Progressing', status: 'True', reason: wait.on, message: withoutClock(wait.detail) };
+    return { type: 'Progressing', status: 'True', reason: wait.on, message: withoutElapsedTime(wait.detail) };
   const [block] = plan.blocks;
   if (block) return { type: 'Progressing', status: 'False', reason: block.by, message: block.detail };
   return {
@@ -356,7 +354,7 @@ function blockedCondition(input: StatusInput): Draft {
     (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action) && !isBackupAction(r.action),
   );
   if (failing) {
-    const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${saidOf(failing)}`;
+    const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${failureText(failing)}`;
     return { type: 'Blocked', status: 'True', reason: 'KeepsFailing', message };
   }
   const stall = stallMessage(input);

@@ -3,22 +3,30 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import { GIB } from '../../base/units.ts';
+import { configInputs } from './configInputs.ts';
 import type { Step } from './decisions.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
-import { foresee } from './preview/preview.ts';
-import { snapshotInputs } from './snapshotInputs.ts';
+import { detailedPreview } from './preview/preview.ts';
 import { initialState } from './state.ts';
 import { status } from './status.ts';
 import { startStep } from './steps.ts';
 import type { Observed, OperationRequest, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 function told(set: Play, change: (o: Observed) => Observed = (o) => o) {
-  const reading = change(set.reading());
-  set.state = advance(set.state, set.desired, reading, set.now);
+  const observation = change(set.reading());
+  set.state = advance(set.state, set.desired, observation, set.now);
   const { desired: want, state, now } = set;
-  const decided = plan(reading, want, state, now);
-  return status({ observed: reading, desired: want, state, plan: decided, now, warnings: [], before: null });
+  const decided = plan(observation, want, state, now);
+  return status({
+    observed: observation,
+    desired: want,
+    state,
+    plan: decided,
+    now,
+    warnings: [],
+    before: null,
+  });
 }
 const withDatabase = (name: string, change: object) => (o: Observed) => ({
   ...o,
@@ -40,9 +48,9 @@ test('A8.4 A8.5 A7.4 a sharded cluster has a feature compatibility version while
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
   );
-  const { state, observed: o } = foresee(observed({ hosts }), want, initialState(want), 0);
+  const { state, observed: o } = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const shown = (of: (member: string) => object, record = state): unknown => {
-    const seen = o.members.reduce((reading, { name }) => withDatabase(name, of(name))(reading), o);
+    const seen = o.members.reduce((observation, { name }) => withDatabase(name, of(name))(observation), o);
     const decided = plan(seen, want, record, 0);
     const is = status({
       observed: seen,
@@ -120,11 +128,11 @@ test('A6.2 RES-01 members of a sharded cluster get the limits, cache and configu
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
   );
-  const { state } = foresee(observed({ hosts }), want, initialState(want), 0);
+  const { state } = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const of = (role: string) => {
     const member = state.members.find((m) => m.role === role);
     if (member === undefined) throw new Error(`${role} does not exist`);
-    const { limits, cacheGb, userConfig, product } = snapshotInputs(state, want, member, 1);
+    const { limits, cacheGb, userConfig, product } = configInputs(state, want, member, 1);
     return { limits, cacheGb, userConfig, product };
   };
   expect(of('shardServer')).toEqual({

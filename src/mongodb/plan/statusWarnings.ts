@@ -1,16 +1,16 @@
 /** Status warnings about member placement and unfinished cleanup of replaced members. */
 import { domainWarnings } from './failureDomains.ts';
-import { REMOVE_BY_HAND, strangeVolume } from './provisioning/ownership.ts';
-import { groupsOf, isSubstitute } from './topology.ts';
+import { foreignVolume, REMOVE_BY_HAND } from './provisioning/ownership.ts';
+import { groupsOf, isReplacement } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
 
-interface Scene {
+interface WarningInput {
   readonly observed: Observed;
   readonly desired: Desired;
   readonly state: State;
 }
 
-function sharedHosts({ state, desired }: Scene): string[] {
+function sharedHosts({ state, desired }: WarningInput): string[] {
   return groupsOf(desired).flatMap((group) => {
     const hosts = state.members.flatMap((m) =>
       m.replicaSet === group.name && m.host !== null ? [m.host] : [],
@@ -22,8 +22,8 @@ function sharedHosts({ state, desired }: Scene): string[] {
 }
 
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
-export function placementWarnings(input: Scene): string[] {
-  const members = input.state.members.filter((m) => !isSubstitute(input.state, m));
+export function placementWarnings(input: WarningInput): string[] {
+  const members = input.state.members.filter((m) => !isReplacement(input.state, m));
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
   if (hosts.length < 2) return [];
   if (new Set(hosts).size === 1)
@@ -39,13 +39,13 @@ export function placementWarnings(input: Scene): string[] {
 }
 
 /** Warns about replaced members that cannot be cleaned up now. */
-export function leftBehind({ state, observed }: Scene): readonly string[] {
+export function cleanupWarnings({ state, observed }: WarningInput): readonly string[] {
   return (state.retired ?? []).flatMap((m) => {
     if (!observed.hosts.some((h) => h.name === m.host && h.connected))
       return [
         `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: belay delete host ${m.host}`,
       ];
-    const strange = m.serviceId === null ? strangeVolume({ state, observed }, m) : null;
+    const strange = m.serviceId === null ? foreignVolume({ state, observed }, m) : null;
     return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND}`];
   });
 }

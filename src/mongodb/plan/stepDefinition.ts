@@ -6,12 +6,12 @@ import type { GuardInput, Refusal } from './guard.ts';
 import type { Model } from './preview/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
-  HandOverRequest,
   InfrastructureAction,
   MemberStage,
   OperationWork,
   PendingOperation,
   State,
+  StepDownRequest,
 } from './types.ts';
 
 export interface StepDefinition<S> {
@@ -65,7 +65,7 @@ export interface Disruption {
   readonly member: string;
   readonly why: string;
   /** `force` only when a user explicitly asked for an outage. Other holders' locks still apply. */
-  readonly mode: HandOverRequest['mode'];
+  readonly mode: StepDownRequest['mode'];
   /** Default: the control plane's own priority. */
   readonly priority?: number;
   /** When the lock expires. The default suits a restart. */

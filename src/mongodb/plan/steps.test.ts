@@ -4,7 +4,7 @@ import type { Step } from './decisions.ts';
 import { retryOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, startStep } from './steps.ts';
 import { memberHost } from './topology.ts';
-import type { ActivatedSnapshot, State } from './types.ts';
+import type { AssignedConfig, State } from './types.ts';
 
 const d = desired();
 const failed = { kind: 'failed', code: 'X', message: 'no', retry: 'later' } as const;
@@ -91,7 +91,7 @@ test('A9.1 S10 a snapshot that is sent again is one open answer, and each is clo
 });
 
 test('A9.1 S2 what was taken is known with its version and leaves no answer open; what was refused is as if it had not been sent', () => {
-  const snapshot = { ...(running(desired()).members[2]?.activated as ActivatedSnapshot), configVersion: 7 };
+  const snapshot = { ...(running(desired()).members[2]?.activated as AssignedConfig), configVersion: 7 };
   for (const kind of ['publish', 'reload', 'rotateCertificate'] as const) {
     const step = { kind, member: 'orders-2', configVersion: 7 } as const;
     const before = withMember(running(desired()), 'orders-2', { unanswered: [5] });

@@ -83,14 +83,15 @@ export function memberHost(member: MemberState): string | null {
 }
 
 /** replSetInitiate has not been sent. */
-export const untouched = (set: Pick<ReplicaSetState, 'stage' | 'initiating'>): boolean =>
+export const isBeforeInitiate = (set: Pick<ReplicaSetState, 'stage' | 'initiating'>): boolean =>
   set.stage === 'bootstrap' && !set.initiating;
 
 /** The member's sort position: its index, or the position of the member that it replaced. */
-export const placeOf = (member: Pick<MemberState, 'index' | 'place'>): number => member.place ?? member.index;
+export const positionOf = (member: Pick<MemberState, 'index' | 'place'>): number =>
+  member.place ?? member.index;
 
 /** The member is replacing one that is still present. */
-export const isSubstitute = (state: Pick<State, 'members'>, member: MemberState): boolean =>
+export const isReplacement = (state: Pick<State, 'members'>, member: MemberState): boolean =>
   member.replacement !== undefined && state.members.some((m) => m.name === member.replacement?.of);
 
 export const isBeingReplaced = (state: Pick<State, 'members'>, member: Pick<MemberState, 'name'>): boolean =>
@@ -112,8 +113,8 @@ function orderOf(state: Pick<State, 'members'>): Order {
   const known = orders.get(state.members);
   if (known !== undefined) return known;
   const members = state.members
-    .filter((m) => m.stage !== 'removing' && !isSubstitute(state, m))
-    .sort((a, b) => placeOf(a) - placeOf(b));
+    .filter((m) => m.stage !== 'removing' && !isReplacement(state, m))
+    .sort((a, b) => positionOf(a) - positionOf(b));
   const [places, sizes] = [new Map<string, number>(), new Map<string, number>()];
   for (const { name, replicaSet } of members) {
     const place = sizes.get(replicaSet) ?? 0;
@@ -151,7 +152,13 @@ export function configRow(member: MemberState, wanted: DesiredMember, host: stri
 }
 
 /** Default member settings. */
-const PLAIN: DesiredMember = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} };
+const DEFAULT_SETTINGS: DesiredMember = {
+  votes: 1,
+  priority: 1,
+  hidden: false,
+  secondaryDelaySecs: 0,
+  tags: {},
+};
 
 /**
  * The configuration for replSetInitiate, with all members. A member that the spec dropped after the first attempt is
@@ -164,9 +171,9 @@ export function initialConfig(state: State, desired: Desired, set = desired.name
   const via = initiating ? initiatedVia : null;
   for (const member of own) {
     const host = memberHost(member);
-    const told = wantedMember(state, desired, member) ?? PLAIN;
+    const told = wantedMember(state, desired, member) ?? DEFAULT_SETTINGS;
     // The member that received replSetInitiate must stay electable, even if the spec has changed.
-    const wanted = member.name === via && told.priority === 0 ? PLAIN : told;
+    const wanted = member.name === via && told.priority === 0 ? DEFAULT_SETTINGS : told;
     if (host === null) return null;
     members.push(configRow(member, wanted, host));
   }

@@ -164,7 +164,7 @@ export interface MemberState {
   /** The newest release series observed to run on its volume. */
   readonly newestRun?: string;
   /** The config that the member's agent last accepted. */
-  readonly activated: ActivatedSnapshot | null;
+  readonly activated: AssignedConfig | null;
   /** Since when a syncing member has been continuously caught up; null if it lags or is unknown. */
   readonly caughtUpSince: Millis | null;
   /** The position in `spec.memberConfig` order, inherited from a replaced member. Default: `index`. */
@@ -185,26 +185,26 @@ export interface Replacement {
   readonly because: 'Replacing' | 'Moving';
 }
 
-export interface ActivatedSnapshot {
+export interface AssignedConfig {
   readonly configVersion: number;
   readonly tlsMode: TlsMode;
   readonly configHash: string;
   readonly cacheGb: number;
   /** The certificate and CA bundle last sent; null if unknown. */
-  readonly certificate: GivenCertificate | null;
+  readonly certificate: AssignedCertificate | null;
   /** The operation that last requested a restart. A new value causes another restart. */
   readonly restartToken: string | null;
   /** The rotation whose passwords the agent has, if any. */
   readonly loginToken: string | null;
 }
 
-export interface GivenCertificate {
+export interface AssignedCertificate {
   /** SHA-256, hex. */
   readonly fingerprint: string;
   readonly notAfter: Millis;
   /** Fingerprint of the issuing CA. */
   readonly issuer: string;
-  /** `Authority.trust` of the CA bundle sent with it. */
+  /** `CaInfo.trust` of the CA bundle sent with it. */
   readonly trust: string;
 }
 
@@ -318,7 +318,7 @@ export interface State {
   readonly resumingSince?: Millis;
   readonly secretsDeleted: boolean;
   /** Set while a rollout needs the balancer stopped, even if it was already off. */
-  readonly balancer: BalancerRest | null;
+  readonly balancer: SavedBalancer | null;
   /** The last balancer change that a router confirmed. Other routers report it with a delay. */
   readonly balancerSet?: { readonly on: boolean; readonly at: Millis; readonly autoMerge?: boolean };
   /**
@@ -346,7 +346,7 @@ export interface WindowOverride {
 }
 
 /** The balancer settings to restore after a rollout. */
-export interface BalancerRest {
+export interface SavedBalancer {
   readonly wasEnabled: boolean;
   /** The stop was acknowledged. Until then its outcome is unknown. */
   readonly confirmed: boolean;
@@ -467,11 +467,11 @@ export interface Observed {
   /** Oldest first. */
   readonly restores?: readonly RestoreRequest[];
   /** Primaries that must step down for a maintenance task. */
-  readonly handOvers?: readonly HandOverRequest[];
+  readonly handOvers?: readonly StepDownRequest[];
   /** Members locked by a user's maintenance task. */
   readonly maintenance?: readonly InMaintenance[];
   /** Null if the CA could not be read. */
-  readonly authority: Authority | null;
+  readonly authority: CaInfo | null;
   readonly capabilities: Capabilities;
   /**
    * The platform's pure placement function. A member missing from the result gets its host and address during
@@ -498,7 +498,7 @@ export interface InMaintenance {
 }
 
 /** A maintenance task is waiting for this primary to step down. */
-export interface HandOverRequest {
+export interface StepDownRequest {
   readonly member: string;
   /** For messages. */
   readonly task: string;
@@ -509,7 +509,7 @@ export interface HandOverRequest {
 }
 
 /** The CA that signs a database's certificates. */
-export interface Authority {
+export interface CaInfo {
   /** Identifies the CA bundle that all members must trust. */
   readonly trust: string;
   /** Fingerprint of the issuing CA. */

@@ -1,8 +1,8 @@
 /** Status warnings about spec fields that are not in effect on running members. */
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
-import { type MemberView, runsItsSnapshot } from './interpret.ts';
+import { goalHash } from './configInputs.ts';
+import { type MemberView, runsAssignedConfig } from './interpret.ts';
 import { pendingOplogSize, resizeObstacle } from './rollout/oplog.ts';
-import { goalHash } from './snapshotInputs.ts';
 import { componentOf } from './topology.ts';
 import type { Desired, State } from './types.ts';
 
@@ -13,7 +13,7 @@ export function unappliedFields(
   all: readonly MemberView[],
 ): readonly string[] {
   const affected = new Map<string, string[]>();
-  for (const view of all.filter((v) => v.member.stage === 'active' && runsItsSnapshot(v))) {
+  for (const view of all.filter((v) => v.member.stage === 'active' && runsAssignedConfig(v))) {
     for (const warning of warningsOf(desired, state, view))
       affected.set(warning, [...(affected.get(warning) ?? []), view.member.name]);
   }

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { desired, placed, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { memberOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, guard, startStep } from './steps.ts';
-import type { ActivatedSnapshot, Desired, Observed, State } from './types.ts';
+import type { AssignedConfig, Desired, Observed, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };
 const UNKNOWN = { kind: 'unknown', code: 'Timeout', message: 'no answer' } as const;
@@ -107,9 +107,11 @@ test('S15 STK-11 before a set is initiated too: who may have taken another confi
   const state = advance(placed(want), want, seen(placed(want), want, ['STARTUP', 'STARTUP', 'STARTUP']), 1);
   const step = { kind: 'publish', member: 'orders-2', configVersion: 2 } as const;
   const sent = startStep(state, step, 's1', 2);
-  const reading = seen(sent, want, ['STARTUP', 'STARTUP', 'STARTUP']);
+  const observation = seen(sent, want, ['STARTUP', 'STARTUP', 'STARTUP']);
   const publishes = (of: State): readonly string[] =>
-    (plan(reading, want, of, 3).act?.steps ?? []).map((s) => `${s.kind} ${'member' in s ? s.member : ''}`);
+    (plan(observation, want, of, 3).act?.steps ?? []).map(
+      (s) => `${s.kind} ${'member' in s ? s.member : ''}`,
+    );
   expect(publishes(state)).not.toContain('publish orders-2');
   expect(publishes(sent)).toEqual(['publish orders-2']);
   expect(publishes(cancelStep(sent, step, 's1'))).not.toContain('publish orders-2');
@@ -160,7 +162,7 @@ function tookIt(play: Play, { member, configVersion }: { member: string; configV
 }
 
 const stageOf = (state: State, member: string): string | undefined => memberOf(state, member)?.stage;
-const activatedOf = (state: State, member: string) => memberOf(state, member)?.activated as ActivatedSnapshot;
+const activatedOf = (state: State, member: string) => memberOf(state, member)?.activated as AssignedConfig;
 
 test('S6 INI-07 whose initiation was not answered is asked again himself, whatever the spec makes of him since', () => {
   const want = desired();

@@ -36,7 +36,7 @@ export function newestRunOf({ member, facts, database }: MemberView): string | n
 }
 
 /** The agent tracks the series that ran on the volume, including runs that the control plane missed. */
-export const tellsItsRuns = ({ facts }: MemberView): boolean => typeof facts?.newestRun === 'string';
+export const reportsNewestRun = ({ facts }: MemberView): boolean => typeof facts?.newestRun === 'string';
 
 /**
  * The version for a new runtime. During an upgrade it is the old version while an earlier group still runs that: a

@@ -3,11 +3,11 @@ import { desired } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { eventsFor } from './events.ts';
-import { advance } from './learn.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
 import { status } from './status.ts';
 import type { DesiredWindow, State } from './types.ts';
+import { advance } from './updateState.ts';
 import { closedWindow, windowAt } from './windows.ts';
 
 const HOUR = 3_600_000;

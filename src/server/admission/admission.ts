@@ -20,7 +20,7 @@ import {
   DRILL_FINALIZER,
   USER_FINALIZER,
 } from '../../mongodb/effects/names.ts';
-import { changeRemarks, remarks, unsupportedFeatures } from '../../mongodb/plan/index.ts';
+import { fieldChangeWarnings, fieldWarnings, unsupportedFeatures } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { secretProblems } from './secretDocuments.ts';
 import { revise } from './specRevision.ts';
@@ -105,8 +105,8 @@ export function admit(
 }
 
 function warningsFor(spec: MongoDBSpec, current: StoredObject | null): readonly Warning[] {
-  const changes = current === null ? [] : changeRemarks(current.spec as MongoDBSpec, spec);
-  return [...remarks(spec), ...changes];
+  const changes = current === null ? [] : fieldChangeWarnings(current.spec as MongoDBSpec, spec);
+  return [...fieldWarnings(spec), ...changes];
 }
 
 /** Checks beyond the schema: supported features and times. */

@@ -8,9 +8,9 @@ import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/oper
 import {
   desiredFrom,
   initialState,
+  migrateState,
   operationIdle,
   operationRefusal,
-  recordOf,
 } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../limits.ts';
@@ -124,7 +124,7 @@ export async function sceneOf(deps: ApiDeps, cluster: StoredObject) {
   const { metadata } = cluster;
   const desired = desiredFrom({ metadata, spec: cluster.spec as MongoDBSpec });
   const stored = await deps.store.loadState(metadata.uid);
-  const state = stored === null ? initialState(desired) : recordOf(stored.value);
+  const state = stored === null ? initialState(desired) : migrateState(stored.value);
   const observed = await deps.provider.look({ object: cluster, desired, state });
   return { desired, state, observed, now: deps.clock.now() };
 }

@@ -13,11 +13,11 @@ import type { ObjectMetadata, Store, StoredObject } from '../../engine/store.ts'
 import { DATABASE_CAS } from '../../mongodb/effects/names.ts';
 import { watchSealed } from '../../mongodb/effects/sealedWatch.ts';
 import {
-  type AuthorityHolder,
-  type AuthorityPhase,
+  type CaRotationPhase,
   CERTIFICATE_RENEWAL,
+  type CertificateHolder,
   holdersOf,
-  lackingIn,
+  outdatedHolders,
   type State,
 } from '../../mongodb/plan/index.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
@@ -30,7 +30,7 @@ export const CA_PHASE_MINIMUM: Millis = 40 * SECOND;
 const LISTED = 20;
 
 export interface CaStatus {
-  readonly phase: AuthorityPhase;
+  readonly phase: CaRotationPhase;
   /** Members and hosts that have not reached this phase. */
   readonly waitsFor: readonly string[];
   readonly waiting: number;
@@ -127,7 +127,7 @@ export class CaRotation {
     const ca = databaseCas.cached(uid) === null ? null : await databaseCas.read(uid);
     this.#stale.delete(uid);
     if (ca === this.#deps.ca || ca?.phase !== 'switched' || !this.#settled(ca)) return;
-    if (lackingIn(ca.authority, await this.#members(uid, '')).length === 0) await ca.retire();
+    if (outdatedHolders(ca.authority, await this.#members(uid, '')).length === 0) await ca.retire();
   }
 
   #settled(ca: ReplaceableAuthority): boolean {
@@ -140,7 +140,7 @@ export class CaRotation {
     for (const { facts, connected } of agents.hosts()) {
       const { name, identity } = facts;
       if (!connected || identity === undefined || this.#renewing.has(name)) continue;
-      if (lackingIn(ca.authority, [{ name, ...identity }]).length === 0) continue;
+      if (outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
       this.#renewing.add(name);
       agents
         .renewIdentity(name)
@@ -151,15 +151,15 @@ export class CaRotation {
     }
   }
 
-  async #members(uid: string, prefix: string): Promise<readonly AuthorityHolder[]> {
+  async #members(uid: string, prefix: string): Promise<readonly CertificateHolder[]> {
     const state = (await this.#deps.store.loadState(uid))?.value as State | undefined;
     return state === undefined ? [] : holdersOf(prefix, state);
   }
 
   /** A disconnected host delays the rotation, which would otherwise lock it out. */
-  async #hosts(): Promise<readonly AuthorityHolder[]> {
+  async #hosts(): Promise<readonly CertificateHolder[]> {
     const { store, agents } = this.#deps;
-    const holders: AuthorityHolder[] = [];
+    const holders: CertificateHolder[] = [];
     for await (const { metadata } of allOf(store, 'Host')) {
       const report = agents.host(metadata.name);
       const identity = report?.connected ? report.facts.identity : undefined;
@@ -202,10 +202,10 @@ export class CaRotation {
   async status(database?: Database): Promise<CaStatus> {
     const ca = await this.#caOf(database);
     const databases = database === undefined ? await this.#databases((used) => used === ca) : [database];
-    const holders: AuthorityHolder[] = [];
+    const holders: CertificateHolder[] = [];
     for (const { uid, namespace } of databases) holders.push(...(await this.#members(uid, `${namespace}/`)));
     if (database === undefined) holders.push(...(await this.#hosts()));
-    const lacking = lackingIn(ca.authority, holders);
+    const lacking = outdatedHolders(ca.authority, holders);
     const shared = ca === this.#deps.ca;
     // A rotation of the control-plane CA is not a rotation of the database's own CA.
     const phase = shared && database !== undefined ? 'stable' : ca.phase;

@@ -4,7 +4,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import { ENGINE_OWNER, memberKey, type Refusal } from '../../maintenance/availability/index.ts';
 import type { HostView } from '../../maintenance/service/index.ts';
 import {
-  type Foreseen,
+  type DetailedPreview,
   type MemberState,
   memberOf,
   type Preview,
@@ -23,7 +23,7 @@ export async function waitsForLocks(
   deps: Pick<ApiDeps, 'provider' | 'maintenance'>,
   { metadata }: StoredObject,
   state: State,
-  { disruptions }: Pick<Foreseen, 'disruptions'>,
+  { disruptions }: Pick<DetailedPreview, 'disruptions'>,
 ): Promise<Preview['waits']> {
   const [first] = disruptions;
   if (first === undefined) return [];

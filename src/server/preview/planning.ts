@@ -1,7 +1,12 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { StoredObject } from '../../engine/store.ts';
-import { type Foreseen, foresee, operationWait, type State } from '../../mongodb/plan/index.ts';
+import {
+  type DetailedPreview,
+  detailedPreview,
+  operationWait,
+  type State,
+} from '../../mongodb/plan/index.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -74,10 +79,10 @@ export async function planOperation(deps: ApiDeps, { operation, cluster }: Admit
     cancelRequested: false,
   };
   const asked = { ...observed, requests: [...observed.requests, request] };
-  const seen = foresee(asked, desired, state, now);
+  const seen = detailedPreview(asked, desired, state, now);
   const over = seen.state.ended.find((e) => e.uid === request.uid);
   const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
-  const waits: Foreseen['waits'] =
+  const waits: DetailedPreview['waits'] =
     why === '' ? seen.waits : [{ on: 'OperationInProgress', detail: why }, ...seen.waits];
   return {
     kind: operation.kind,
@@ -109,7 +114,7 @@ async function previewOf(
   const uid = current?.metadata.uid ?? 'new';
   const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
   const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
-  return annotatePlan(deps, { ...object, metadata }, state, foresee(observed, desired, state, now));
+  return annotatePlan(deps, { ...object, metadata }, state, detailedPreview(observed, desired, state, now));
 }
 
 /** Adds duration estimates and blocking maintenance tasks. */
@@ -117,7 +122,7 @@ async function annotatePlan(
   deps: ApiDeps,
   cluster: StoredObject,
   state: State,
-  { observed: _, state: __, disruptions, ...seen }: Foreseen,
+  { observed: _, state: __, disruptions, ...seen }: DetailedPreview,
 ): Promise<Json> {
   const clusterUid = cluster.metadata.uid;
   const expected = expectationsOf(await deps.store.journal({ clusterUid, limit: JOURNAL_ROWS }));

@@ -10,7 +10,7 @@ import {
   connectionString,
   desiredFrom,
   knownStatus,
-  recordOf,
+  migrateState,
   type State,
 } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -32,7 +32,8 @@ export async function connectionOf(
 ): Promise<Connection> {
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const stored = await deps.store.loadState(object.metadata.uid);
-  const state = stored === null ? undefined : withoutForeignMembers(recordOf(stored.value), object.status);
+  const state =
+    stored === null ? undefined : withoutForeignMembers(migrateState(stored.value), object.status);
   const plain = state === undefined ? null : connectionString(state, desired);
   if (state === undefined || plain === null) {
     throw new BelayError('NotReady', `${object.metadata.name} has no address yet`, {

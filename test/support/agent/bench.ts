@@ -23,9 +23,9 @@ import type {
   CommandOutcome,
   Login,
   MemberCommand,
-  MemberSnapshot,
+  MemberGoalConfig,
   ServiceSpec,
-} from '../../../src/mongodb/plan/snapshot.ts';
+} from '../../../src/mongodb/plan/goalConfig.ts';
 import { realClock } from '../channel/clock.ts';
 import { quiet } from '../channel/facts.ts';
 import { makeTestCa, type TestCa } from '../channel/pki.ts';
@@ -161,9 +161,9 @@ export interface TestMember {
   readonly serviceId: string;
   readonly volumeId: string;
   readonly port: number;
-  readonly snapshot: MemberSnapshot;
+  readonly snapshot: MemberGoalConfig;
   facts(): MemberFacts | null;
-  publish(change: Partial<MemberSnapshot>, proviso?: Precondition): Promise<void>;
+  publish(change: Partial<MemberGoalConfig>, proviso?: Precondition): Promise<void>;
   run(command: MemberCommand): Promise<CommandOutcome>;
 }
 
@@ -192,14 +192,14 @@ export const specOf = (member: string, port: number): ServiceSpec => ({
 export async function makeMember(
   bench: Bench,
   member: string,
-  change: Partial<MemberSnapshot> = {},
+  change: Partial<MemberGoalConfig> = {},
 ): Promise<TestMember> {
   const spec = specOf(member, await freePort());
   const made = await bench.operate({ kind: 'import', id: `import ${member}`, spec });
   const [serviceId, volumeId] = [String(made['serviceId']), String(made['volumeId'])];
   await bench.operate({ kind: 'deploy', id: `deploy ${member}`, serviceId, spec });
   const leaf = await bench.ca.issue(member, ['localhost', member, '127.0.0.1']);
-  const snapshot: MemberSnapshot = {
+  const snapshot: MemberGoalConfig = {
     configVersion: 1,
     restartToken: null,
     certificatesOnline: false,

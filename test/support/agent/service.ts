@@ -1,5 +1,5 @@
 import type { OwnerMarker } from '../../../src/mongodb/plan/facts.ts';
-import type { ServiceSpec } from '../../../src/mongodb/plan/snapshot.ts';
+import type { ServiceSpec } from '../../../src/mongodb/plan/goalConfig.ts';
 
 /** Whose a service of these tests is. */
 export const owner = (change: Partial<OwnerMarker> = {}): OwnerMarker => ({

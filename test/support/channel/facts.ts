@@ -3,7 +3,7 @@
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
 import type { HostFacts, MemberFacts } from '../../../src/mongodb/plan/facts.ts';
-import type { MemberSnapshot } from '../../../src/mongodb/plan/snapshot.ts';
+import type { MemberGoalConfig } from '../../../src/mongodb/plan/goalConfig.ts';
 
 export const quiet: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -34,7 +34,7 @@ export const memberFacts = (serviceId: string, change: Partial<MemberFacts> = {}
 });
 
 /** A snapshot whose secrets are the given text, so that a test can look for it. */
-export const snapshot = (canary: string, change: Partial<MemberSnapshot> = {}): MemberSnapshot => ({
+export const snapshot = (canary: string, change: Partial<MemberGoalConfig> = {}): MemberGoalConfig => ({
   configVersion: 1,
   restartToken: null,
   certificatesOnline: false,

@@ -7,7 +7,7 @@ import type { MongoDBSpec } from '../../../src/model/index.ts';
 import { Credentials } from '../../../src/mongodb/effects/credentials.ts';
 import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
-import type { Reading } from '../../../src/mongodb/effects/observe.ts';
+import type { Observation } from '../../../src/mongodb/effects/observe.ts';
 import { UserSecrets } from '../../../src/mongodb/effects/userObjects.ts';
 import {
   type CommandOutcome,
@@ -15,7 +15,7 @@ import {
   desiredFrom,
   initialState,
   type MemberCommand,
-  type MemberSnapshot,
+  type MemberGoalConfig,
   type MemberState,
   type State,
   type Step,
@@ -53,7 +53,7 @@ export async function scene(
   const object = await create(store, 'MongoDB', 'orders', replicaSet());
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const said: MemberCommand[] = [];
-  const given: MemberSnapshot[] = [];
+  const given: MemberGoalConfig[] = [];
   const provisos: Precondition[] = [];
   /** In the order in which they came. */
   const order: string[] = [];
@@ -64,7 +64,7 @@ export async function scene(
       order.push(command.kind);
       return answer(command);
     },
-    publish: async (_: unknown, snapshot: MemberSnapshot, __: unknown, proviso: Precondition) => {
+    publish: async (_: unknown, snapshot: MemberGoalConfig, __: unknown, proviso: Precondition) => {
       hooks.publish();
       provisos.push(proviso);
       given.push(snapshot);
@@ -89,12 +89,12 @@ export async function scene(
     userObjects: [],
     authority: ca.authority,
     services: [],
-  } as unknown as Reading;
+  } as unknown as Observation;
   await credentials.ensure(object.metadata.uid);
   const run = (
     step: Step,
     change: Partial<{ desired: Desired; state: State; object: StoredObject }> = {},
-    reading: Partial<Reading> = {},
+    reading: Partial<Observation> = {},
   ) =>
     perform(
       deps,

@@ -22,7 +22,7 @@ import type {
   CommandOutcome,
   MemberCommand,
   MemberFacts,
-  MemberSnapshot,
+  MemberGoalConfig,
   OperationFacts,
   ServiceFacts,
 } from '../../../src/mongodb/plan/index.ts';
@@ -41,7 +41,7 @@ const SETTLE: Millis = 40 * SECOND;
 interface Runtime extends ServiceRecord {
   readonly machine: Machine;
   readonly volume: Volume;
-  readonly snapshot: MemberSnapshot | null;
+  readonly snapshot: MemberGoalConfig | null;
 }
 
 interface FleetHooks {
@@ -58,7 +58,7 @@ export class FakeFleet implements Agents {
   /** Successful requests, such as `initiate orders-0`. */
   readonly done: string[] = [];
   readonly operationIds: string[] = [];
-  readonly snapshots: MemberSnapshot[] = [];
+  readonly snapshots: MemberGoalConfig[] = [];
   /** Number of calls of `services`. */
   listings = 0;
   readonly #clock: ManualClock;
@@ -200,7 +200,7 @@ export class FakeFleet implements Agents {
 
   publish(
     { host, serviceId }: MemberRef,
-    snapshot: MemberSnapshot,
+    snapshot: MemberGoalConfig,
     fence: Fence,
     precondition: Precondition = {},
   ): Promise<void> {

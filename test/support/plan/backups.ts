@@ -24,7 +24,7 @@ import {
   startStep,
   views,
 } from '../../../src/mongodb/plan/index.ts';
-import type { Scene } from '../../../src/mongodb/plan/planner.ts';
+import type { PlannerInput } from '../../../src/mongodb/plan/planner.ts';
 import { desired, running, seen } from './fixtures.ts';
 
 export class BackupFixture {
@@ -73,7 +73,7 @@ export class BackupFixture {
   }
 
   /** Observes, and updates the state. */
-  scene(): Scene {
+  scene(): PlannerInput {
     const { desired, now, requests, inventory, waitingTask } = this;
     const base = seen(this.state, desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
     const members = base.members.map((member) => {

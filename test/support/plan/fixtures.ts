@@ -1,6 +1,7 @@
 /** Small worlds for the tests of this room. */
 
 import { DAY } from '../../../src/base/units.ts';
+import { configFingerprint, goalOf } from '../../../src/mongodb/plan/configInputs.ts';
 import type {
   DatabaseFacts,
   MemberFacts,
@@ -9,7 +10,6 @@ import type {
   ServiceFacts,
 } from '../../../src/mongodb/plan/facts.ts';
 import { UNINITIATED } from '../../../src/mongodb/plan/preview/routers.ts';
-import { configFingerprint, goalOf } from '../../../src/mongodb/plan/snapshotInputs.ts';
 import { initialState } from '../../../src/mongodb/plan/state.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {

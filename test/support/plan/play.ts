@@ -3,12 +3,11 @@ import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/decisions.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/mongodb/plan/facts.ts';
-import { advance } from '../../../src/mongodb/plan/learn.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {
-  Authority,
+  CaInfo,
   Desired,
   MemberState,
   Observed,
@@ -17,6 +16,7 @@ import type {
   OperationRequest,
   State,
 } from '../../../src/mongodb/plan/types.ts';
+import { advance } from '../../../src/mongodb/plan/updateState.ts';
 import { facts, running, seen } from './fixtures.ts';
 
 export class Play {
@@ -159,7 +159,7 @@ export class Play {
   /** Operations asked for. */
   requests: readonly OperationRequest[] = [];
   fcv = '8.0';
-  authority: Authority | null = null;
+  authority: CaInfo | null = null;
   /** Servers that take a certificate only by a restart. */
   refusesOnline = false;
   /** The platform's volumes grow. */

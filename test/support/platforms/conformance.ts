@@ -7,7 +7,7 @@ import { secret } from '../../../src/base/secret.ts';
 import {
   type Desired,
   initialState,
-  type MemberSnapshot,
+  type MemberGoalConfig,
   type MemberSpec,
   type OperationFacts,
   type Placement,
@@ -200,7 +200,7 @@ async function connectTo({ address, port }: RuntimeRef): Promise<void> {
 async function memberConfig(
   { plane: { ca } }: Site,
   { clusterUid, member, address, port }: RuntimeRef,
-): Promise<MemberSnapshot> {
+): Promise<MemberGoalConfig> {
   const names = [member, address, 'localhost', '127.0.0.1'];
   const { combinedPem } = await ca.issue({ commonName: member, names, usages: ['server', 'client'] });
   return {

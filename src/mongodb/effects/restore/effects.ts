@@ -10,8 +10,8 @@ import { recoverySecret, recoveryUserOf } from '../../plan/restore/state.ts';
 import type { ActiveRestore, BalancerSetting, RestoreStep, StageStep } from '../../plan/restore/types.ts';
 import type { Effect } from '../effect.ts';
 import { command, commandAs, runAs } from '../steps/commands.ts';
+import { publish } from '../steps/memberConfigs.ts';
 import { setBalancer } from '../steps/sharding.ts';
-import { publish } from '../steps/snapshots.ts';
 import { invalidateRouterCaches } from '../steps/userCaches.ts';
 import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../steps/work.ts';
 import { managedRoles, systemUser } from '../users.ts';
@@ -141,8 +141,11 @@ async function queueClone({ object, store, informer }: Work): Promise<Effect> {
 }
 
 /** The cached object may be stale, and a Restore that was deleted or has ended must not run. */
-async function beginRestore({ reading, store }: Work, { request }: StepOf<'beginRestore'>): Promise<Effect> {
-  const cached = reading.restoreObjects?.find(({ metadata }) => metadata.uid === request.uid);
+async function beginRestore(
+  { reading: observation, store }: Work,
+  { request }: StepOf<'beginRestore'>,
+): Promise<Effect> {
+  const cached = observation.restoreObjects?.find(({ metadata }) => metadata.uid === request.uid);
   const latest = cached === undefined ? null : await store.get(keyOf(cached));
   if (latest?.metadata.uid === request.uid && isRestoreOpen(latest)) return done({});
   throw new BelayError('NotFound', `restore ${request.name} is no longer waiting`, { retry: 'later' });

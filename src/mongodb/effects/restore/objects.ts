@@ -6,7 +6,7 @@ import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import type { DataSource } from '../../../model/index.ts';
 import type { Backup, Restore } from '../../../model/kinds/backup.ts';
 import { type Observed, type Plan, views } from '../../plan/index.ts';
-import type { Scene } from '../../plan/planner.ts';
+import type { PlannerInput } from '../../plan/planner.ts';
 import { restoreStatus } from '../../plan/restore/status.ts';
 import type { RestoreRequest } from '../../plan/restore/types.ts';
 
@@ -98,7 +98,7 @@ export function observeRestores(
 export const restoreStatuses = (
   cluster: StoredObject,
   objects: readonly StoredObject[] | undefined,
-  input: Omit<Scene, 'all'> & { readonly plan: Plan },
+  input: Omit<PlannerInput, 'all'> & { readonly plan: Plan },
 ): Report['others'] =>
   openRestores(cluster, objects).map((object) => {
     const { uid, generation } = object.metadata;

@@ -5,7 +5,7 @@ import { type Platform, platformOf, type ResourceRef } from '../../../platforms/
 import { componentOf, isRouter, type MemberSpec, type Placement, serviceHostname } from '../../plan/index.ts';
 import type { Effect } from '../effect.ts';
 import { memberSecrets } from '../names.ts';
-import { asSeen, done, member, notPlaced, type Work } from './work.ts';
+import { done, member, notPlaced, primaryPrecondition, type Work } from './work.ts';
 
 export async function importMember(work: Work, name: string, placement: Placement | null): Promise<Effect> {
   const spec = await memberSpec(work, name, work.desired.version);
@@ -18,7 +18,7 @@ export async function deploy(work: Work, name: string, version: string): Promise
   if (address === null || port === null) throw notPlaced(name);
   const runtime = { ...resource(work, name, 'serviceId'), address, port };
   const spec = await memberSpec(work, name, version);
-  return done(await platform(work).deploy(runtime, spec, work, asSeen(work, target)));
+  return done(await platform(work).deploy(runtime, spec, work, primaryPrecondition(work, target)));
 }
 
 export async function deleteRuntime(work: Work, name: string): Promise<Effect> {

@@ -1,6 +1,6 @@
 import type { ProvisioningStep } from '../../plan/provisioning/types.ts';
 import { deploy, growVolume, importMember } from './infrastructure.ts';
-import { publish } from './snapshots.ts';
+import { publish } from './memberConfigs.ts';
 import { done, type EffectTable } from './work.ts';
 
 export const PROVISIONING_EFFECTS: EffectTable<ProvisioningStep> = {

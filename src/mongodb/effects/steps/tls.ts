@@ -1,6 +1,6 @@
 import type { TlsStep } from '../../plan/tls/types.ts';
 import { outcomeOf } from './commands.ts';
-import { publish, takeCertificate } from './snapshots.ts';
+import { publish, takeCertificate } from './memberConfigs.ts';
 import type { EffectTable } from './work.ts';
 
 export const TLS_EFFECTS: EffectTable<TlsStep> = {

@@ -9,7 +9,7 @@ import { USER_FINALIZER } from '../names.ts';
 import type { UserObject } from '../userObjects.ts';
 import { USER_ADMIN } from '../users.ts';
 import { commandAs, outcomeOf, runAs } from './commands.ts';
-import { giveLogins } from './snapshots.ts';
+import { giveLogins } from './memberConfigs.ts';
 import { keepLogins, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
 import { invalidateRouterCaches, invalidateUserCache } from './userCaches.ts';
 import { done, type EffectTable, type Work } from './work.ts';

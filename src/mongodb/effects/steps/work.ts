@@ -21,7 +21,7 @@ import type { BackupIndex } from '../backup/objects.ts';
 import type { Storages } from '../backup/storages.ts';
 import type { Credentials } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
-import type { Reading } from '../observe.ts';
+import type { Observation } from '../observe.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
 export interface EffectDeps {
@@ -43,7 +43,7 @@ export interface Work extends EffectDeps {
   readonly desired: Desired;
   readonly state: State;
   readonly object: StoredObject;
-  readonly reading: Reading;
+  readonly reading: Observation;
   readonly stepId: string;
   readonly fence: Fence;
 }
@@ -64,8 +64,11 @@ export function member(work: Pick<Work, 'state'>, name: string): MemberState {
 }
 
 /** A member observed as a non-primary may have been elected since, so the agent checks before stopping it. */
-export function asSeen({ state, reading }: Work, { name }: MemberState): Precondition {
-  const view = views(state, reading).find((v) => v.member.name === name);
+export function primaryPrecondition(
+  { state, reading: observation }: Work,
+  { name }: MemberState,
+): Precondition {
+  const view = views(state, observation).find((v) => v.member.name === name);
   return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };
 }
 

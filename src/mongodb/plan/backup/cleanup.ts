@@ -1,6 +1,15 @@
 /** Deletes a database's backups before its members. */
 import type { Decision } from '../decisions.ts';
-import { act, backingOff, blocked, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
 import { retryOf } from '../state.ts';
 import { backupsOf } from './catalog.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
@@ -9,34 +18,34 @@ import { backupState } from './state.ts';
 const KEEP = 'or delete the database again with --keep-backups';
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */
-export const planBackupCleanup: Planner = (scene) => {
-  const { desired, state } = scene;
+export const planBackupCleanup: Planner = (input) => {
+  const { desired, state } = input;
   const [storage] = backupState(state).used;
   if (desired.deleting === null || desired.deleting.keepBackups === true || storage === undefined)
     return null;
-  return verdict(planPbmGoals(scene)?.decisions ?? [nextDecision(scene, storage)], true);
+  return verdict(planPbmGoals(input)?.decisions ?? [nextDecision(input, storage)], true);
 };
 
-function nextDecision(scene: Scene, storage: string): Decision {
-  const away = scene.all.find(
+function nextDecision(input: PlannerInput, storage: string): Decision {
+  const away = input.all.find(
     ({ member, observed }) => member.activated !== null && observed?.connected !== true,
   );
   if (away !== undefined) {
     const { name, host } = away.member;
     return wait(
       'AgentNotConnected',
-      soon(scene),
+      soon(input),
       `host ${host} is not connected, and ${name} may still write backups`,
       name,
     );
   }
-  if (!pbmGoalsAcknowledged(scene))
+  if (!pbmGoalsAcknowledged(input))
     return wait(
       'SnapshotNotAcknowledged',
-      soon(scene),
+      soon(input),
       'pbm-agent is stopping before the backups are deleted',
     );
-  const needed = backupsOf(scene).find(({ neededBy }) => neededBy !== null);
+  const needed = backupsOf(input).find(({ neededBy }) => neededBy !== null);
   if (needed !== undefined)
     return blocked(
       'BackupCleanup',
@@ -44,9 +53,9 @@ function nextDecision(scene: Scene, storage: string): Decision {
       `${needed.neededBy} needs backup ${needed.name}`,
       `wait for it to finish, ${KEEP}`,
     );
-  if (backingOff(scene, 'purgeBackups', storage) === null)
+  if (backingOff(input, 'purgeBackups', storage) === null)
     return act('Deleting', [{ kind: 'purgeBackups', storage }], `delete the backups and oplog on ${storage}`);
-  const failure = retryOf(scene.state, 'purgeBackups', storage)?.message;
+  const failure = retryOf(input.state, 'purgeBackups', storage)?.message;
   return blocked(
     'BackupCleanup',
     'person',

@@ -1,9 +1,9 @@
 /** Which members run pbm-agent, and with which credentials. */
 import { hash } from '../../../base/rng.ts';
+import { stable } from '../configInputs.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
-import { act, backingOff, type Planner, type Scene, verdict } from '../planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
 import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm } from '../restore/state.ts';
-import { stable } from '../snapshotInputs.ts';
 import { pendingOf } from '../state.ts';
 import type { PbmInventory } from './pbm.ts';
 import { backupState } from './state.ts';
@@ -11,87 +11,87 @@ import type { BackupStep, Obstacle } from './types.ts';
 
 type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 
-const shouldRun = ({ desired, state }: Scene): boolean =>
+const shouldRun = ({ desired, state }: PlannerInput): boolean =>
   desired.deleting === null && (desired.backup !== undefined || restoreOwnsPbm(state));
 
-function goalHash(scene: Scene): number {
-  if (!shouldRun(scene)) return 0;
-  const { rotation, caPem } = backupState(scene.state);
-  return hash(stable([rotation, caPem, recoveryLogin(scene.state), leavesMongodToPbm(scene.state)]));
+function goalHash(input: PlannerInput): number {
+  if (!shouldRun(input)) return 0;
+  const { rotation, caPem } = backupState(input.state);
+  return hash(stable([rotation, caPem, recoveryLogin(input.state), leavesMongodToPbm(input.state)]));
 }
 
 /** pbm-agent needs the system users, and on a shard the address of the config servers. */
-function pbmMembers(scene: Scene): readonly MemberView[] {
-  const { state, observed } = scene;
+function pbmMembers(input: PlannerInput): readonly MemberView[] {
+  const { state, observed } = input;
   const sets = state.replicaSets.filter(
     (set) => set.stage === 'ready' && (set.role !== 'shardServer' || set.registered),
   );
-  return scene.all.filter(({ member, facts }) => {
+  return input.all.filter(({ member, facts }) => {
     if (facts === null || observed.backup?.unsupportedHosts.includes(member.host ?? '')) return false;
     if (pendingOf(state, member.name)?.action === 'deleteRuntime') return false;
     if (facts.pbm !== undefined) return true;
     return (
-      shouldRun(scene) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet)
+      shouldRun(input) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet)
     );
   });
 }
 
 /** The goals that are not on their agents' disks. */
-export function goalSteps(scene: Scene): readonly GoalStep[] {
-  const wanted = goalHash(scene);
-  return pbmMembers(scene).flatMap(({ member, facts }): GoalStep[] => {
-    const sent = backupState(scene.state).goals[member.name];
+export function goalSteps(input: PlannerInput): readonly GoalStep[] {
+  const wanted = goalHash(input);
+  return pbmMembers(input).flatMap(({ member, facts }): GoalStep[] => {
+    const sent = backupState(input.state).goals[member.name];
     const onDisk = facts?.pbm?.goalVersion ?? 0;
     const version =
       sent?.hash === wanted && onDisk <= sent.version
         ? sent.version
         : Math.max(sent?.version ?? 0, onDisk) + 1;
     if (version === onDisk) return [];
-    return [{ kind: 'pbmGoal', member: member.name, version, hash: wanted, run: shouldRun(scene) }];
+    return [{ kind: 'pbmGoal', member: member.name, version, hash: wanted, run: shouldRun(input) }];
   });
 }
 
-export const planPbmGoals: Planner = (scene) => {
-  const steps = goalSteps(scene);
-  const waits = steps.map(({ member }) => backingOff(scene, 'pbmGoal', member));
+export const planPbmGoals: Planner = (input) => {
+  const steps = goalSteps(input);
+  const waits = steps.map(({ member }) => backingOff(input, 'pbmGoal', member));
   const due = steps.filter((_, i) => waits[i] === null);
-  const detail = `${shouldRun(scene) ? 'start' : 'stop'} pbm-agent on ${due.map(({ member }) => member).join(', ')}`;
+  const detail = `${shouldRun(input) ? 'start' : 'stop'} pbm-agent on ${due.map(({ member }) => member).join(', ')}`;
   return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits], false);
 };
 
-export function hasAcknowledged(scene: Scene, { member, facts }: MemberView): boolean {
-  const sent = backupState(scene.state).goals[member.name];
+export function hasAcknowledged(input: PlannerInput, { member, facts }: MemberView): boolean {
+  const sent = backupState(input.state).goals[member.name];
   return (
-    sent?.hash === goalHash(scene) &&
+    sent?.hash === goalHash(input) &&
     facts?.pbm?.acknowledged === sent.version &&
-    facts.pbm.agent === (shouldRun(scene) ? 'running' : 'stopped')
+    facts.pbm.agent === (shouldRun(input) ? 'running' : 'stopped')
   );
 }
 
 /** Every reachable member runs, or has stopped, pbm-agent as its current goal says. */
-export const pbmGoalsAcknowledged = (scene: Scene): boolean =>
-  pbmMembers(scene).every((view) => hasAcknowledged(scene, view));
+export const pbmGoalsAcknowledged = (input: PlannerInput): boolean =>
+  pbmMembers(input).every((view) => hasAcknowledged(input, view));
 
 /** The primary of the replica set that holds PBM's control collections. */
-export const pbmLeader = ({ all }: Scene): MemberView | null =>
+export const pbmLeader = ({ all }: PlannerInput): MemberView | null =>
   primaryOf(all.filter(({ member }) => member.role === 'replicaSet' || member.role === 'configServer'));
 
-export const inventoryOf = (scene: Scene): PbmInventory | null =>
-  pbmLeader(scene)?.facts?.pbm?.inventory ?? null;
+export const inventoryOf = (input: PlannerInput): PbmInventory | null =>
+  pbmLeader(input)?.facts?.pbm?.inventory ?? null;
 
 /** Why PBM cannot run a job. A secondary without pbm-agent is no obstacle. */
-export function agentObstacle(scene: Scene): Obstacle | null {
+export function agentObstacle(input: PlannerInput): Obstacle | null {
   const starting = (message: string): Obstacle => ({ reason: 'Starting', message });
-  const sets = scene.state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered);
+  const sets = input.state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered);
   const formed =
-    sets.length === scene.state.replicaSets.length && sets.every(({ stage }) => stage === 'ready');
-  if (scene.state.phase === 'creating' && !formed) return starting('the database is being created');
+    sets.length === input.state.replicaSets.length && sets.every(({ stage }) => stage === 'ready');
+  if (input.state.phase === 'creating' && !formed) return starting('the database is being created');
   for (const { name } of sets) {
-    const primary = primaryOf(scene.all.filter(({ member }) => member.replicaSet === name));
+    const primary = primaryOf(input.all.filter(({ member }) => member.replicaSet === name));
     if (primary === null) return { reason: 'NoPrimary', message: `no primary of ${name} is known` };
-    if (hasAcknowledged(scene, primary)) continue;
+    if (hasAcknowledged(input, primary)) continue;
     const { member, facts } = primary;
-    if (scene.observed.backup?.unsupportedHosts.includes(member.host ?? ''))
+    if (input.observed.backup?.unsupportedHosts.includes(member.host ?? ''))
       return {
         reason: 'AgentUnsupported',
         message: `the agent on ${member.host} cannot run backups: it needs an upgrade, or runs the simulator`,
@@ -101,5 +101,5 @@ export function agentObstacle(scene: Scene): Obstacle | null {
       ? { reason: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
       : starting(`pbm-agent of ${member.name} is starting${detail}`);
   }
-  return inventoryOf(scene) === null ? starting('PBM has not reported its state') : null;
+  return inventoryOf(input) === null ? starting('PBM has not reported its state') : null;
 }

@@ -1,6 +1,6 @@
 /** Follows the one running PBM job to its end. */
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
 import { timeText } from './catalog.ts';
@@ -15,23 +15,23 @@ const SILENCE_LIMIT: Millis = 5 * MINUTE;
 type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup'>;
 
 /** From the member that runs the job or, if that is unreachable, from the primary's list of backups. */
-export function reportOf(scene: Scene, job: RunningJob): JobReport | undefined {
-  const own = scene.all
+export function reportOf(input: PlannerInput, job: RunningJob): JobReport | undefined {
+  const own = input.all
     .find(({ member }) => member.name === job.via)
     ?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
-  const backup = inventoryOf(scene)?.backups.find(({ name }) => name === job.pbmName);
+  const backup = inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName);
   return (
     own ??
     (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup })
   );
 }
 
-export function followJob(scene: Scene): State {
-  const { state, desired, now } = scene;
+export function followJob(input: PlannerInput): State {
+  const { state, desired, now } = input;
   const known = backupState(state).job;
   if (known === null) return state;
-  const report = reportOf(scene, known);
-  const failed = scene.all.find(({ facts }) => facts?.pbm?.agent === 'failed');
+  const report = reportOf(input, known);
+  const failed = input.all.find(({ facts }) => facts?.pbm?.agent === 'failed');
   const job: RunningJob = {
     ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
     ...known,

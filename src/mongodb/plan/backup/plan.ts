@@ -1,7 +1,7 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
 import type { Plan, Step } from '../decisions.ts';
-import { BALANCER_KNOWN, REQUEUE_CONVERGED } from '../limits.ts';
-import { backingOff, type Scene, soon } from '../planner.ts';
+import { BALANCER_PROPAGATION, REQUEUE_CONVERGED } from '../limits.ts';
+import { backingOff, type PlannerInput, soon } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { targetOf } from '../steps.ts';
@@ -15,18 +15,18 @@ import { creationSteps } from './schedules.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 
-export function withBackupSteps(scene: Scene, others: Plan): Plan {
-  const { observed, desired, state, now } = scene;
+export function withBackupSteps(input: PlannerInput, others: Plan): Plan {
+  const { observed, desired, state, now } = input;
   if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
-  const busy = otherWork(scene, others);
-  const steps = backupSteps(scene, busy);
-  const running = activeBackup(scene, steps);
-  const plan = running === null ? others : holdForBackup(scene, others, running);
+  const busy = otherWork(input, others);
+  const steps = backupSteps(input, busy);
+  const running = activeBackup(input, steps);
+  const plan = running === null ? others : holdForBackup(input, others, running);
   const { job, schedules } = backupState(state);
-  const pending = job !== null || state.retries.length > 0 || unfinishedBackups(scene).length > 0;
+  const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
   const times = [
     plan.retryAt ?? 0,
-    pending ? soon(scene) : now + REQUEUE_CONVERGED,
+    pending ? soon(input) : now + REQUEUE_CONVERGED,
     ...schedules.map(({ next }) => next),
   ];
   const timed = {
@@ -50,79 +50,79 @@ export function withoutBackupSteps(plan: Plan): Plan {
 }
 
 /** The Backup that is running, or that these steps start. */
-export function activeBackup({ state }: Scene, steps: readonly BackupStep[]): string | null {
+export function activeBackup({ state }: PlannerInput, steps: readonly BackupStep[]): string | null {
   const task = (backupState(state).job ?? steps.find((step) => step.kind === 'pbmJob'))?.task;
   return task?.kind === 'backup' ? task.name : null;
 }
 
-function backupSteps(scene: Scene, busy: string | null): readonly BackupStep[] {
+function backupSteps(input: PlannerInput, busy: string | null): readonly BackupStep[] {
   const due = (steps: readonly BackupStep[]): readonly BackupStep[] =>
-    steps.filter((step) => backingOff(scene, step.kind, targetOf(step)) === null);
-  const { job } = backupState(scene.state);
-  const following = job === null ? [] : jobSteps(scene, job);
-  if (restoreOwnsPbm(scene.state) || scene.desired.suspend) return due(following);
+    steps.filter((step) => backingOff(input, step.kind, targetOf(step)) === null);
+  const { job } = backupState(input.state);
+  const following = job === null ? [] : jobSteps(input, job);
+  if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);
   // A changed goal restarts pbm-agent, so goals and jobs never overlap.
-  const goals = job === null ? due(goalSteps(scene)) : [];
+  const goals = job === null ? due(goalSteps(input)) : [];
   return due([
     ...following,
     ...goals,
-    ...(job === null && goals.length === 0 ? nextJob(scene, busy) : []),
-    ...creationSteps(scene),
-    ...expiredBackups(scene).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
+    ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
+    ...creationSteps(input),
+    ...expiredBackups(input).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
   ]);
 }
 
-function jobSteps(scene: Scene, job: RunningJob): readonly BackupStep[] {
+function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
   const { via, requestId, task } = job;
-  if (!scene.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
+  if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
   if (task.kind === 'backup') {
-    const backup = backupsOf(scene).find(({ uid }) => uid === task.uid);
+    const backup = backupsOf(input).find(({ uid }) => uid === task.uid);
     if (backup === undefined || backup.cancelRequested || backup.deleting)
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
-  const lost = reportOf(scene, job) === undefined && Math.abs(scene.now - job.startedAt) >= RESEND_AFTER;
+  const lost = reportOf(input, job) === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
   return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
 }
 
 /** An agent normally reports a job that it has accepted within this time. */
 const RESEND_AFTER = 3_000;
 
-function nextJob(scene: Scene, busy: string | null): readonly BackupStep[] {
-  const via = pbmLeader(scene)?.member.name;
-  const main = scene.desired.backup?.storage ?? '';
-  if (via === undefined || (databaseObstacle(scene) ?? storageObstacle(scene, main)) !== null) return [];
-  const task = candidateTasks(scene, busy)
+function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[] {
+  const via = pbmLeader(input)?.member.name;
+  const main = input.desired.backup?.storage ?? '';
+  if (via === undefined || (databaseObstacle(input) ?? storageObstacle(input, main)) !== null) return [];
+  const task = candidateTasks(input, busy)
     .filter((candidate) => candidate !== null)
     .find((candidate) =>
-      ['pbmJob', FAILED_JOB].every((action) => backingOff(scene, action, taskTarget(candidate)) === null),
+      ['pbmJob', FAILED_JOB].every((action) => backingOff(input, action, taskTarget(candidate)) === null),
     );
   if (task === undefined) return [];
-  const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : scene.now}`;
+  const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : input.now}`;
   return [{ kind: 'pbmJob', via, requestId, task, resend: false }];
 }
 
 /** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
-function candidateTasks(scene: Scene, busy: string | null): readonly (PbmTask | null)[] {
-  const config = configTask(scene);
-  if (config !== null) return isRepeatedRepair(scene, config) ? [] : [config];
+function candidateTasks(input: PlannerInput, busy: string | null): readonly (PbmTask | null)[] {
+  const config = configTask(input);
+  if (config !== null) return isRepeatedRepair(input, config) ? [] : [config];
   const on = (backup: BackupRequest, task: PbmTask | null): PbmTask | null => {
-    const storage = storageNameOf(scene, backup);
-    return storageObstacle(scene, storage) === null ? (profileTask(scene, storage) ?? task) : null;
+    const storage = storageNameOf(input, backup);
+    return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
   };
-  const backups = unfinishedBackups(scene).map((backup) =>
-    on(backup, queueReason(scene, backup, busy) === null ? backupTask(scene, backup) : null),
+  const backups = unfinishedBackups(input).map((backup) =>
+    on(backup, queueReason(input, backup, busy) === null ? backupTask(input, backup) : null),
   );
   const cleanup = [
-    ...backupsOf(scene)
+    ...backupsOf(input)
       .filter(isDeletable)
       .map((backup) => {
-        const task = deletionTask(scene, backup);
+        const task = deletionTask(input, backup);
         return task && on(backup, task);
       }),
-    oplogPruning(scene),
+    oplogPruning(input),
   ];
   // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
-  return scene.state.retries.some(({ action }) => action === FAILED_JOB)
+  return input.state.retries.some(({ action }) => action === FAILED_JOB)
     ? [...backups, ...cleanup]
     : [...cleanup, ...backups];
 }
@@ -131,14 +131,14 @@ const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>
   deleting && neededBy === null && !isUnfinished(status);
 
 /** Null if PBM does not list the backup. */
-export function deletionTask(scene: Scene, { status }: BackupRequest): PbmTask | null {
-  const listed = inventoryOf(scene)?.backups.find(({ name }) => name === status.pbmName);
+export function deletionTask(input: PlannerInput, { status }: BackupRequest): PbmTask | null {
+  const listed = inventoryOf(input)?.backups.find(({ name }) => name === status.pbmName);
   return listed === undefined ? null : { kind: 'deleteBackup', name: listed.name };
 }
 
-function backupTask(scene: Scene, backup: BackupRequest): BackupTask {
-  const { desired, state, now } = scene;
-  const storage = storageNameOf(scene, backup);
+function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
+  const { desired, state, now } = input;
+  const storage = storageNameOf(input, backup);
   const replicaSets = state.replicaSets
     .filter(({ role, registered }) => role !== 'shardServer' || registered)
     .map(({ name, role, shardIndex }) => ({ name, role, ...(shardIndex === null ? {} : { shardIndex }) }));
@@ -146,7 +146,7 @@ function backupTask(scene: Scene, backup: BackupRequest): BackupTask {
     ...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])))),
   ];
   const switched =
-    state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_KNOWN
+    state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_PROPAGATION
       ? state.balancerSet.on
       : null;
   return {
@@ -160,8 +160,8 @@ function backupTask(scene: Scene, backup: BackupRequest): BackupTask {
     provenance: {
       source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts },
       prefix: state.backupPrefix,
-      destination: storageOf(scene, storage)?.location ?? '',
+      destination: storageOf(input, storage)?.location ?? '',
     },
-    balancerWasOn: switched ?? workingRouter(scene.all)?.database?.router?.balancer === 'full',
+    balancerWasOn: switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full',
   };
 }

@@ -6,7 +6,7 @@ import { HOUR, type Millis } from '../../../base/units.ts';
 import type { Plan, Step } from '../decisions.ts';
 import { hasEnded } from '../interpret.ts';
 import { busyText } from '../operations/busy.ts';
-import { type Scene, soon } from '../planner.ts';
+import { type PlannerInput, soon } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import { disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
@@ -28,7 +28,7 @@ const CONFLICTING: ReadonlySet<Step['kind']> = new Set([
   'rotateCertificate',
 ] as const);
 
-function conflicts({ state, observed, desired, all }: Scene, step: Step): boolean {
+function conflicts({ state, observed, desired, all }: PlannerInput, step: Step): boolean {
   if (step.kind === 'reconfig' && step.forcedBy !== undefined) return false;
   return (
     CONFLICTING.has(step.kind) ||
@@ -39,19 +39,19 @@ function conflicts({ state, observed, desired, all }: Scene, step: Step): boolea
 }
 
 /** Replaces an act that would break the named backup with a wait. */
-export function holdForBackup(scene: Scene, plan: Plan, backup: string): Plan {
-  if (plan.act === null || !plan.act.steps.some((step) => conflicts(scene, step))) return plan;
+export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): Plan {
+  if (plan.act === null || !plan.act.steps.some((step) => conflicts(input, step))) return plan;
   const detail = `waiting for backup ${backup} to finish or be cancelled; next: ${plan.act.detail}`;
   return {
     ...plan,
     act: null,
-    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(scene), detail }, ...plan.waits],
+    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(input), detail }, ...plan.waits],
   };
 }
 
 /** The rollout, operation or maintenance task that goes before a queued backup. */
-export function otherWork(scene: Scene, plan: Plan): string | null {
-  const { state, observed } = scene;
+export function otherWork(input: PlannerInput, plan: Plan): string | null {
+  const { state, observed } = input;
   const task =
     observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
   if (task != null) return `maintenance task ${task}`;
@@ -59,30 +59,30 @@ export function otherWork(scene: Scene, plan: Plan): string | null {
   if (state.operation !== null && !closed) return `operation ${state.operation.name}`;
   const member = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
   if (member !== undefined) return `a rollout: ${busyText(member)}`;
-  if (plan.act?.steps.some((step) => conflicts(scene, step))) return `a rollout: ${plan.act.detail}`;
+  if (plan.act?.steps.some((step) => conflicts(input, step))) return `a rollout: ${plan.act.detail}`;
   const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');
   return between === undefined ? null : `a rollout: ${between.detail}`;
 }
 
-export const waitedFor = ({ state, now }: Scene, { createdAt }: BackupRequest): Millis =>
+export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
   now - Math.max(createdAt, backupState(state).idleSince);
 
 /** Why the database can run no PBM job of the backup planner. */
-export function databaseObstacle(scene: Scene): Obstacle | null {
-  const { desired, state } = scene;
+export function databaseObstacle(input: PlannerInput): Obstacle | null {
+  const { desired, state } = input;
   if (desired.backup === undefined)
     return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
   if (desired.deleting !== null) return { reason: 'Deleting', message: 'the database is being deleted' };
   if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
   if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };
   if (restoreOwnsPbm(state)) return { reason: 'Restoring', message: 'a restore is in progress' };
-  return agentObstacle(scene);
+  return agentObstacle(input);
 }
 
 /** Why a queued backup does not start; null if it can. */
-export function queueReason(scene: Scene, backup: BackupRequest, busy: string | null): string | null {
-  const task = backupState(scene.state).job?.task;
+export function queueReason(input: PlannerInput, backup: BackupRequest, busy: string | null): string | null {
+  const task = backupState(input.state).job?.task;
   if (task?.kind === 'backup') return `waiting for backup ${task.name}`;
-  if (busy !== null && waitedFor(scene, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
-  return (databaseObstacle(scene) ?? configObstacle(scene, storageNameOf(scene, backup)))?.message ?? null;
+  if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
+  return (databaseObstacle(input) ?? configObstacle(input, storageNameOf(input, backup)))?.message ?? null;
 }

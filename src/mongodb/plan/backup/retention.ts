@@ -1,7 +1,7 @@
 /** Which backups and how much oplog are no longer kept. */
 import { DAY, type Millis } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/index.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import {
   BASE_SCHEDULE,
   backupsOf,
@@ -27,45 +27,45 @@ export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'
     : Number.POSITIVE_INFINITY;
 }
 
-export function expiredBackups(scene: Scene): readonly BackupRequest[] {
-  const live = backupsOf(scene).filter(({ deleting }) => !deleting);
+export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
+  const live = backupsOf(input).filter(({ deleting }) => !deleting);
   const failed = live.filter(
     ({ spec, status }) =>
       spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
   );
-  const start = windowStart(scene);
+  const start = windowStart(input);
   const expired = new Set([
-    ...live.filter((backup) => expiryOf(backup) <= scene.now),
+    ...live.filter((backup) => expiryOf(backup) <= input.now),
     ...failed.slice(0, -FAILED_KEPT),
-    ...failed.filter(({ status }) => scene.now - timeOf(status.finishedAt) > FAILED_AGE),
-    ...scheduleRuns(scene).flatMap(({ runs, keep }) => runs.slice(0, -keep)),
-    ...goodBackups(scene).filter(
+    ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
+    ...scheduleRuns(input).flatMap(({ runs, keep }) => runs.slice(0, -keep)),
+    ...goodBackups(input).filter(
       ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
     ),
   ]);
-  const bases = pitrBases(scene);
+  const bases = pitrBases(input);
   return [...expired].filter((backup) => backup.neededBy === null && !bases.includes(backup));
 }
 
 /** A backup replaces an older one only after a storage check has found its files. */
 function scheduleRuns(
-  scene: Scene,
+  input: PlannerInput,
 ): readonly { readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
-  const confirmed = goodBackups(scene).filter(({ status }) => {
-    const storage = storageOf(scene, status.storage);
+  const confirmed = goodBackups(input).filter(({ status }) => {
+    const storage = storageOf(input, status.storage);
     return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
   });
-  return (scene.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
+  return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
     keep,
     runs: confirmed.filter(({ spec }) => spec.schedule === name),
   }));
 }
 
 /** The oldest backup that the schedules keep on the main storage; 0 until one of them has its full count. */
-function windowStart(scene: Scene): Millis {
-  const kept = scheduleRuns(scene).map(({ runs, keep }) => ({
+function windowStart(input: PlannerInput): Millis {
+  const kept = scheduleRuns(input).map(({ runs, keep }) => ({
     keep,
-    runs: runs.slice(-keep).filter(({ status }) => status.storage === scene.desired.backup?.storage),
+    runs: runs.slice(-keep).filter(({ status }) => status.storage === input.desired.backup?.storage),
   }));
   if (!kept.some(({ runs, keep }) => runs.length === keep)) return 0;
   return Math.min(
@@ -74,25 +74,25 @@ function windowStart(scene: Scene): Millis {
 }
 
 /** The newest backup, and the one before it until oplog follows the newest. */
-function pitrBases(scene: Scene): readonly (BackupRequest | undefined)[] {
-  if (scene.desired.backup?.pitr !== true) return [];
-  const backups = mainBackups(scene);
-  return [backups.at(-1), backups.findLast((backup) => restorableUntil(scene, backup) !== null)];
+function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] {
+  if (input.desired.backup?.pitr !== true) return [];
+  const backups = mainBackups(input);
+  return [backups.at(-1), backups.findLast((backup) => restorableUntil(input, backup) !== null)];
 }
 
 /** An old on-demand backup stays restorable, but does not keep the oplog from being pruned. */
-export function oplogPruning(scene: Scene): PbmTask | null {
-  const start = windowStart(scene);
-  const bases = pitrBases(scene);
-  const oldest = mainBackups(scene).find(
+export function oplogPruning(input: PlannerInput): PbmTask | null {
+  const start = windowStart(input);
+  const bases = pitrBases(input);
+  const oldest = mainBackups(input).find(
     (backup) =>
       timeOf(backup.status.restoreTo) >= start || backup.neededBy !== null || bases.includes(backup),
   );
   const olderThan = timeOf(oldest?.status.restoreTo);
-  const first = inventoryOf(scene)?.pitr.ranges[0];
-  if (first === undefined || olderThan <= backupState(scene.state).oplogPrunedTo) return null;
+  const first = inventoryOf(input)?.pitr.ranges[0];
+  if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;
   // The oplog begins with the writes made during its base backup.
   if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
-  if (backupsOf(scene).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
+  if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
   return { kind: 'deletePitr', olderThan };
 }

@@ -1,8 +1,8 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
 import { hash } from '../../../base/rng.ts';
 import { formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
-import type { Scene } from '../planner.ts';
-import { stable } from '../snapshotInputs.ts';
+import { stable } from '../configInputs.ts';
+import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
 import { nextCronRun } from '../windows.ts';
 import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
@@ -18,21 +18,21 @@ const BASE_RETRY: Millis = MINUTE;
 export const SLICING_START: Millis = 3 * MINUTE;
 
 /** A DNS label, the same for every attempt to create one run's Backup. */
-function backupName({ desired }: Scene, schedule: string, time: Millis): string {
+function backupName({ desired }: PlannerInput, schedule: string, time: Millis): string {
   const stem = `${desired.name}-${schedule}`.replace(/[^a-z0-9]+/g, '-').slice(0, 42);
   const stamp = formatMoment(time).replace(/[-:Z]/g, '').replace('T', '-');
   return `${stem}-${stamp}-${hash(`${desired.uid}/${schedule}`).toString(36).slice(-4)}`;
 }
 
 /** A run is skipped while the schedule's previous backup is unfinished. Runs missed during an outage become one. */
-export function updateSchedules(scene: Scene): State {
-  const { state, desired, now } = scene;
+export function updateSchedules(input: PlannerInput): State {
+  const { state, desired, now } = input;
   const schedules = (desired.backup?.schedules ?? []).map(({ name, cron }): ScheduleState => {
     const known = backupState(state).schedules.find((s) => s.name === name && s.cron === cron);
     if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0 };
     if (known.next > now) return known;
-    const due = backupName(scene, name, known.next);
-    const overlaps = unfinishedBackups(scene).some(
+    const due = backupName(input, name, known.next);
+    const overlaps = unfinishedBackups(input).some(
       (backup) => backup.spec.schedule === name && backup.name !== due,
     );
     return overlaps ? { ...known, next: nextCronRun(cron, now), skipped: known.skipped + 1 } : known;
@@ -50,58 +50,58 @@ export function withBackupCreated(state: State, schedule: string, now: Millis): 
 }
 
 /** A restore, another main storage, a new shard, another FCV and a gap in the oplog each need a new base. */
-export function updateBase(scene: Scene): State {
-  const { state, desired, now } = scene;
+export function updateBase(input: PlannerInput): State {
+  const { state, desired, now } = input;
   if (desired.backup === undefined) return withBackup(state, { base: null });
   const restoredAt = state.restore?.restoredAt ?? null;
   const timeline = stable([
     restoredAt,
     desired.backup.pitr,
-    storageOf(scene, desired.backup.storage)?.location ?? null,
+    storageOf(input, desired.backup.storage)?.location ?? null,
     state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name }) => name),
     // A new shard reports the previous FCV for a while after it has joined.
     state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
   ]);
   const { base } = backupState(state);
   if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
-  if (!hasBase(scene)) return state;
-  const since = hasOplogGap(scene) ? now : base.since;
+  if (!hasBase(input)) return state;
+  const since = hasOplogGap(input) ? now : base.since;
   return withBackup(state, { base: { timeline, since, attempts: 0 }, coveredRestore: restoredAt });
 }
 
-function hasOplogGap(scene: Scene): boolean {
-  const { applied, job } = backupState(scene.state);
-  const pitr = inventoryOf(scene)?.pitr;
-  if (applied?.config.pitr.enabled !== true || job !== null || scene.now - applied.at < SLICING_START)
+function hasOplogGap(input: PlannerInput): boolean {
+  const { applied, job } = backupState(input.state);
+  const pitr = inventoryOf(input)?.pitr;
+  if (applied?.config.pitr.enabled !== true || job !== null || input.now - applied.at < SLICING_START)
     return false;
   return pitr?.running === false && /insufficient range|backup is required/.test(pitr.error ?? '');
 }
 
-export function needsBase(scene: Scene): boolean {
-  const { state, desired } = scene;
+export function needsBase(input: PlannerInput): boolean {
+  const { state, desired } = input;
   const restored = (state.restore?.restoredAt ?? null) !== backupState(state).coveredRestore;
-  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(scene);
+  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(input);
 }
 
-export function creationSteps(scene: Scene): readonly BackupStep[] {
-  const { state, desired, now } = scene;
+export function creationSteps(input: PlannerInput): readonly BackupStep[] {
+  const { state, desired, now } = input;
   const policy = desired.backup;
   if (policy === undefined) return [];
   const scheduled = policy.schedules.flatMap(({ name, type, storage = policy.storage }): BackupStep[] => {
     const due = backupState(state).schedules.find((s) => s.name === name && s.next <= now);
     return due === undefined
       ? []
-      : [{ kind: 'createBackup', name: backupName(scene, name, due.next), schedule: name, type, storage }];
+      : [{ kind: 'createBackup', name: backupName(input, name, due.next), schedule: name, type, storage }];
   });
-  if (scheduled.length > 0 || !isBaseDue(scene, policy.storage)) return scheduled;
-  const name = backupName(scene, BASE_SCHEDULE, now);
+  if (scheduled.length > 0 || !isBaseDue(input, policy.storage)) return scheduled;
+  const name = backupName(input, BASE_SCHEDULE, now);
   return [{ kind: 'createBackup', name, schedule: BASE_SCHEDULE, type: 'logical', storage: policy.storage }];
 }
 
-function isBaseDue(scene: Scene, storage: string): boolean {
-  const { base, idleSince } = backupState(scene.state);
-  if (base === null || base.attempts >= BASE_ATTEMPTS || !needsBase(scene)) return false;
-  if (scene.now < idleSince + base.attempts * BASE_RETRY) return false;
-  if (unfinishedBackups(scene).some((backup) => storageNameOf(scene, backup) === storage)) return false;
-  return (agentObstacle(scene) ?? configObstacle(scene, storage)) === null;
+function isBaseDue(input: PlannerInput, storage: string): boolean {
+  const { base, idleSince } = backupState(input.state);
+  if (base === null || base.attempts >= BASE_ATTEMPTS || !needsBase(input)) return false;
+  if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
+  if (unfinishedBackups(input).some((backup) => storageNameOf(input, backup) === storage)) return false;
+  return (agentObstacle(input) ?? configObstacle(input, storage)) === null;
 }

@@ -1,7 +1,7 @@
 /** Accessors for `state.backup`, which is absent until a database uses PBM. */
 import { equalValues } from '../../../base/equal.ts';
 import { hash } from '../../../base/rng.ts';
-import { stable } from '../snapshotInputs.ts';
+import { stable } from '../configInputs.ts';
 import type { State } from '../types.ts';
 import type { BackupState, BackupStep, PbmTask } from './types.ts';
 

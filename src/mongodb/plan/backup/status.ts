@@ -2,7 +2,7 @@
 import type { Condition, MongoDBStatus, Phase } from '../../../model/index.ts';
 import type { Plan } from '../decisions.ts';
 import type { EventDraft } from '../events.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import {
   backupsOf,
   goodBackups,
@@ -43,16 +43,16 @@ export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean)
   phase: deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'],
 });
 
-export const backupStatuses = (scene: Scene, plan: Plan): readonly BackupRequest[] =>
-  backupsOf(scene).map((backup) => ({
+export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>
+  backupsOf(input).map((backup) => ({
     ...backup,
-    status: completeStatus(statusOf(scene, plan, backup), backup.deleting),
+    status: completeStatus(statusOf(input, plan, backup), backup.deleting),
   }));
 
-function statusOf(scene: Scene, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
-  const { job } = backupState(scene.state);
+function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
+  const { job } = backupState(input.state);
   if (job?.task.kind === 'backup' && job.task.uid === backup.uid) {
-    const progress = reportOf(scene, job)?.message ?? `waiting for a report from the agent of ${job.via}`;
+    const progress = reportOf(input, job)?.message ?? `waiting for a report from the agent of ${job.via}`;
     return {
       ...startedStatus(job, job.task),
       state: 'Running',
@@ -60,48 +60,48 @@ function statusOf(scene: Scene, plan: Plan, backup: BackupRequest): Partial<Back
     };
   }
   if (isUnfinished(backup.status))
-    return { state: 'Waiting', message: queueReason(scene, backup, plan.backup?.busy ?? null) ?? 'queued' };
+    return { state: 'Waiting', message: queueReason(input, backup, plan.backup?.busy ?? null) ?? 'queued' };
   if (backup.deleting) {
-    const reason = deletionWait(scene, backup);
+    const reason = deletionWait(input, backup);
     // The state Deleting passes the object to the reconciler that removes the remaining files.
     return reason === null
       ? { ...backup.status, state: 'Deleting', message: 'deleting its files' }
       : { ...backup.status, message: `deletion is pending: ${reason}` };
   }
   const { restorableUntil: _, ...status } = backup.status;
-  const until = restorableUntil(scene, backup);
+  const until = restorableUntil(input, backup);
   return until === null ? status : { ...status, restorableUntil: timeText(until) };
 }
 
-function deletionWait(scene: Scene, backup: BackupRequest): string | null {
+function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
   if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (bypassesPbm(scene, backup)) return null;
-  if (backup.status.pbmName === undefined || scene.desired.backup === undefined || scene.state.suspended)
+  if (bypassesPbm(input, backup)) return null;
+  if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
     return null;
-  const obstacle = databaseObstacle(scene) ?? configObstacle(scene, scene.desired.backup.storage);
-  const task = deletionTask(scene, backup);
+  const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
+  const task = deletionTask(input, backup);
   if (obstacle !== null || task === null) return obstacle?.message ?? null;
   return (
-    configObstacle(scene, storageNameOf(scene, backup))?.message ?? failureOf(scene, task) ?? 'queued in PBM'
+    configObstacle(input, storageNameOf(input, backup))?.message ?? failureOf(input, task) ?? 'queued in PBM'
   );
 }
 
-export function backupSummary(scene: Scene, plan: Plan): Pick<MongoDBStatus, 'backup'> {
-  const running = activeBackup(scene, plan.backup?.steps ?? []);
-  if (scene.desired.backup === undefined && running === null) return {};
-  const last = goodBackups(scene).at(-1);
+export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStatus, 'backup'> {
+  const running = activeBackup(input, plan.backup?.steps ?? []);
+  if (input.desired.backup === undefined && running === null) return {};
+  const last = goodBackups(input).at(-1);
   return {
     backup: {
       ...(running === null ? {} : { running }),
       ...(last?.status.restoreTo === undefined
         ? {}
         : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
-      restorable: restorableRanges(scene).map(({ start, end }) => ({
+      restorable: restorableRanges(input).map(({ start, end }) => ({
         from: timeText(start),
         to: timeText(end),
       })),
-      pitr: pitrState(scene),
-      schedules: backupState(scene.state).schedules.map(({ name, next, skipped }) => ({
+      pitr: pitrState(input),
+      schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
         name,
         next: timeText(next),
         skipped,
@@ -110,20 +110,22 @@ export function backupSummary(scene: Scene, plan: Plan): Pick<MongoDBStatus, 'ba
   };
 }
 
-function pitrState(scene: Scene): NonNullable<MongoDBStatus['backup']>['pitr'] {
-  if (scene.desired.backup?.pitr !== true) return 'Disabled';
-  if (!hasBase(scene)) return 'WaitingForBase';
-  return inventoryOf(scene)?.pitr.running === true ? 'Running' : 'Starting';
+function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
+  if (input.desired.backup?.pitr !== true) return 'Disabled';
+  if (!hasBase(input)) return 'WaitingForBase';
+  return inventoryOf(input)?.pitr.running === true ? 'Running' : 'Starting';
 }
 
-export function backupCondition(scene: Scene): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
+export function backupCondition(
+  input: PlannerInput,
+): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
   const type = 'BackupReady';
   const obstacle =
-    databaseObstacle(scene) ?? policyObstacle(scene) ?? lastBackupObstacle(scene) ?? pitrObstacle(scene);
+    databaseObstacle(input) ?? policyObstacle(input) ?? lastBackupObstacle(input) ?? pitrObstacle(input);
   if (obstacle !== null) {
     const failure =
       obstacle.reason === 'Starting'
-        ? scene.state.retries.find(({ action }) => isBackupAction(action))
+        ? input.state.retries.find(({ action }) => isBackupAction(action))
         : undefined;
     return {
       type,
@@ -132,7 +134,7 @@ export function backupCondition(scene: Scene): Pick<Condition, 'type' | 'status'
       ...(failure && { message: `${obstacle.message}; last error: ${failure.message}` }),
     };
   }
-  const last = goodBackups(scene).at(-1);
+  const last = goodBackups(input).at(-1);
   const message =
     last === undefined
       ? 'no backup has been taken yet'
@@ -140,14 +142,14 @@ export function backupCondition(scene: Scene): Pick<Condition, 'type' | 'status'
   return { type, status: 'True', reason: 'Configured', message };
 }
 
-function policyObstacle(scene: Scene): Obstacle | null {
-  const { storage: main = '', schedules = [] } = scene.desired.backup ?? {};
+function policyObstacle(input: PlannerInput): Obstacle | null {
+  const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
   const obstacle =
-    configObstacle(scene, main) ??
-    schedules.flatMap(({ storage = main }) => storageObstacle(scene, storage) ?? [])[0];
+    configObstacle(input, main) ??
+    schedules.flatMap(({ storage = main }) => storageObstacle(input, storage) ?? [])[0];
   if (obstacle !== undefined) return obstacle;
-  const attempts = backupState(scene.state).base?.attempts ?? 0;
-  return needsBase(scene) && attempts >= BASE_ATTEMPTS && unfinishedBackups(scene).length === 0
+  const attempts = backupState(input.state).base?.attempts ?? 0;
+  return needsBase(input) && attempts >= BASE_ATTEMPTS && unfinishedBackups(input).length === 0
     ? {
         reason: 'BaseBackupFailed',
         message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does`,
@@ -155,8 +157,8 @@ function policyObstacle(scene: Scene): Obstacle | null {
     : null;
 }
 
-function lastBackupObstacle(scene: Scene): Obstacle | null {
-  const last = backupsOf(scene)
+function lastBackupObstacle(input: PlannerInput): Obstacle | null {
+  const last = backupsOf(input)
     .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
     .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt))
     .at(-1);
@@ -164,15 +166,15 @@ function lastBackupObstacle(scene: Scene): Obstacle | null {
   return { reason: `LastBackup${last.status.state}`, message: `backup ${last.name}: ${last.status.message}` };
 }
 
-function pitrObstacle(scene: Scene): Obstacle | null {
-  if (needsBase(scene)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
-  const { applied, job, idleSince } = backupState(scene.state);
-  if (pitrState(scene) !== 'Starting' || job?.task.kind === 'backup') return null;
-  return scene.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START
+function pitrObstacle(input: PlannerInput): Obstacle | null {
+  if (needsBase(input)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
+  const { applied, job, idleSince } = backupState(input.state);
+  if (pitrState(input) !== 'Starting' || job?.task.kind === 'backup') return null;
+  return input.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START
     ? { reason: 'Starting', message: 'oplog slicing is starting' }
     : {
         reason: 'PitrStopped',
-        message: `the oplog is not being saved: ${inventoryOf(scene)?.pitr.error ?? 'PBM reports no error'}`,
+        message: `the oplog is not being saved: ${inventoryOf(input)?.pitr.error ?? 'PBM reports no error'}`,
       };
 }
 
@@ -180,7 +182,7 @@ function pitrObstacle(scene: Scene): Obstacle | null {
 const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr)/;
 
 export function backupEvents(
-  scene: Scene,
+  input: PlannerInput,
   before: MongoDBStatus | null,
   after: MongoDBStatus,
 ): readonly EventDraft[] {
@@ -189,7 +191,7 @@ export function backupEvents(
   const ended =
     ran === runs
       ? undefined
-      : backupsOf(scene).find(({ name, status }) => name === ran && !isUnfinished(status));
+      : backupsOf(input).find(({ name, status }) => name === ran && !isUnfinished(status));
   if (ended !== undefined) {
     const { state, message } = ended.status;
     events.push({

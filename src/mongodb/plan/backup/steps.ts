@@ -1,7 +1,7 @@
 import type { StepOf } from '../decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../guard.ts';
 import { views } from '../interpret.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import type { Model } from '../preview/model.ts';
 import {
   alwaysAllowed,
@@ -30,7 +30,10 @@ const COMMON = {
   describe: noImpact,
 };
 
-const sceneOf = (input: Omit<Scene, 'all'>): Scene => ({ ...input, all: views(input.state, input.observed) });
+const sceneOf = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
+  ...input,
+  all: views(input.state, input.observed),
+});
 
 const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
   resend ? state : withBackup(state, { job: null });
@@ -102,19 +105,19 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
 
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
-  const scene = sceneOf(input);
-  const own = storageOf(scene, scene.desired.backup?.storage);
-  if (own === undefined || inventoryOf(scene)?.storage !== own.location)
+  const plannerInput = sceneOf(input);
+  const own = storageOf(plannerInput, plannerInput.desired.backup?.storage);
+  if (own === undefined || inventoryOf(plannerInput)?.storage !== own.location)
     return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {
-    const allowed = oplogPruning(scene);
+    const allowed = oplogPruning(plannerInput);
     return allowed?.kind === 'deletePitr' && allowed.olderThan >= task.olderThan
       ? null
       : refuse('Stale', 'the oplog is still needed');
   }
   const needed =
     task.kind === 'deleteBackup' &&
-    backupsOf(scene).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
+    backupsOf(plannerInput).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
   return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
 }
 

@@ -4,7 +4,7 @@ import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.t
 import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
 import { views } from '../interpret.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
@@ -36,7 +36,7 @@ export function updateBackups(state: State, desired: Desired, observed: Observed
   return UPDATES.reduce((next, update) => update({ state: next, desired, observed, now, all }), state);
 }
 
-function forgetOld({ state, observed, now }: Scene): State {
+function forgetOld({ state, observed, now }: PlannerInput): State {
   const { ended, goals } = backupState(state);
   const retries = state.retries.filter(
     ({ action, nextTryAt }) => !isBackupAction(action) || now - nextTryAt < ABANDONED_RETRY,
@@ -51,7 +51,7 @@ function forgetOld({ state, observed, now }: Scene): State {
   });
 }
 
-function updateGoalInputs({ state, observed, now }: Scene): State {
+function updateGoalInputs({ state, observed, now }: PlannerInput): State {
   const before = backupState(state);
   const work = rotationUnderWay(state);
   const rotation =
@@ -72,38 +72,38 @@ function updateGoalInputs({ state, observed, now }: Scene): State {
 }
 
 /** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
-function releaseConfig(scene: Scene): State {
-  const { state, desired } = scene;
+function releaseConfig(input: PlannerInput): State {
+  const { state, desired } = input;
   const released =
     restoreOwnsPbm(state) ||
     state.suspended ||
     desired.backup === undefined ||
-    backupsOf(scene).some((backup) => bypassesPbm(scene, backup));
+    backupsOf(input).some((backup) => bypassesPbm(input, backup));
   return released ? withBackup(state, { applied: null, profiles: {} }) : state;
 }
 
-function endQueued(scene: Scene): State {
-  const task = backupState(scene.state).job?.task;
-  return unfinishedBackups(scene).reduce((state, backup) => {
-    const result = task?.kind === 'backup' && task.uid === backup.uid ? null : earlyResult(scene, backup);
-    return result === null ? state : withResult(state, backup.uid, result, scene.now);
-  }, scene.state);
+function endQueued(input: PlannerInput): State {
+  const task = backupState(input.state).job?.task;
+  return unfinishedBackups(input).reduce((state, backup) => {
+    const result = task?.kind === 'backup' && task.uid === backup.uid ? null : earlyResult(input, backup);
+    return result === null ? state : withResult(state, backup.uid, result, input.now);
+  }, input.state);
 }
 
-function earlyResult(scene: Scene, backup: BackupRequest): Partial<BackupStatus> | null {
-  const { desired, state } = scene;
+function earlyResult(input: PlannerInput, backup: BackupRequest): Partial<BackupStatus> | null {
+  const { desired, state } = input;
   if (desired.deleting !== null) return { state: 'Cancelled', message: 'the database was deleted' };
   if (backup.cancelRequested || backup.deleting)
     return { state: 'Cancelled', message: 'cancelled before it started' };
   const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
   if (unsupported !== null) return { state: 'Failed', message: unsupported };
-  const name = storageNameOf(scene, backup);
-  const storage = storageOf(scene, name);
+  const name = storageNameOf(input, backup);
+  const storage = storageOf(input, name);
   if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)
     return { state: 'Failed', message: `BackupStorage ${name}: ${storage.problem.message}` };
   const { job, restoring } = backupState(state);
-  if (job?.task.kind === 'backup' || restoring || waitedFor(scene, backup) < START_DEADLINE) return null;
-  const reason = queueReason(scene, backup, null);
+  if (job?.task.kind === 'backup' || restoring || waitedFor(input, backup) < START_DEADLINE) return null;
+  const reason = queueReason(input, backup, null);
   return reason === null
     ? null
     : { state: 'Failed', message: `not started within ${formatDuration(START_DEADLINE)}: ${reason}` };

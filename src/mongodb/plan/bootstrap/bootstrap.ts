@@ -1,14 +1,14 @@
 import { formatCount } from '../../../base/units.ts';
 import type { Decision } from '../decisions.ts';
-import { initiated, type MemberView, primaryOf, replicaSetIds, runsItsSnapshot } from '../interpret.ts';
+import { initiated, type MemberView, primaryOf, replicaSetIds, runsAssignedConfig } from '../interpret.ts';
 import {
   act,
   backingOff,
   blocked,
+  mergeActions,
   type Planner,
-  type Scene,
+  type PlannerInput,
   soon,
-  together,
   verdict,
   wait,
 } from '../planner.ts';
@@ -17,9 +17,9 @@ import { initialConfig, memberHost } from '../topology.ts';
 import type { ReplicaSetState } from '../types.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
-export const planIdentity: Planner = (scene) => {
-  for (const set of scene.state.replicaSets) {
-    const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+export const planIdentity: Planner = (input) => {
+  for (const set of input.state.replicaSets) {
+    const members = input.all.filter((v) => v.member.replicaSet === set.name);
     const ids = replicaSetIds(members, set.replicaSetId);
     if (ids.length > 1) {
       const who = members.filter(
@@ -54,31 +54,31 @@ export const planIdentity: Planner = (scene) => {
 };
 
 /** Initiates with all members at once, always through the same member, when all are running and uninitiated. */
-export const planInitiate: Planner = (scene) => {
-  const decisions = together(bootstrapping(scene).map((set) => initiate(scene, set)));
+export const planInitiate: Planner = (input) => {
+  const decisions = mergeActions(bootstrapping(input).map((set) => initiate(input, set)));
   return verdict(
     decisions,
     decisions.some((d) => d !== null),
   );
 };
 
-const bootstrapping = (scene: Scene): readonly ReplicaSetState[] =>
-  scene.desired.deleting !== null || scene.desired.suspend
+const bootstrapping = (input: PlannerInput): readonly ReplicaSetState[] =>
+  input.desired.deleting !== null || input.desired.suspend
     ? []
-    : scene.state.replicaSets.filter((r) => r.stage === 'bootstrap');
+    : input.state.replicaSets.filter((r) => r.stage === 'bootstrap');
 
-function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
+function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
   // The shard was removed from the spec before initiation.
   if (members.length === 0 || initiated(members) === true) return null;
   // A pending deployment would restart the member after initiation.
   const missing = members.filter(
-    (v) => !runsItsSnapshot(v) || pendingOf(scene.state, v.member.name) !== null,
+    (v) => !runsAssignedConfig(v) || pendingOf(input.state, v.member.name) !== null,
   );
   if (missing.length > 0) {
     return wait(
       'WaitingForMembers',
-      soon(scene),
+      soon(input),
       `waiting for all members to start before initiating ${set.name}; missing: ${missing.map((v) => v.member.name).join(', ')}`,
     );
   }
@@ -92,9 +92,9 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
       'move the existing data elsewhere; Belay initiates only empty members',
     );
   }
-  const held = backingOff(scene, 'initiate', set.name);
+  const held = backingOff(input, 'initiate', set.name);
   if (held !== null) return held;
-  const config = initialConfig(scene.state, scene.desired, set.name);
+  const config = initialConfig(input.state, input.desired, set.name);
   // The server lets only a member that may become primary initiate its set.
   const electable = new Set(config?.members.filter((row) => row.priority > 0).map((row) => row.host));
   const first = set.initiating ? (set.initiatedVia ?? null) : null;
@@ -102,7 +102,7 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
     first === null ? electable.has(memberHost(v.member) ?? '') : v.member.name === first,
   );
   if (config === null || via === undefined)
-    return wait('WaitingForMembers', soon(scene), `members of ${set.name} have not been scheduled yet`);
+    return wait('WaitingForMembers', soon(input), `members of ${set.name} have not been scheduled yet`);
   return act(
     'Bootstrapping',
     [{ kind: 'initiate', replicaSet: set.name, via: via.member.name, config }],
@@ -111,20 +111,20 @@ function initiate(scene: Scene, set: ReplicaSetState): Decision | null {
 }
 
 /** Creates the first user through the primary's localhost exception. */
-export const planFirstUser: Planner = (scene) => {
-  const decisions = together(bootstrapping(scene).map((set) => firstUser(scene, set)));
+export const planFirstUser: Planner = (input) => {
+  const decisions = mergeActions(bootstrapping(input).map((set) => firstUser(input, set)));
   return verdict(
     decisions,
     decisions.some((d) => d !== null),
   );
 };
 
-function firstUser(scene: Scene, set: ReplicaSetState): Decision | null {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
   if (initiated(members) !== true) return null;
   const primary = primaryOf(members);
-  if (primary === null) return noPrimary(scene, set, members);
-  const held = backingOff(scene, 'createFirstUser', set.name);
+  if (primary === null) return noPrimary(input, set, members);
+  const held = backingOff(input, 'createFirstUser', set.name);
   return (
     held ??
     act(
@@ -135,7 +135,11 @@ function firstUser(scene: Scene, set: ReplicaSetState): Decision | null {
   );
 }
 
-export function noPrimary(scene: Scene, set: ReplicaSetState, members: readonly MemberView[]): Decision {
+export function noPrimary(
+  input: PlannerInput,
+  set: ReplicaSetState,
+  members: readonly MemberView[],
+): Decision {
   const states = members.map((v) => `${v.member.name} ${v.database?.state ?? 'unknown'}`).join(', ');
-  return wait('WaitingForPrimary', soon(scene), `${set.name} has no primary (${states})`);
+  return wait('WaitingForPrimary', soon(input), `${set.name} has no primary (${states})`);
 }

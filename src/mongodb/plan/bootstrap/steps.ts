@@ -2,7 +2,7 @@ import { formatCount } from '../../../base/units.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
 import type { StepOf } from '../decisions.ts';
 import { guardPrimary, type Refusal, refuse } from '../guard.ts';
-import { initiated, runsItsSnapshot } from '../interpret.ts';
+import { initiated, runsAssignedConfig } from '../interpret.ts';
 import {
   initiatedDatabase,
   membersOfSet,
@@ -67,7 +67,7 @@ function guardInitiate({ replicaSet: set, via }: StepOf<'initiate'>, cluster: Cl
   const before = record.initiatedVia ?? via;
   if (before !== via)
     return refuse('AlreadyInitiated', `an earlier request to ${before} may still initiate ${set}`);
-  if (!members.every(runsItsSnapshot)) return refuse('MemberNotReady', `not every member of ${set} is up`);
+  if (!members.every(runsAssignedConfig)) return refuse('MemberNotReady', `not every member of ${set} is up`);
   const busy = members.find((v) => pendingOf(state, v.member.name) !== null);
   if (busy !== undefined)
     return refuse('OperationPending', `a platform operation on ${busy.member.name} is in progress`);

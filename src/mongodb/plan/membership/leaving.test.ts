@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { ConfigMember, ReplSetConfig } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { withMember } from '../state.ts';
 import { guard } from '../steps.ts';
 import type { DesiredMember, Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 /** The set's configuration with one row changed. */
 const withRow = ({ config }: Play, index: number, change: Partial<ConfigMember>): ReplSetConfig => ({

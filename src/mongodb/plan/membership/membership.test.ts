@@ -3,13 +3,13 @@ import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { eventsFor } from '../events.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
 import { guard, startStep } from '../steps.ts';
 import type { DesiredMember } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const withoutWaits = (lines: readonly string[]): readonly string[] =>
   lines.filter((l) => !l.startsWith('wait'));
@@ -362,9 +362,9 @@ test('S4 the volume of a member that may be in the configuration stays while no 
     ),
   };
   const step = { kind: 'deleteVolume', member: 'orders-2' } as const;
-  for (const reading of [o, leaderless]) {
-    expect(guard(step, reading, play.desired, record, 0)?.reason).toBe('NotDeleting');
-    expect(plan(reading, play.desired, record, 0).act?.steps.map((s) => s.kind) ?? []).not.toContain(
+  for (const observation of [o, leaderless]) {
+    expect(guard(step, observation, play.desired, record, 0)?.reason).toBe('NotDeleting');
+    expect(plan(observation, play.desired, record, 0).act?.steps.map((s) => s.kind) ?? []).not.toContain(
       'deleteVolume',
     );
   }

@@ -4,42 +4,42 @@ import type { ConfigMember, ReplSetConfig } from '../facts.ts';
 import {
   configOf,
   isAboutToRestart,
-  isBehind,
+  isConfigStale,
   isHealthy,
-  isIrreplaceable,
-  isOut,
+  isOnlyElectable,
+  isOutsideSet,
   type MemberView,
   majority,
   primaryOf,
-  runsItsSnapshot,
+  runsAssignedConfig,
   stateOf,
 } from '../interpret.ts';
-import { LAG_LIMIT, MAX_VOTERS, SECOND_LOOK } from '../limits.ts';
-import { holderOf } from '../maintained.ts';
+import { CATCH_UP_RECHECK, LAG_LIMIT, MAX_VOTERS } from '../limits.ts';
+import { holderOf } from '../maintenanceLocks.ts';
 import { holdsMembership } from '../operations/index.ts';
 import {
   act,
   backingOff,
   behind,
   blocked,
-  helpNeeded,
+  blockForRetry,
   type Planner,
-  type Scene,
+  type PlannerInput,
   soon,
   verdict,
   wait,
 } from '../planner.ts';
-import { REMOVE_BY_HAND, strangeVolume } from '../provisioning/ownership.ts';
+import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
 import { waitingToBeRemoved } from '../removal/removal.ts';
-import { heirOf, isUnderWay, needOf } from '../rollout/rollout.ts';
+import { electableSecondary, isUnderWay, needOf } from '../rollout/rollout.ts';
 import { pendingOf } from '../state.ts';
 import {
   configRow,
   isBeingReplaced,
+  isReplacement,
   isRouter,
-  isSubstitute,
   memberHost,
-  placeOf,
+  positionOf,
   wantedMember,
 } from '../topology.ts';
 import type { MemberState, ReplicaSetState, State } from '../types.ts';
@@ -54,30 +54,30 @@ import type { MemberState, ReplicaSetState, State } from '../types.ts';
  * In a replacement the new member syncs, the old one leaves, and the new one is promoted, so there is never an
  * eighth voter. If only the old member is electable, the new one is promoted first.
  */
-export const planMembership: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const decisions = scene.state.replicaSets
+export const planMembership: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
+  const decisions = input.state.replicaSets
     .filter((r) => r.stage === 'ready')
-    .flatMap((set) => change(scene, set));
+    .flatMap((set) => change(input, set));
   return verdict(
     decisions,
     decisions.some((d) => d.kind === 'act'),
   );
 };
 
-function change(scene: Scene, set: ReplicaSetState): readonly Decision[] {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+function change(input: PlannerInput, set: ReplicaSetState): readonly Decision[] {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
   const config = configOf(members);
   const primary = primaryOf(members);
-  if (isBehind(set, members)) return [behind(scene, set.name)];
-  const work = config === null ? null : workOn(scene, members, config);
+  if (isConfigStale(set, members)) return [behind(input, set.name)];
+  const work = config === null ? null : workOn(input, members, config);
   if (work === null || config === null || primary === null) return [];
   if (work.kind === 'wait') return [work.decision];
   // Checked before a step-down too, to avoid a pointless election.
-  const unsafe = majorities(scene, members, config, work.members);
+  const unsafe = majorities(input, members, config, work.members);
   if (unsafe !== null) return [unsafe];
-  if (work.kind === 'handOver') return [stepDown(scene, set, primary, members, work.because)];
-  const held = backingOff(scene, 'reconfig', set.name);
+  if (work.kind === 'handOver') return [stepDown(input, set, primary, members, work.because)];
+  const held = backingOff(input, 'reconfig', set.name);
   if (held !== null) return [held];
   const step: Step = {
     kind: 'reconfig',
@@ -90,27 +90,27 @@ function change(scene: Scene, set: ReplicaSetState): readonly Decision[] {
   return [act(work.because, [step], work.change)];
 }
 
-function workOn(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function workOn(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   // Settings are corrected even during an operation, which may be waiting for a vote.
-  const { state, desired } = scene;
+  const { state, desired } = input;
   const group = members[0]?.member.replicaSet ?? '';
-  if (holdsMembership(state, desired, group)) return settle(scene, members, config);
-  const moving = leave(scene.state, members, config) ?? join(scene, members, config);
+  if (holdsMembership(state, desired, group)) return settle(input, members, config);
+  const moving = leave(input.state, members, config) ?? join(input, members, config);
   const substitute = members.find((v) => v.member.replacement && v.member.stage !== 'removing');
-  if (moving === null && substitute === undefined) return settle(scene, members, config);
+  if (moving === null && substitute === undefined) return settle(input, members, config);
   // A remaining member may have to become electable first.
   if (moving?.kind === 'handOver' && !hasSuccessor(members, config)) {
-    const ways = [adjust, join, promote].map((way) => way(scene, members, config));
+    const ways = [adjust, join, promote].map((way) => way(input, members, config));
     return ways.find((way) => way?.kind === 'reconfig') ?? moving;
   }
-  return moving ?? replaceMember(scene, members, config, substitute as MemberView);
+  return moving ?? replaceMember(input, members, config, substitute as MemberView);
 }
 
 /** Applies the spec's member settings. Promotions come before a step-down. */
-function settle(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
-  const adjusted = adjust(scene, members, config);
+function settle(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+  const adjusted = adjust(input, members, config);
   if (adjusted?.kind === 'reconfig') return adjusted;
-  const promoted = promote(scene, members, config);
+  const promoted = promote(input, members, config);
   const first = promoted?.kind === 'reconfig' || !hasSuccessor(members, config);
   return first ? (promoted ?? adjusted) : (adjusted ?? promoted);
 }
@@ -139,7 +139,7 @@ const votes = (before: ReplSetConfig, after: readonly ConfigMember[]): string =>
 function leave(state: State, members: readonly MemberView[], config: ReplSetConfig): Removal | null {
   const leaving = members
     .filter((v) => v.member.stage === 'removing' && rowOf(config, v.member) !== undefined)
-    .sort((a, b) => placeOf(b.member) - placeOf(a.member))
+    .sort((a, b) => positionOf(b.member) - positionOf(a.member))
     .map((v) => removal(v, config, v.member.replacement?.because ?? 'ScaleDown'));
   const isSafe = (work: Removal): boolean => healthyMajorities(state, members, config.members, work.members);
   return leaving.find(isSafe) ?? leaving[0] ?? null;
@@ -168,7 +168,7 @@ const hasSuccessor = (members: readonly MemberView[], config: ReplSetConfig): bo
   );
 
 function stepDown(
-  scene: Scene,
+  input: PlannerInput,
   set: ReplicaSetState,
   primary: MemberView,
   members: readonly MemberView[],
@@ -176,22 +176,22 @@ function stepDown(
 ): Decision {
   const { name } = primary.member;
   // A restarting member holds its lock until it has recovered.
-  const busy = members.find((v) => isUnderWay(scene, v.member) && isHealthy(v, members));
+  const busy = members.find((v) => isUnderWay(input, v.member) && isHealthy(v, members));
   const who = busy === primary ? 'it' : busy?.member.name;
   if (busy !== undefined)
     return wait(
       'DisruptionInProgress',
-      soon(scene),
+      soon(input),
       `${name} will step down after the change to ${who} finishes`,
     );
   const staying = members.filter((v) => v.member.stage !== 'removing' || v === primary);
-  if (heirOf(primary, staying) === null)
+  if (electableSecondary(primary, staying) === null)
     return wait(
       'NoElectableSecondary',
-      soon(scene),
+      soon(input),
       `${name} is primary and ${because === 'MemberConfigChanged' ? 'must step down' : 'is being removed'}, but no electable secondary is caught up`,
     );
-  const held = backingOff(scene, 'stepDown', set.name);
+  const held = backingOff(input, 'stepDown', set.name);
   return (
     held ??
     act(
@@ -203,7 +203,7 @@ function stepDown(
 }
 
 /** Adds all new members at once, since no vote changes. */
-function join({ state }: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function join({ state }: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
@@ -212,7 +212,7 @@ function join({ state }: Scene, members: readonly MemberView[], config: ReplSetC
       (v.database?.initiated === false || stateOf(v) === 'REMOVED') &&
       rowOf(config, v.member) === undefined,
   );
-  const substitute = joining.find((v) => isSubstitute(state, v.member));
+  const substitute = joining.find((v) => isReplacement(state, v.member));
   const rows = joining.flatMap(({ member }): ConfigMember[] => {
     const host = memberHost(member);
     return host === null ? [] : [{ _id: freeId(config, member.index), host, priority: 0, votes: 0 }];
@@ -242,7 +242,7 @@ function freeId(config: ReplSetConfig, index: number): number {
   return used.has(index) ? Math.max(...used) + 1 : index;
 }
 
-function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function adjust(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const settled = members.filter(
     (v) => v.member.stage !== 'removing' && v.member.stage !== 'syncing' && v.member.stage !== 'healthy',
   );
@@ -250,7 +250,7 @@ function adjust(scene: Scene, members: readonly MemberView[], config: ReplSetCon
   const changed: string[] = [];
   let [voteChanged, stepsDown] = [false, false];
   for (const view of settled) {
-    const [row, wanted] = [rowOf(config, view.member), wantedMember(scene.state, scene.desired, view.member)];
+    const [row, wanted] = [rowOf(config, view.member), wantedMember(input.state, input.desired, view.member)];
     if (row === undefined || wanted === null) continue;
     const next = { ...row, ...settings(configRow(view.member, wanted, row.host)) };
     if (same(row, next)) continue;
@@ -297,28 +297,33 @@ const same = (a: ConfigMember, b: ConfigMember): boolean => {
   );
 };
 
-function promote(scene: Scene, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function promote(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
   const joined = members
     .filter((v) => v.member.stage === 'syncing' && rowOf(config, v.member) !== undefined)
     // A member that is about to restart must not get a vote.
-    .filter((v) => pendingOf(scene.state, v.member.name) === null && runsItsSnapshot(v))
+    .filter((v) => pendingOf(input.state, v.member.name) === null && runsAssignedConfig(v))
     .sort((a, b) => a.member.index - b.member.index);
-  const ready = joined.find((v) => mayVote(scene, v, members));
+  const ready = joined.find((v) => mayVote(input, v, members));
   const next = ready ?? joined[0];
   if (next === undefined) return null;
-  if (ready === undefined) return { kind: 'wait', decision: syncing(scene, next) };
-  return promotion(scene, next, config, 'ScaleUp');
+  if (ready === undefined) return { kind: 'wait', decision: syncing(input, next) };
+  return promotion(input, next, config, 'ScaleUp');
 }
 
 /** Caught up in two observations, and not under a lock that was granted because it had no vote. */
-const mayVote = (scene: Scene, view: MemberView, members: readonly MemberView[]): boolean =>
-  holderOf(scene.observed, view.member.name) === null &&
+const mayVote = (input: PlannerInput, view: MemberView, members: readonly MemberView[]): boolean =>
+  holderOf(input.observed, view.member.name) === null &&
   view.member.caughtUpSince !== null &&
-  view.member.caughtUpSince !== scene.now &&
+  view.member.caughtUpSince !== input.now &&
   isHealthy(view, members);
 
-function promotion(scene: Scene, view: MemberView, config: ReplSetConfig, because: Reason): Work | null {
-  const [row, wanted] = [rowOf(config, view.member), wantedMember(scene.state, scene.desired, view.member)];
+function promotion(
+  input: PlannerInput,
+  view: MemberView,
+  config: ReplSetConfig,
+  because: Reason,
+): Work | null {
+  const [row, wanted] = [rowOf(config, view.member), wantedMember(input.state, input.desired, view.member)];
   if (row === undefined || wanted === null) return null;
   const promoted = { ...row, ...settings(configRow(view.member, wanted, row.host)) };
   const rows = config.members.map((r) => (r.host === row.host ? promoted : r));
@@ -331,16 +336,16 @@ function promotion(scene: Scene, view: MemberView, config: ReplSetConfig, becaus
 }
 
 /** No event triggers the second observation, so it is scheduled. */
-function syncing(scene: Scene, view: MemberView): Decision {
+function syncing(input: PlannerInput, view: MemberView): Decision {
   const { name, caughtUpSince } = view.member;
-  if (holderOf(scene.observed, name) !== null)
+  if (holderOf(input.observed, name) !== null)
     return wait(
       'InitialSync',
-      soon(scene),
+      soon(input),
       `${name} is in maintenance and will become a voting member afterwards`,
       name,
     );
-  const until = caughtUpSince === null ? soon(scene) : scene.now + SECOND_LOOK;
+  const until = caughtUpSince === null ? soon(input) : input.now + CATCH_UP_RECHECK;
   return wait('InitialSync', until, syncText(view), name);
 }
 
@@ -352,7 +357,7 @@ function syncText(view: MemberView): string {
 }
 
 function replaceMember(
-  scene: Scene,
+  input: PlannerInput,
   members: readonly MemberView[],
   config: ReplSetConfig,
   view: MemberView,
@@ -361,12 +366,12 @@ function replaceMember(
   const { of, because } = member.replacement ?? { of: '', because: 'Replacing' as const };
   const row = rowOf(config, member);
   if (row === undefined || member.stage !== 'syncing') return null; // other planners report its progress
-  const settled = pendingOf(scene.state, member.name) === null && runsItsSnapshot(view);
-  if (!settled || !mayVote(scene, view, members)) return { kind: 'wait', decision: syncing(scene, view) };
+  const settled = pendingOf(input.state, member.name) === null && runsAssignedConfig(view);
+  if (!settled || !mayVote(input, view, members)) return { kind: 'wait', decision: syncing(input, view) };
   const old = members.find((v) => v.member.name === of);
   const oldRow = old === undefined ? undefined : rowOf(config, old.member);
-  const first = oldRow !== undefined && row.votes === 0 && isIrreplaceable(config, oldRow, row);
-  if (oldRow === undefined || first) return promotion(scene, view, config, because);
+  const first = oldRow !== undefined && row.votes === 0 && isOnlyElectable(config, oldRow, row);
+  if (oldRow === undefined || first) return promotion(input, view, config, because);
   return removal(old as MemberView, config, because);
 }
 
@@ -389,66 +394,66 @@ const isAvailable = (view: MemberView, members: readonly MemberView[], state: St
   isHealthy(view, members) && !isAboutToRestart(view, state);
 
 function majorities(
-  scene: Scene,
+  input: PlannerInput,
   members: readonly MemberView[],
   config: ReplSetConfig,
   after: readonly ConfigMember[],
 ): Decision | null {
-  if (healthyMajorities(scene.state, members, config.members, after)) return null;
-  const unhealthy = members.filter((v) => !isAvailable(v, members, scene.state)).map((v) => v.member.name);
+  if (healthyMajorities(input.state, members, config.members, after)) return null;
+  const unhealthy = members.filter((v) => !isAvailable(v, members, input.state)).map((v) => v.member.name);
   return wait(
     'WouldLoseMajority',
-    soon(scene),
+    soon(input),
     `membership changes are waiting for unavailable members: ${unhealthy.join(', ')}`,
   );
 }
 
 /** Deletes the runtime, then the volume, of members that have left or never joined. */
-export const planRetirement: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const { members, retired = [] } = scene.state;
+export const planRetirement: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
+  const { members, retired = [] } = input.state;
   const leaving = members.filter((m) => m.stage === 'removing');
   // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
   const left = retired
-    .filter((m) => scene.observed.hosts.some((h) => h.name === m.host && h.connected))
-    .filter((m) => !isBeingReplaced(scene.state, m))
-    .filter((m) => m.serviceId !== null || strangeVolume(scene, m) === null);
+    .filter((m) => input.observed.hosts.some((h) => h.name === m.host && h.connected))
+    .filter((m) => !isBeingReplaced(input.state, m))
+    .filter((m) => m.serviceId !== null || foreignVolume(input, m) === null);
   // Finish members without a runtime first; others may be waiting for them.
   const decisions = [...leaving, ...left]
-    .filter((m) => pendingOf(scene.state, m.name) === null && isOut(scene, m))
+    .filter((m) => pendingOf(input.state, m.name) === null && isOutsideSet(input, m))
     .sort((a, b) => Number(a.serviceId !== null) - Number(b.serviceId !== null))
     .flatMap(
       (member) =>
-        awaitLastRouter(scene, member) ??
-        takeDown(scene, member, left.includes(member) ? 'Replacing' : 'ScaleDown'),
+        awaitLastRouter(input, member) ??
+        takeDown(input, member, left.includes(member) ? 'Replacing' : 'ScaleDown'),
     );
   return verdict(decisions, false);
 };
 
 /** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
-function awaitLastRouter(scene: Scene, member: MemberState): readonly Decision[] | null {
-  const { members } = scene.state;
+function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Decision[] | null {
+  const { members } = input.state;
   const staying = members.filter((m) => isRouter(m) && m.stage !== 'removing');
   const [last, ...others] = staying;
-  const serves = scene.all.some((v) => v.member.name === member.name && isHealthy(v, scene.all));
+  const serves = input.all.some((v) => v.member.name === member.name && isHealthy(v, input.all));
   if (!isRouter(member) || !serves || last === undefined || others.length > 0) return null;
   // A change of config servers will change the routers' config.
   const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
-  if (!moving && needOf(scene, last) === null) return null;
+  if (!moving && needOf(input, last) === null) return null;
   const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
-  return [wait('WaitingForRouter', soon(scene), detail, member.name)];
+  return [wait('WaitingForRouter', soon(input), detail, member.name)];
 }
 
-function takeDown(scene: Scene, member: MemberState, because: Reason): readonly Decision[] {
+function takeDown(input: PlannerInput, member: MemberState, because: Reason): readonly Decision[] {
   if (member.serviceId === null && member.volumeId === null) {
     const detail = `${member.name} will be removed after its hosts confirm that it has no service or volume`;
-    return [wait('ObservationStale', soon(scene), detail, member.name)];
+    return [wait('ObservationStale', soon(input), detail, member.name)];
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
-  const strange = kind === 'deleteVolume' ? strangeVolume(scene, member) : null;
+  const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
   if (strange !== null) return [blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)];
-  const held = backingOff(scene, kind, member.name) ?? awaitHost(scene, member);
-  const help = helpNeeded(scene, kind, member.name);
+  const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
+  const help = blockForRetry(input, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];
   return [
     act(
@@ -459,8 +464,8 @@ function takeDown(scene: Scene, member: MemberState, because: Reason): readonly 
   ];
 }
 
-function awaitHost(scene: Scene, member: MemberState): Decision | null {
-  const host = scene.observed.hosts.find((h) => h.name === member.host);
+function awaitHost(input: PlannerInput, member: MemberState): Decision | null {
+  const host = input.observed.hosts.find((h) => h.name === member.host);
   if (member.host === null || host === undefined || host.connected) return null;
-  return waitingToBeRemoved(scene, member);
+  return waitingToBeRemoved(input, member);
 }

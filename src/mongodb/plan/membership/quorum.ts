@@ -2,7 +2,16 @@ import { formatDuration } from '../../../base/units.ts';
 import type { Decision, Step } from '../decisions.ts';
 import type { ConfigMember, ReplSetConfig } from '../facts.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../interpret.ts';
-import { act, backingOff, blocked, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
 import { memberHost } from '../topology.ts';
 
 /** A replica set that cannot elect a primary. */
@@ -47,19 +56,19 @@ function isLost(row: ConfigMember, members: readonly MemberView[], up: readonly 
   );
 }
 
-export function quorumLost(scene: Scene, set: string, lost: LostQuorum): Decision {
+export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): Decision {
   const [freshest] = lost.up;
   const newest = freshest?.database?.lastAppliedAt;
   const who = lost.up.map((v) => v.member.name).join(', ');
   const write =
     newest === undefined
       ? ''
-      : `; the latest write is on ${freshest?.member.name}, ${formatDuration(roundedAge(scene, newest))} old`;
+      : `; the latest write is on ${freshest?.member.name}, ${formatDuration(roundedAge(input, newest))} old`;
   return blocked(
     'QuorumLost',
     'person',
     `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
-    `recover one of the members; if they are permanently lost, remove them and discard their unreplicated writes: belay force-reconfig ${scene.desired.name} --acknowledge LoseUnreplicatedWrites`,
+    `recover one of the members; if they are permanently lost, remove them and discard their unreplicated writes: belay force-reconfig ${input.desired.name} --acknowledge LoseUnreplicatedWrites`,
   );
 }
 
@@ -72,8 +81,8 @@ function lostText({ down, silent }: LostQuorum): string {
 }
 
 /** Whole hours keep the status message stable. */
-const roundedAge = (scene: Scene, at: number): number =>
-  Math.floor(Math.max(0, scene.now - at) / 3_600_000) * 3_600_000;
+const roundedAge = (input: PlannerInput, at: number): number =>
+  Math.floor(Math.max(0, input.now - at) / 3_600_000) * 3_600_000;
 
 /** The surviving members, with the first made electable. */
 export function survivorsOnly(config: ReplSetConfig, keep: readonly string[]): readonly ConfigMember[] {
@@ -89,22 +98,22 @@ export const isReduced = (config: ReplSetConfig | null, keep: readonly string[])
   config?.members.every((row) => keep.includes(row.host)) === true;
 
 /** Runs a forced reconfiguration, only after a user has acknowledged it. */
-export const planForcedReconfig: Planner = (scene) => {
-  const { operation } = scene.state;
-  if (operation?.work.kind !== 'ForceReconfig' || scene.desired.deleting !== null || scene.desired.suspend)
+export const planForcedReconfig: Planner = (input) => {
+  const { operation } = input.state;
+  if (operation?.work.kind !== 'ForceReconfig' || input.desired.deleting !== null || input.desired.suspend)
     return null;
   const { replicaSet, via, keep } = operation.work;
-  const members = scene.all.filter((v) => v.member.replicaSet === replicaSet);
+  const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
   if (config === null)
-    return verdict([wait('AgentNotConnected', soon(scene), `the state of ${via} is unknown`, via)], true);
+    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)], true);
   if (isReduced(config, keep))
     return verdict(
       [
         wait(
           'WaitingForPrimary',
-          soon(scene),
+          soon(input),
           `waiting for the remaining members of ${replicaSet} to elect a primary`,
         ),
       ],
@@ -120,5 +129,5 @@ export const planForcedReconfig: Planner = (scene) => {
     change,
     forcedBy: operation.uid,
   };
-  return verdict([backingOff(scene, 'reconfig', replicaSet) ?? act('QuorumLost', [step], change)], true);
+  return verdict([backingOff(input, 'reconfig', replicaSet) ?? act('QuorumLost', [step], change)], true);
 };

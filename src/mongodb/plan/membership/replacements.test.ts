@@ -4,7 +4,7 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import { plan } from '../plan.ts';
 import { retire } from '../state.ts';
 import { startStep } from '../steps.ts';
-import { learnReplacements } from './replacements.ts';
+import { updateReplacements } from './replacements.ts';
 
 test('A13.3 S4 what a replaced member left is forgotten with its host’s document, but only when hosts were really listed', () => {
   const set = new Play(desired({}, 4));
@@ -12,8 +12,8 @@ test('A13.3 S4 what a replaced member left is forgotten with its host’s docume
   set.config = out;
   const state = retire(set.state, 'orders-3');
   const left = (names: readonly string[], services: readonly [] | null): readonly string[] => {
-    const reading = { ...set.reading(), hosts: names.map((name) => host(name)), services };
-    return (learnReplacements(state, reading).retired ?? []).map((m) => m.name);
+    const observation = { ...set.reading(), hosts: names.map((name) => host(name)), services };
+    return (updateReplacements(state, observation).retired ?? []).map((m) => m.name);
   };
   expect(left(['db1', 'db2', 'db3', 'db4'], [])).toEqual(['orders-3']);
   expect(left(['db1', 'db2', 'db3'], null)).toEqual(['orders-3']);
@@ -26,8 +26,8 @@ test('A13.3 L3 nobody waits for work on what a replaced member left while its ho
   const state = startStep(retired, { kind: 'deleteVolume', member: 'orders-3' }, 'd', 0);
   const waits = (connected: boolean): readonly string[] => {
     const hosts = [1, 2, 3, 4].map((n) => host(`db${n}`, { connected: n !== 4 || connected }));
-    const reading = { ...set.reading(), hosts };
-    return plan(reading, desired(), state, 1_000).waits.map((w) => w.on);
+    const observation = { ...set.reading(), hosts };
+    return plan(observation, desired(), state, 1_000).waits.map((w) => w.on);
   };
   expect(waits(true)).toContain('OperationRunning');
   expect(waits(false)).not.toContain('OperationRunning');

@@ -1,15 +1,15 @@
 /** State updates for member replacement. */
-import { configOf, isOut, type MemberView, views } from '../interpret.ts';
+import { configOf, isOutsideSet, type MemberView, views } from '../interpret.ts';
 import { forgetMembers, pendingOf, retire, unretire, withMember } from '../state.ts';
 import { isRouter, memberHost } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
 
 /** Retires the old member, or a cancelled new one, once it is out of the configuration. */
-export function learnReplacements(before: State, observed: Observed): State {
+export function updateReplacements(before: State, observed: Observed): State {
   const all = views(before, observed);
   const state = forgetWithHost(restoreRolledBack(before, all), observed);
   let next = state;
-  const out = (member: MemberState): boolean => isOut({ all, state }, member);
+  const out = (member: MemberState): boolean => isOutsideSet({ all, state }, member);
   for (const member of state.members) {
     const { replacement, name, stage } = member;
     if (replacement === undefined) continue;

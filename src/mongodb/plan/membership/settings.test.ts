@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { applyOutcome, startStep } from '../steps.ts';
 import { configRow } from '../topology.ts';
 import type { Desired, DesiredMember } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const settings: fc.Arbitrary<DesiredMember> = fc
   .record({

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
 import type { Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 /** One member grows to three; the next step gives orders-1 its vote. */
 function growing(): Play {

@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
-import { learnReplacements } from '../membership/replacements.ts';
-import { foresee } from '../preview/preview.ts';
+import { updateReplacements } from '../membership/replacements.ts';
+import { detailedPreview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { Observed, OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const ref = { mongodbResourceRef: { name: 'orders' } } as const;
 const asked = (spec: OperationRequest['spec'], change: Partial<OperationRequest> = {}): OperationRequest => ({
@@ -68,7 +68,7 @@ test('A8.5 S7 FCV of a sharded cluster is raised when every set shows it, not th
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
   );
-  const made = foresee(observed({ hosts }), want, initialState(want), 0);
+  const made = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const [shard] = made.state.replicaSets.filter((r) => r.role === 'shardServer');
   const old = new Set(made.state.members.filter((m) => m.replicaSet === shard?.name).map((m) => m.name));
   const fcv = (of: (name: string) => string): Observed => ({
@@ -127,12 +127,12 @@ test('A13.3 S4 S2 the old one keeps its place until the new one is in the set, a
   set.state = look(set);
   // A person took the old one out by hand.
   set.config = { ...set.config, version: 2, members: set.config.members.filter((r) => r._id !== 1) };
-  expect(learnReplacements(set.state, set.reading()).retired ?? []).toEqual([]);
+  expect(updateReplacements(set.state, set.reading()).retired ?? []).toEqual([]);
 
   const placement = { host: 'db4', address: 'db4', port: 27017, portFixed: true };
   const importing = startStep(set.state, { kind: 'import', member: 'orders-3', placement }, 'i3', 0);
   const givenUp = withMember(importing, 'orders-3', { stage: 'removing' });
-  expect(learnReplacements(givenUp, set.reading()).members.map((m) => m.name)).toContain('orders-3');
+  expect(updateReplacements(givenUp, set.reading()).members.map((m) => m.name)).toContain('orders-3');
   const over = { ...givenUp, pending: [] };
-  expect(learnReplacements(over, set.reading()).retired?.map((m) => m.name)).toEqual(['orders-3']);
+  expect(updateReplacements(over, set.reading()).retired?.map((m) => m.name)).toEqual(['orders-3']);
 });

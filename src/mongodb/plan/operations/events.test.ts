@@ -4,11 +4,11 @@ import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { eventsFor } from '../events.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
 import type { OperationRequest } from '../types.ts';
-import { operationsTold } from './told.ts';
+import { advance } from '../updateState.ts';
+import { operationSummaries } from './summary.ts';
 
 const asked = (name: string, more: Partial<OperationRequest> = {}): OperationRequest => ({
   uid: `uid-of-${name}`,
@@ -87,6 +87,6 @@ test('A7.5 one whose document vanished while it ran is told of by what the statu
     ended: [{ ...over, startedAt: 0, finishedAt: 1, completed: [] }],
   };
   const none = { ...told.play.reading(), requests: [] };
-  expect(operationsTold(state, none, told.before).operations).toMatchObject([{ ...over, name: 'again' }]);
-  expect(operationsTold(state, none, null)).toEqual({});
+  expect(operationSummaries(state, none, told.before).operations).toMatchObject([{ ...over, name: 'again' }]);
+  expect(operationSummaries(state, none, null)).toEqual({});
 });

@@ -1,7 +1,7 @@
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { isReduced, type LostQuorum, lostQuorum } from '../membership/quorum.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { withMember } from '../state.ts';
 import { memberHost } from '../topology.ts';
 import type { OperationWork, State } from '../types.ts';
@@ -15,13 +15,13 @@ type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
  * `planForcedReconfig`. Excluded members later rejoin or are replaced.
  */
 export const FORCE_RECONFIG: OperationRule = {
-  refuse: (scene) =>
-    lostSet(scene) === null
+  refuse: (input) =>
+    lostSet(input) === null
       ? 'no replica set is confirmed to have lost its majority; a reconfiguration cannot be forced while a replica set has a primary, can elect one, or is in an unknown state'
       : null,
   waitFor: () => null,
-  begin: (scene) => {
-    const found = lostSet(scene);
+  begin: (input) => {
+    const found = lostSet(input);
     const up = found?.lost.up ?? [];
     const keep = up.flatMap((v) => memberHost(v.member) ?? []);
     const work: Work = {
@@ -31,19 +31,19 @@ export const FORCE_RECONFIG: OperationRule = {
       keep,
       sentAt: null,
     };
-    return { begun: { members: up.map((v) => v.member.name), work }, state: scene.state };
+    return { begun: { members: up.map((v) => v.member.name), work }, state: input.state };
   },
-  progress: (scene, { work, members }) => {
+  progress: (input, { work, members }) => {
     if (work.kind !== 'ForceReconfig') return { completed: [], ended: null };
-    const config = primaryOf(membersOf(scene, work.replicaSet))?.database?.config ?? null;
+    const config = primaryOf(membersOf(input, work.replicaSet))?.database?.config ?? null;
     if (config === null) return { completed: [], ended: null };
     if (!isReduced(config, work.keep)) {
-      if (work.sentAt !== null && scene.now - work.sentAt < TOLD_WITHIN)
+      if (work.sentAt !== null && input.now - work.sentAt < REPORT_TIMEOUT)
         return { completed: [], ended: null };
       const message = `${work.replicaSet} has a primary again; no reconfiguration was forced`;
       return { completed: [], ended: { state: 'Failed', message } };
     }
-    const out = leftOut(scene.state, work);
+    const out = leftOut(input.state, work);
     const who = out.map((m) => m.name).join(', ');
     const message = `${work.replicaSet} was reconfigured with ${members.join(', ')}; excluded: ${who}; recover their hosts, or replace them`;
     return {
@@ -52,7 +52,7 @@ export const FORCE_RECONFIG: OperationRule = {
       // An excluded member rejoins like a new one, without a vote until it has caught up.
       left: out.reduce(
         (s, m) => withMember(s, m.name, { stage: 'healthy', caughtUpSince: null }),
-        scene.state,
+        input.state,
       ),
     };
   },
@@ -61,14 +61,14 @@ export const FORCE_RECONFIG: OperationRule = {
 };
 
 /** If a primary still reports the old configuration after this time, the forced one was not applied. */
-const TOLD_WITHIN: Millis = MINUTE;
+const REPORT_TIMEOUT: Millis = MINUTE;
 
-const membersOf = (scene: Scene, set: string): readonly MemberView[] =>
-  scene.all.filter((v) => v.member.replicaSet === set);
+const membersOf = (input: PlannerInput, set: string): readonly MemberView[] =>
+  input.all.filter((v) => v.member.replicaSet === set);
 
-function lostSet(scene: Scene): { readonly name: string; readonly lost: LostQuorum } | null {
-  for (const { name, stage } of scene.state.replicaSets) {
-    const lost = stage === 'ready' ? lostQuorum(membersOf(scene, name)) : null;
+function lostSet(input: PlannerInput): { readonly name: string; readonly lost: LostQuorum } | null {
+  for (const { name, stage } of input.state.replicaSets) {
+    const lost = stage === 'ready' ? lostQuorum(membersOf(input, name)) : null;
     if (lost !== null) return { name, lost };
   }
   return null;

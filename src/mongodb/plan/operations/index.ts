@@ -3,9 +3,9 @@
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { isHealthy, views } from '../interpret.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { exclusiveRestore } from '../restore/state.ts';
-import { neverSpared } from '../rollout/availability.ts';
+import { restartBlock } from '../rollout/availability.ts';
 import { needOf } from '../rollout/rollout.ts';
 import { groupsOf } from '../topology.ts';
 import type {
@@ -52,25 +52,25 @@ export const OPERATION_TYPES: readonly OperationType[] = [
 ];
 
 /** Why the operation is impossible as requested, or null. */
-export function operationRefusal(scene: Omit<Scene, 'all'>, request: OperationRequest): string | null {
+export function operationRefusal(input: Omit<PlannerInput, 'all'>, request: OperationRequest): string | null {
   const { spec } = request;
   if (spec.type === 'OverrideWindows') {
-    if (scene.desired.windows.length === 0) return 'the cluster has no maintenance windows';
-    const none = spec.end === true && activeOverride(scene.desired, scene.state, scene.now) === null;
+    if (input.desired.windows.length === 0) return 'the cluster has no maintenance windows';
+    const none = spec.end === true && activeOverride(input.desired, input.state, input.now) === null;
     return none ? 'no maintenance window override is active' : null;
   }
   const rule = RULES[request.spec.type];
   if (rule === undefined) return 'is not supported in this version of Belay';
-  return rule.refuse({ ...scene, all: views(scene.state, scene.observed) }, request);
+  return rule.refuse({ ...input, all: views(input.state, input.observed) }, request);
 }
 
 /**
  * Why a new operation would have no effect, or null. Checked only at admission: one that reverts an earlier operation
  * may have no work left when it starts, and succeeds.
  */
-export function operationIdle(scene: Omit<Scene, 'all'>, { spec }: OperationRequest): string | null {
+export function operationIdle(input: Omit<PlannerInput, 'all'>, { spec }: OperationRequest): string | null {
   if (spec.type !== 'Suspend' && spec.type !== 'Resume') return null;
-  const { desired, state, observed } = scene;
+  const { desired, state, observed } = input;
   const suspend = spec.type === 'Suspend';
   const open = observed.requests.filter((r) => !r.cancelRequested && !isEnded(state, r.uid));
   // This operation would revert an unfinished opposite one.
@@ -104,24 +104,24 @@ function growsFromFew({ members }: State, desired: Desired, name: string): boole
 }
 const FULL: ReadonlySet<MemberStage> = new Set(['active', 'reloading', 'upgrading']);
 
-export function learnOperations(state: State, desired: Desired, observed: Observed, now: Millis): State {
-  const scene = (current: State): Scene => ({
+export function updateOperations(state: State, desired: Desired, observed: Observed, now: Millis): State {
+  const input = (current: State): PlannerInput => ({
     observed,
     desired,
     state: current,
     now,
     all: views(current, observed),
   });
-  let next = forgetTold(state, observed);
-  if (desired.deleting !== null) return leaveAll(next, observed, now);
+  let next = pruneEnded(state, observed);
+  if (desired.deleting !== null) return cancelAll(next, observed, now);
   next = cancelWaiting(next, observed, now);
   next = overrideWindows(next, observed, now);
-  next = goOn(scene(next));
-  return next.operation === null ? beginNext(scene(next)) : next;
+  next = advanceRunning(input(next));
+  return next.operation === null ? beginNext(input(next)) : next;
 }
 
 /** Drops finished operations from the state once their documents show the result. */
-function forgetTold(state: State, observed: Observed): State {
+function pruneEnded(state: State, observed: Observed): State {
   const open = new Set(observed.requests.map((r) => r.uid));
   const ended = state.ended.filter((e) => open.has(e.uid));
   return ended.length === state.ended.length ? state : { ...state, ended };
@@ -131,18 +131,21 @@ const isEnded = (state: State, uid: string): boolean => state.ended.some((e) => 
 
 const end = (state: State, entry: EndedOperation): State => ({ ...state, ended: [...state.ended, entry] });
 
-const unbegun = (
+const endedBeforeStart = (
   uid: string,
   how: Pick<EndedOperation, 'state' | 'message'>,
   now: Millis,
 ): EndedOperation => ({ uid, ...how, startedAt: null, finishedAt: now, completed: [] });
 
 /** Cancels all operations of a cluster that is being deleted. */
-function leaveAll(state: State, observed: Observed, now: Millis): State {
+function cancelAll(state: State, observed: Observed, now: Millis): State {
   let next = stop(state, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
   for (const { uid } of observed.requests)
     if (!isEnded(next, uid))
-      next = end(next, unbegun(uid, { state: 'Cancelled', message: 'the cluster is being deleted' }, now));
+      next = end(
+        next,
+        endedBeforeStart(uid, { state: 'Cancelled', message: 'the cluster is being deleted' }, now),
+      );
   return next;
 }
 
@@ -156,7 +159,7 @@ function overrideWindows(state: State, observed: Observed, now: Millis): State {
     const override = spec.end === true ? null : longer(before, overrideOf(request, spec, now));
     const message = overrideText(override, override === before, spec);
     const how = { state: 'Succeeded', message } as const;
-    const over = { ...unbegun(uid, how, now), startedAt: now };
+    const over = { ...endedBeforeStart(uid, how, now), startedAt: now };
     next = end(override === null ? (rest as State) : { ...next, windowOverride: override }, over);
   }
   return next;
@@ -198,7 +201,10 @@ function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   let next = state;
   for (const { uid, cancelRequested } of observed.requests) {
     if (!cancelRequested || uid === state.operation?.uid || isEnded(next, uid)) continue;
-    next = end(next, unbegun(uid, { state: 'Cancelled', message: 'cancelled before it started' }, now));
+    next = end(
+      next,
+      endedBeforeStart(uid, { state: 'Cancelled', message: 'cancelled before it started' }, now),
+    );
   }
   return next;
 }
@@ -211,12 +217,12 @@ function stop(state: State, how: Pick<EndedOperation, 'state' | 'message'>, now:
   return end({ ...state, operation: null }, { uid, ...how, startedAt, finishedAt: now, completed });
 }
 
-function goOn(scene: Scene): State {
-  const { state, now, observed } = scene;
+function advanceRunning(input: PlannerInput): State {
+  const { state, now, observed } = input;
   const { operation } = state;
   const rule = operation === null ? undefined : RULES[operation.type];
   if (operation === null || rule === undefined) return state;
-  const { completed, ended, left: rest } = rule.progress(scene, operation);
+  const { completed, ended, left: rest } = rule.progress(input, operation);
   const moved =
     completed.join() === operation.completed.join()
       ? state
@@ -224,18 +230,21 @@ function goOn(scene: Scene): State {
   if (ended !== null)
     return stop(rest === undefined ? moved : { ...rest, operation: moved.operation }, ended, now);
   const request = observed.requests.find((r) => r.uid === operation.uid);
-  const back = takenBackBy(scene, operation);
+  const back = supersededBy(input, operation);
   if (back !== undefined)
     return stop(moved, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
   // A deleted document counts as a cancellation.
   if (request !== undefined && !request.cancelRequested) return moved;
-  const left = rule.cancel({ ...scene, state: moved }, moved.operation ?? operation);
+  const left = rule.cancel({ ...input, state: moved }, moved.operation ?? operation);
   if (typeof left === 'string') return moved;
   return stop(left, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 
 /** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */
-function takenBackBy({ state, observed }: Scene, operation: RunningOperation): OperationRequest | undefined {
+function supersededBy(
+  { state, observed }: PlannerInput,
+  operation: RunningOperation,
+): OperationRequest | undefined {
   if (operation.work.kind !== 'Suspension') return undefined;
   const opposite = operation.work.suspend ? 'Resume' : 'Suspend';
   const own = observed.requests.find((r) => r.uid === operation.uid);
@@ -248,18 +257,18 @@ function takenBackBy({ state, observed }: Scene, operation: RunningOperation): O
   );
 }
 
-function beginNext(scene: Scene): State {
-  const { state, observed, now } = scene;
+function beginNext(input: PlannerInput): State {
+  const { state, observed, now } = input;
   const open = observed.requests.filter((r) => !isEnded(state, r.uid));
   // Operations that wait for the cluster to resume must not block the Resume.
-  const request = scene.desired.suspend ? open.find(isSuspension) : nextOf(scene, open);
+  const request = input.desired.suspend ? open.find(isSuspension) : nextOf(input, open);
   if (request === undefined) return state;
   const rule = RULES[request.spec.type];
-  const never = operationRefusal(scene, request);
+  const never = operationRefusal(input, request);
   if (rule === undefined || never !== null)
-    return end(state, unbegun(request.uid, { state: 'Failed', message: never ?? '' }, now));
-  if (operationWaitsFor(scene, request) !== null) return state;
-  const { begun, state: next } = rule.begin(scene, request);
+    return end(state, endedBeforeStart(request.uid, { state: 'Failed', message: never ?? '' }, now));
+  if (operationWaitsFor(input, request) !== null) return state;
+  const { begun, state: next } = rule.begin(input, request);
   const operation = {
     uid: request.uid,
     name: request.name,
@@ -275,22 +284,22 @@ function beginNext(scene: Scene): State {
  * Creation order, except that a repair overtakes an operation that cannot start: a restart that waits for a lost member
  * must not block its replacement.
  */
-function nextOf(scene: Scene, open: readonly OperationRequest[]): OperationRequest | undefined {
+function nextOf(input: PlannerInput, open: readonly OperationRequest[]): OperationRequest | undefined {
   const [first, ...others] = open;
-  if (first === undefined || obstacleOf(scene, first) === null) return first;
-  return others.find((r) => REPAIRS.has(r.spec.type) && obstacleOf(scene, r) === null) ?? first;
+  if (first === undefined || obstacleOf(input, first) === null) return first;
+  return others.find((r) => REPAIRS.has(r.spec.type) && obstacleOf(input, r) === null) ?? first;
 }
 const REPAIRS: ReadonlySet<OperationType> = new Set<OperationType>(['Replace', 'ForceReconfig']);
 
 /** `keeps`: why the operation cannot be cancelled now, or null. */
 export function operationProgress(
-  scene: Scene,
+  input: PlannerInput,
   operation: RunningOperation,
 ): { readonly current?: string; readonly percent?: number; readonly keeps: string | null } {
   const rule = RULES[operation.type];
   if (rule === undefined) return { keeps: null };
-  const { current, percent } = rule.progress(scene, operation);
-  const left = rule.cancel(scene, operation);
+  const { current, percent } = rule.progress(input, operation);
+  const left = rule.cancel(input, operation);
   return {
     ...(current === undefined ? {} : { current }),
     ...(percent === undefined ? {} : { percent }),
@@ -301,15 +310,15 @@ const isSuspension = ({ spec }: OperationRequest): boolean =>
   spec.type === 'Suspend' || spec.type === 'Resume';
 
 /** `operationWaitsFor` for callers without member views. */
-export const operationWait = (scene: Omit<Scene, 'all'>, request: OperationRequest): string | null =>
-  operationWaitsFor({ ...scene, all: views(scene.state, scene.observed) }, request);
+export const operationWait = (input: Omit<PlannerInput, 'all'>, request: OperationRequest): string | null =>
+  operationWaitsFor({ ...input, all: views(input.state, input.observed) }, request);
 
 /** Why the operation cannot start now; null if it can or is running. */
-export function operationWaitsFor(scene: Scene, request: OperationRequest): string | null {
-  const own = obstacleOf(scene, request);
-  if (own !== null || scene.state.operation !== null || scene.desired.suspend) return own;
-  const open = scene.observed.requests.filter((r) => !isEnded(scene.state, r.uid));
-  const next = nextOf(scene, open);
+export function operationWaitsFor(input: PlannerInput, request: OperationRequest): string | null {
+  const own = obstacleOf(input, request);
+  if (own !== null || input.state.operation !== null || input.desired.suspend) return own;
+  const open = input.observed.requests.filter((r) => !isEnded(input.state, r.uid));
+  const next = nextOf(input, open);
   return next === undefined || next.uid === request.uid ? null : `queued behind ${next.name}`;
 }
 
@@ -318,8 +327,8 @@ const behind = ({ name }: RunningOperation, { spec }: OperationRequest): string 
   `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: belay cancel ${name}` : ''}`;
 
 /** Why the operation could not start even if it were first in the queue. */
-function obstacleOf(scene: Scene, request: OperationRequest): string | null {
-  const { state, desired } = scene;
+function obstacleOf(input: PlannerInput, request: OperationRequest): string | null {
+  const { state, desired } = input;
   const { operation } = state;
   if (operation !== null) return operation.uid === request.uid ? null : behind(operation, request);
   const restore = exclusiveRestore(state);
@@ -327,30 +336,30 @@ function obstacleOf(scene: Scene, request: OperationRequest): string | null {
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
     return `the cluster is suspended; the operation starts after belay resume ${desired.name}`;
-  return RULES[request.spec.type]?.waitFor(scene, request) ?? unsettled(scene, request.spec);
+  return RULES[request.spec.type]?.waitFor(input, request) ?? unsettled(input, request.spec);
 }
 
 /**
  * A member with a pending change gets new passwords only with its restart. If the spec never allows that restart, the
  * rotation would wait forever and block the scaling that would allow it.
  */
-function heldUp(scene: Scene): string | null {
-  for (const view of scene.all) {
+function rotationObstacle(input: PlannerInput): string | null {
+  for (const view of input.all) {
     const { role, replicaSet } = view.member;
-    const need = needOf(scene, view.member);
-    const members = scene.all.filter((v) => v.member.replicaSet === replicaSet);
+    const need = needOf(input, view.member);
+    const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
     if (role === 'router' || (need !== 'reload' && need !== 'upgrade') || !isHealthy(view, members)) continue;
-    const never = neverSpared(scene, view, members);
+    const never = restartBlock(input, view, members);
     if (never !== null) return `${never.detail}; ${never.fix}`;
   }
   return null;
 }
 
 /** Operations start only on a settled cluster. Those that change membership have their own checks. */
-function unsettled(scene: Scene, spec: OperationSpec): string | null {
-  const { state } = scene;
+function unsettled(input: PlannerInput, spec: OperationSpec): string | null {
+  const { state } = input;
   if (RULES[spec.type]?.movesMembers) return null;
-  const held = spec.type === 'RotateUsers' ? heldUp(scene) : null;
+  const held = spec.type === 'RotateUsers' ? rotationObstacle(input) : null;
   if (held !== null) return held;
   if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not initialized yet';
   const busy = state.members.filter((m) => m.stage !== 'active');

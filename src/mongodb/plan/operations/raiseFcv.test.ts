@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { foresee } from '../preview/preview.ts';
+import { detailedPreview } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 import { applyOutcome, guard } from '../steps.ts';
 import type { OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { operationStatus } from './status.ts';
 
 const asked = (version?: string): OperationRequest => ({
@@ -90,9 +90,9 @@ test('A3.1 A13.1 a refused try shows in the status: how often, and when it is tr
   };
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   refuse({ kind: 'setFcv', replicaSet: 'orders', via: 'orders-0', version: '8.0' });
-  const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now + 1 };
-  const decided = plan(scene.observed, scene.desired, scene.state, scene.now);
-  expect(operationStatus(asked(), { ...scene, plan: decided })).toMatchObject({
+  const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now + 1 };
+  const decided = plan(input.observed, input.desired, input.state, input.now);
+  expect(operationStatus(asked(), { ...input, plan: decided })).toMatchObject({
     state: 'Running',
     message: 'setFcv of orders failed once: an index is built',
     attempts: 1,
@@ -118,13 +118,18 @@ test('A8.5 S7 of a sharded cluster it is raised once, through a router', () => {
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
   );
-  const made = foresee(observed({ hosts }), want, initialState(want), 0);
+  const made = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const members = made.observed.members.map((m) =>
     m.facts?.database?.kind === 'reachable'
       ? { ...m, facts: { ...m.facts, database: { ...m.facts.database, featureCompatibilityVersion: '7.0' } } }
       : m,
   );
-  const after = foresee({ ...made.observed, members, requests: [asked()] }, want, made.state, 1_000_000);
+  const after = detailedPreview(
+    { ...made.observed, members, requests: [asked()] },
+    want,
+    made.state,
+    1_000_000,
+  );
   expect(after.steps.map((s) => `${s.verb} ${s.targets.join()}`)).toEqual(['setFcv events-cfg']);
   expect(after.state.ended).toMatchObject([{ uid: 'op-1', state: 'Succeeded' }]);
 });

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import { configServerList } from '../configInputs.ts';
 import type { ServiceFacts } from '../facts.ts';
 import { views } from '../interpret.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
-import { configServerList } from '../snapshotInputs.ts';
 import { withFailure, withMember } from '../state.ts';
 import { status } from '../status.ts';
 import { applyOutcome } from '../steps.ts';
@@ -18,6 +17,7 @@ import type {
   OperationRequest,
   RunningOperation,
 } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { REPLACE } from './replace.ts';
 import { operationStatus } from './status.ts';
 
@@ -144,7 +144,7 @@ test('A13.3 A13.7 a member on a host that never comes back is replaced; what it 
 
 test('A13.3 S4 what lies in the place of the old volume without our marker is left there, and the operation ends with a word of it', () => {
   const set = play(replace('orders-2'));
-  const { reading } = set;
+  const { reading: observation } = set;
   const strange: ServiceFacts = {
     ...{ id: 'v-orders-2', kind: 'volume', hostname: 'v-orders-2', host: 'db3', owner: null, masked: true },
     ...{ deployed: false, port: null, dataPath: null, sizeBytes: null },
@@ -152,7 +152,7 @@ test('A13.3 S4 what lies in the place of the old volume without our marker is le
   let endedEarly = false;
   set.reading = () => {
     endedEarly ||= set.state.ended.length > 0 && set.state.retired?.[0]?.serviceId != null;
-    return { ...reading.call(set), services: [strange] };
+    return { ...observation.call(set), services: [strange] };
   };
   expect(run(set).at(-1)).toBe('deleteRuntime orders-2');
   expect(endedEarly, 'its process was still to be taken down').toBe(false);
@@ -171,7 +171,7 @@ test('A13.3 S4 what lies in the place of the old volume without our marker is le
     'Ready',
     [expect.stringContaining(`${left}; inspect the volume`)],
   ]);
-  set.reading = reading;
+  set.reading = observation;
   expect(run(set, 4)).toEqual(['deleteVolume orders-2']);
   expect(set.state.retired).toBeUndefined();
 });
@@ -212,9 +212,9 @@ test('A13.3 MBR-03 it does not begin where the others alone would be no majority
   set.crash(1);
   expect(run(set, 5)).toEqual([]);
   const o = set.reading();
-  const scene = { observed: o, desired: set.desired, state: set.state, now: set.now };
+  const input = { observed: o, desired: set.desired, state: set.state, now: set.now };
   const told = operationStatus(set.requests[0] as OperationRequest, {
-    ...scene,
+    ...input,
     plan: plan(o, set.desired, set.state, set.now),
   });
   expect(told).toMatchObject({
@@ -408,8 +408,8 @@ test('A13.3 A3.6 it holds up nobody where the old one cannot be taken down now: 
   );
   const told = arrived();
   const [o, { state, now }] = [told.reading(), told];
-  const scene = { observed: o, desired: told.desired, state, now, all: views(state, o) };
-  expect(REPLACE.cancel(scene, state.operation as RunningOperation)).toMatch(
+  const input = { observed: o, desired: told.desired, state, now, all: views(state, o) };
+  expect(REPLACE.cancel(input, state.operation as RunningOperation)).toMatch(
     /^orders-3 has replaced orders-1, which is being removed$/,
   );
 });

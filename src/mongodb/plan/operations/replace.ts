@@ -1,20 +1,20 @@
+import { goalHash } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import type { ConfigMember } from '../facts.ts';
 import {
   configOf,
   isHealthy,
-  isIrreplaceable,
+  isOnlyElectable,
   type MemberView,
   majority,
   primaryOf,
-  runsItsSnapshot,
+  runsAssignedConfig,
 } from '../interpret.ts';
 import { MAX_VOTERS } from '../limits.ts';
-import type { Scene } from '../planner.ts';
-import { conflict, strangeVolume } from '../provisioning/ownership.ts';
-import { goalHash } from '../snapshotInputs.ts';
+import type { PlannerInput } from '../planner.ts';
+import { conflict, foreignVolume } from '../provisioning/ownership.ts';
 import { memberOf, pendingOf, plannedMember, retryOf } from '../state.ts';
-import { isRouter, memberHost, placeOf, wantedMember } from '../topology.ts';
+import { isRouter, memberHost, positionOf, wantedMember } from '../topology.ts';
 import type {
   DesiredMember,
   MemberState,
@@ -40,21 +40,21 @@ type Intent = Pick<Replacement, 'host' | 'avoidHosts' | 'because'> & { readonly 
  * reports why cleanup has to wait.
  */
 export function replacing(
-  intentOf: (scene: Scene, request: OperationRequest) => Intent | null,
+  intentOf: (input: PlannerInput, request: OperationRequest) => Intent | null,
 ): OperationRule {
   return {
-    refuse: (scene, request) => {
-      const intent = intentOf(scene, request);
-      return intent === null ? 'is not a valid request' : refusal(scene, intent);
+    refuse: (input, request) => {
+      const intent = intentOf(input, request);
+      return intent === null ? 'is not a valid request' : refusal(input, intent);
     },
-    waitFor: (scene, request) => {
-      const intent = intentOf(scene, request);
-      return intent === null ? null : obstacle(scene, intent);
+    waitFor: (input, request) => {
+      const intent = intentOf(input, request);
+      return intent === null ? null : obstacle(input, intent);
     },
-    begin: (scene, request) => {
-      const substitute = substituteFor(scene, intentOf(scene, request) as Intent) as MemberState;
+    begin: (input, request) => {
+      const substitute = substituteFor(input, intentOf(input, request) as Intent) as MemberState;
       const { name, index, replicaSet, replacement } = substitute;
-      const { state } = scene;
+      const { state } = input;
       return {
         begun: { members: [replacement?.of ?? ''], work: { kind: 'Replace', substitute: name } },
         state: {
@@ -77,8 +77,8 @@ export const REPLACE: OperationRule = replacing((_, { spec }) =>
 
 // ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-function refusal(scene: Scene, intent: Intent): string | null {
-  const { state, desired } = scene;
+function refusal(input: PlannerInput, intent: Intent): string | null {
+  const { state, desired } = input;
   const member = state.members.find((m) => m.name === intent.member);
   if (member === undefined)
     return memberOf(state, intent.member) === null
@@ -88,23 +88,23 @@ function refusal(scene: Scene, intent: Intent): string | null {
   if (wantedMember(state, desired, member) === null) return `${member.name} is no longer part of the spec`;
   if (intent.host !== null && intent.host === member.host)
     return `${member.name} is already on host ${member.host}`;
-  const substitute = substituteFor(scene, intent);
+  const substitute = substituteFor(input, intent);
   if (substitute === null) return null;
-  const config = configOf(membersOf(scene, member));
+  const config = configOf(membersOf(input, member));
   const row = config?.members.find((r) => r.host === memberHost(member));
   const voters = config?.members.filter((r) => r.votes === 1).length ?? 0;
-  if (config && row && voters >= MAX_VOTERS && isIrreplaceable(config, row))
+  if (config && row && voters >= MAX_VOTERS && isOnlyElectable(config, row))
     return `${member.name} is the only electable member among ${voters} voting members; give another member a priority above 0 first`;
-  const nowhere = placement(scene, substitute);
+  const nowhere = placement(input, substitute);
   return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
 }
 
 /** The other members must be active, and have a healthy majority without the old one. */
-function obstacle(scene: Scene, intent: Intent): string | null {
-  const { state } = scene;
+function obstacle(input: PlannerInput, intent: Intent): string | null {
+  const { state } = input;
   const member = memberOf(state, intent.member);
   if (member === null) return null;
-  if (isRouter(member)) return obstacleOfRouter(scene, intent, member);
+  if (isRouter(member)) return obstacleOfRouter(input, intent, member);
   const set = state.replicaSets.find((r) => r.name === member.replicaSet);
   if (set?.stage !== 'ready') return `${member.replicaSet} is not initialized yet`;
   const busy = state.members.find((m) => m !== member && m.replicaSet === set.name && m.stage !== 'active');
@@ -112,19 +112,19 @@ function obstacle(scene: Scene, intent: Intent): string | null {
   const pending = state.members.find((m) => m !== member && pendingOf(state, m.name) !== null);
   if (pending !== undefined)
     return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
-  const members = membersOf(scene, member);
+  const members = membersOf(input, member);
   const config = configOf(members);
   if (config === null || primaryOf(members) === null) return `${set.name} has no primary`;
-  const lack = majorityWithout(members, config.members, memberHost(member)) ?? rejected(scene, member);
+  const lack = majorityWithout(members, config.members, memberHost(member)) ?? rejected(input, member);
   if (lack !== null) return lack;
-  const substitute = substituteFor(scene, intent);
-  const nowhere = substitute === null ? null : placement(scene, substitute);
+  const substitute = substituteFor(input, intent);
+  const nowhere = substitute === null ? null : placement(input, substitute);
   return nowhere?.kind === 'wait' ? nowhere.detail : null;
 }
 
 /** Routers need no majority check: the new one serves before the old one stops. */
-function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): string | null {
-  const { state } = scene;
+function obstacleOfRouter(input: PlannerInput, intent: Intent, router: MemberState): string | null {
+  const { state } = input;
   const others = state.members.filter((m) => m !== router);
   const busy = others.find((m) => m.replicaSet === router.replicaSet && m.stage !== 'active');
   if (busy !== undefined) return busyText(busy);
@@ -133,10 +133,10 @@ function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): st
   const pending = others.find((m) => pendingOf(state, m.name) !== null);
   if (pending !== undefined)
     return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
-  const bad = rejected(scene, router);
+  const bad = rejected(input, router);
   if (bad !== null) return bad;
-  const substitute = substituteFor(scene, intent);
-  const nowhere = substitute === null ? null : placement(scene, substitute);
+  const substitute = substituteFor(input, intent);
+  const nowhere = substitute === null ? null : placement(input, substitute);
   return nowhere?.kind === 'wait' ? nowhere.detail : null;
 }
 
@@ -144,21 +144,21 @@ function obstacleOfRouter(scene: Scene, intent: Intent, router: MemberState): st
  * If a member rejected the target config and no member runs it, the replacement would fail too. If others run it, the
  * spec is valid and replacing may help.
  */
-function rejected(scene: Scene, member: MemberState): string | null {
-  const { goal } = scene.state;
+function rejected(input: PlannerInput, member: MemberState): string | null {
+  const { goal } = input.state;
   if (goal === null) return null;
-  const given = scene.all.filter(
+  const given = input.all.filter(
     ({ member: other }) =>
       other.role === member.role && other.activated?.configHash === goalHash(goal, member.role),
   );
   const bad = given.find(({ facts }) => facts !== null && facts.configError !== null);
-  return bad === undefined || given.some(runsItsSnapshot)
+  return bad === undefined || given.some(runsAssignedConfig)
     ? null
     : `${bad.member.name} rejected its configuration, which the replacement would also use; correct the spec first`;
 }
 
-const membersOf = (scene: Scene, member: MemberState): readonly MemberView[] =>
-  scene.all.filter((v) => v.member.replicaSet === member.replicaSet);
+const membersOf = (input: PlannerInput, member: MemberState): readonly MemberView[] =>
+  input.all.filter((v) => v.member.replicaSet === member.replicaSet);
 
 /** A sole voter is exempt, because it stays until its replacement votes. */
 function majorityWithout(
@@ -177,8 +177,8 @@ function majorityWithout(
 }
 
 /** The state of the new member; null if the old one does not exist. */
-function substituteFor(scene: Scene, intent: Intent): MemberState | null {
-  const { state } = scene;
+function substituteFor(input: PlannerInput, intent: Intent): MemberState | null {
+  const { state } = input;
   const old = state.members.find((m) => m.name === intent.member);
   if (old === undefined) return null;
   const { replicaSet: name, role, shardIndex } = old;
@@ -186,27 +186,27 @@ function substituteFor(scene: Scene, intent: Intent): MemberState | null {
   const { host, avoidHosts, because } = intent;
   return {
     ...plannedMember({ name, role, shardIndex }, index),
-    place: placeOf(old),
-    replacement: { of: old.name, settings: settingsOf(scene, old), host, avoidHosts, because },
+    place: positionOf(old),
+    replacement: { of: old.name, settings: settingsOf(input, old), host, avoidHosts, because },
   };
 }
 
 /** Prefers the current replica set configuration. Spec changes apply after the replacement. */
-function settingsOf(scene: Scene, old: MemberState): DesiredMember {
-  const row = configOf(membersOf(scene, old))?.members.find((r) => r.host === memberHost(old));
-  const wanted = wantedMember(scene.state, scene.desired, old) ?? NOBODY;
+function settingsOf(input: PlannerInput, old: MemberState): DesiredMember {
+  const row = configOf(membersOf(input, old))?.members.find((r) => r.host === memberHost(old));
+  const wanted = wantedMember(input.state, input.desired, old) ?? NON_VOTING;
   if (row === undefined) return wanted;
   const { votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} } = row;
   return { votes, priority, hidden, secondaryDelaySecs, tags };
 }
-const NOBODY: DesiredMember = { votes: 0, priority: 0, hidden: false, secondaryDelaySecs: 0, tags: {} };
+const NON_VOTING: DesiredMember = { votes: 0, priority: 0, hidden: false, secondaryDelaySecs: 0, tags: {} };
 
 /** Why the new member cannot be placed now, or null. */
 function placement(
-  scene: Scene,
+  input: PlannerInput,
   substitute: MemberState,
 ): Extract<Decision, { kind: 'wait' | 'blocked' }> | null {
-  const placed = scene.observed.place(scene, [substitute]);
+  const placed = input.observed.place(input, [substitute]);
   return placed.ok ? null : placed.error;
 }
 
@@ -215,8 +215,8 @@ function placement(
 /** Progress milestones in percent. Initial sync takes most of the time. */
 const [PLACED, STARTED, SYNCED, FREE, TAKEN] = [5, 10, 80, 90, 95] as const;
 
-function progress(scene: Scene, operation: RunningOperation): Progress {
-  const { state } = scene;
+function progress(input: PlannerInput, operation: RunningOperation): Progress {
+  const { state } = input;
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
   if (substitute === null)
@@ -226,32 +226,32 @@ function progress(scene: Scene, operation: RunningOperation): Progress {
     };
   const { name, host } = substitute;
   if (substitute.replacement === undefined) {
-    const left = whatIsLeft(scene, old);
+    const left = cleanupStatus(input, old);
     if (left === 'goes') return { completed: [], ended: null, current: old, percent: TAKEN };
-    return finish(scene, operation, substitute, `${name} on host ${host} replaced ${old}${left}`);
+    return finish(input, operation, substitute, `${name} on host ${host} replaced ${old}${left}`);
   }
-  const never = refusedPlace(scene, substitute);
+  const never = placementFailure(input, substitute);
   if (never !== null)
     return {
       completed: [],
       ended: { state: 'Failed', message: `${name} cannot be scheduled: ${never}; ${old} is unchanged` },
-      left: giveUp(state, substitute),
+      left: abandonReplacement(state, substitute),
     };
-  return { completed: [], ended: null, current: name, percent: percentOf(scene, substitute, old) };
+  return { completed: [], ended: null, current: name, percent: percentOf(input, substitute, old) };
 }
 
 /** Succeeds once the routers have restarted, or says which have not and why. */
 function finish(
-  scene: Scene,
+  input: PlannerInput,
   { uid, members }: RunningOperation,
   substitute: MemberState,
   message: string,
 ): Progress {
-  const routers = routersToRestart(scene, substitute);
+  const routers = routersToRestart(input, substitute);
   const [current] = routers;
   if (current === undefined) return { completed: members, ended: { state: 'Succeeded', message } };
-  const wanted = scene.observed.requests.some((r) => r.uid === uid && !r.cancelRequested);
-  const why = wanted ? restartObstacle(scene) : 'the wait was cancelled';
+  const wanted = input.observed.requests.some((r) => r.uid === uid && !r.cancelRequested);
+  const why = wanted ? restartObstacle(input) : 'the wait was cancelled';
   if (why === null) return { completed: [], ended: null, current, percent: TAKEN };
   const note = `${routers.join(', ')} must still restart: ${why}`;
   return { completed: members, ended: { state: 'Succeeded', message: `${message}; ${note}` } };
@@ -264,13 +264,13 @@ const substituteOf = (state: State, { work }: RunningOperation): MemberState | n
  * `goes` while cleanup is in progress; otherwise a suffix for the final message. The operation does not wait for an
  * unreachable or failing host.
  */
-function whatIsLeft({ state, observed, desired }: Scene, old: string): 'goes' | string {
+function cleanupStatus({ state, observed, desired }: PlannerInput, old: string): 'goes' | string {
   const left = state.retired?.find((m) => m.name === old);
   if (left === undefined) return '';
   if (desired.suspend) return `; cleanup on host ${left.host} finishes when the cluster is resumed`;
   if (!observed.hosts.some((h) => h.name === left.host && h.connected))
     return `; cleanup on host ${left.host} finishes when it reconnects`;
-  const strange = left.serviceId === null ? strangeVolume({ state, observed }, left) : null;
+  const strange = left.serviceId === null ? foreignVolume({ state, observed }, left) : null;
   if (strange !== null) return `; ${strange}`;
   const refused = retryOf(state, 'deleteRuntime', old) ?? retryOf(state, 'deleteVolume', old);
   return refused === null
@@ -278,18 +278,18 @@ function whatIsLeft({ state, observed, desired }: Scene, old: string): 'goes' | 
     : `; cleanup on host ${left.host} failed and will be retried: ${refused.message}`;
 }
 
-function percentOf(scene: Scene, { name, stage }: MemberState, old: string): number {
+function percentOf(input: PlannerInput, { name, stage }: MemberState, old: string): number {
   if (stage === 'planned') return 0;
   if (stage === 'imported') return PLACED;
   if (stage !== 'syncing') return STARTED;
-  if (!scene.state.members.some((m) => m.name === old)) return FREE;
-  const view = scene.all.find((v) => v.member.name === name);
+  if (!input.state.members.some((m) => m.name === old)) return FREE;
+  const view = input.all.find((v) => v.member.name === name);
   const synced = view?.database?.state === 'SECONDARY' ? 100 : (view?.database?.initialSyncPercent ?? 0);
   return Math.round(STARTED + ((SYNCED - STARTED) * synced) / 100);
 }
 
 /** Provisioning errors that retries will not fix. */
-const DEFINITE: ReadonlySet<string> = new Set([
+const PERMANENT_ERRORS: ReadonlySet<string> = new Set([
   'NoExecutables',
   'OwnershipConflict',
   'ForeignData',
@@ -298,40 +298,42 @@ const DEFINITE: ReadonlySet<string> = new Set([
 ]);
 
 /** A permanent failure to place the new member. The old one is still unchanged. */
-function refusedPlace(scene: Scene, substitute: MemberState): string | null {
-  const { state, observed } = scene;
+function placementFailure(input: PlannerInput, substitute: MemberState): string | null {
+  const { state, observed } = input;
   if (substitute.stage !== 'planned' || pendingOf(state, substitute.name) !== null) return null;
   const retry = retryOf(state, 'import', substitute.name);
-  if (retry !== null && DEFINITE.has(retry.code)) return retry.message;
-  const foreign = observed.services === null ? null : conflict(scene, substitute, observed.services);
+  if (retry !== null && PERMANENT_ERRORS.has(retry.code)) return retry.message;
+  const foreign = observed.services === null ? null : conflict(input, substitute, observed.services);
   if (foreign !== null) return foreign.detail;
   // A member that resumes after a suspension keeps its host.
   if (substitute.host !== null) return null;
-  const nowhere = placement(scene, substitute);
+  const nowhere = placement(input, substitute);
   return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
 }
 
 /** Marks the new member for removal. Valid only before it has taken over. */
-const giveUp = (state: State, { name }: MemberState): State => ({
+const abandonReplacement = (state: State, { name }: MemberState): State => ({
   ...state,
   members: state.members.map((m) => (m.name === name ? { ...m, stage: 'removing' as const } : m)),
 });
 
-function cancel(scene: Scene, operation: RunningOperation): State | string {
-  const { state } = scene;
+function cancel(input: PlannerInput, operation: RunningOperation): State | string {
+  const { state } = input;
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
   if (substitute === null) return state;
   if (substitute.replacement === undefined)
-    return whatIsLeft(scene, old) === 'goes'
+    return cleanupStatus(input, old) === 'goes'
       ? `${substitute.name} has replaced ${old}, which is being removed`
       : state;
   if (!state.members.some((m) => m.name === old))
     return `${old} is already removed from the replica set, so the operation continues until ${substitute.name} replaces it`;
-  if (isRouter(substitute)) return giveUp(state, substitute);
-  const members = membersOf(scene, substitute);
+  if (isRouter(substitute)) return abandonReplacement(state, substitute);
+  const members = membersOf(input, substitute);
   const config = configOf(members);
   if (config === null) return `${substitute.replicaSet} has no primary, so its membership is unknown`;
   const row = config.members.find((r) => r.host === memberHost(substitute));
-  return row?.votes === 1 ? `${substitute.name} is already a voting member` : giveUp(state, substitute);
+  return row?.votes === 1
+    ? `${substitute.name} is already a voting member`
+    : abandonReplacement(state, substitute);
 }

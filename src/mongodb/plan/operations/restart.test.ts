@@ -89,9 +89,9 @@ const ONLY =
 
 test('A13.1 A13.6 S1 L1 a restart of the only member is refused where that would interrupt, and holds nothing up', () => {
   const set = new Play(desired({}, 1));
-  const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
-  expect(operationRefusal(scene, asked())).toBe(ONLY);
-  expect(operationRefusal({ ...scene, desired: desired({ interruption: true }, 1) }, asked())).toBeNull();
+  const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
+  expect(operationRefusal(input, asked())).toBe(ONLY);
+  expect(operationRefusal({ ...input, desired: desired({ interruption: true }, 1) }, asked())).toBeNull();
   // It was accepted before the spec said so, and somebody stands behind it.
   set.requests = [asked(), { ...asked(), uid: 'op-2', name: 'orders-later', createdAt: 1, spec: ROTATE }];
   expect(set.toTheEnd().filter((line) => line.startsWith('reload'))).toEqual([]);
@@ -106,10 +106,10 @@ test('A13.6 S1 a restart of the only member of a set that is to have more waits 
   const set = new Play(desired({}, 1));
   set.requests = [asked()];
   set.desired = { ...desired(), generation: 2 };
-  const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
-  expect(operationRefusal(scene, asked())).toBeNull();
+  const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
+  expect(operationRefusal(input, asked())).toBeNull();
   // Two voters can spare nobody either.
-  expect(operationRefusal({ ...scene, desired: desired({ generation: 2 }, 2) }, asked())).toBe(ONLY);
+  expect(operationRefusal({ ...input, desired: desired({ generation: 2 }, 2) }, asked())).toBe(ONLY);
   const told = set.toTheEnd();
   expect(told.filter((line) => line.startsWith('import'))).not.toEqual([]);
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded', message: '1 member was restarted' }]);

@@ -1,6 +1,6 @@
-import type { Scene } from '../planner.ts';
-import { neverSpared } from '../rollout/availability.ts';
-import { restartToken } from '../snapshotInputs.ts';
+import { restartToken } from '../configInputs.ts';
+import type { PlannerInput } from '../planner.ts';
+import { restartBlock } from '../rollout/availability.ts';
 import type { OperationRequest, RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 
@@ -10,10 +10,10 @@ import type { OperationRule } from './rule.ts';
  */
 export const RESTART: OperationRule = {
   // An impossible restart would block later operations, and the scaling that would make it possible.
-  refuse: (scene, request) => {
-    const unknown = wanted(request).filter((name) => !scene.state.members.some((m) => m.name === name));
+  refuse: (input, request) => {
+    const unknown = wanted(request).filter((name) => !input.state.members.some((m) => m.name === name));
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
-    const never = indispensable(scene, wanted(request));
+    const never = indispensable(input, wanted(request));
     return never === null ? null : `${never.by}: ${never.detail}; ${never.fix}`;
   },
   waitFor: () => null,
@@ -42,13 +42,13 @@ export const RESTART: OperationRule = {
  * The block for the first member that the spec never allows to restart. Current health is ignored, because a member may
  * recover.
  */
-function indispensable(scene: Scene, names: readonly string[]): ReturnType<typeof neverSpared> {
-  for (const view of scene.all) {
+function indispensable(input: PlannerInput, names: readonly string[]): ReturnType<typeof restartBlock> {
+  for (const view of input.all) {
     const { name, replicaSet } = view.member;
-    const members = scene.all.filter((v) => v.member.replicaSet === replicaSet);
+    const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
     const asked = names.length === 0 || names.includes(name);
     if (!asked) continue;
-    const never = neverSpared(scene, view, members);
+    const never = restartBlock(input, view, members);
     if (never !== null) return never;
   }
   return null;

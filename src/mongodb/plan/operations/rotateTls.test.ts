@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { DAY } from '../../../base/units.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { status } from '../status.ts';
 import { guard } from '../steps.ts';
 import type { OperationRequest, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const asked = (change: Partial<OperationRequest> = {}): OperationRequest => ({
   uid: 'op-1',

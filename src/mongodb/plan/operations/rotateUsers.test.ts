@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { guard, startStep } from '../steps.ts';
 import type { OperationRequest, State } from '../types.ts';
-import { loginsNow } from './rotateUsers.ts';
+import { advance } from '../updateState.ts';
+import { agentCredentialPhase } from './rotateUsers.ts';
 
 const asked = (users: readonly string[] = [], change: Partial<OperationRequest> = {}): OperationRequest => ({
   uid: 'op-1',
@@ -54,7 +54,7 @@ class Passwords extends Play {
     if (step.kind === 'rotateUsers') this.database = this.staged ? 'new' : this.database;
     if (step.kind === 'keepLogins') this.kept = this.staged ? 'new' : this.kept;
     if (step.kind !== 'giveLogins' && step.kind !== 'reload' && step.kind !== 'rotateCertificate') return;
-    const both = loginsNow(state)?.both === true && this.staged;
+    const both = agentCredentialPhase(state)?.both === true && this.staged;
     this.agents.set(step.member, both ? [this.kept, 'new'] : [this.kept]);
   }
 
@@ -184,7 +184,7 @@ test('A13.6 CRD-11 a rotation does not begin while a member waits for a change t
 
 test('A2.4 A13.4 who is being taken away is given no passwords, and nobody’s change while it is', () => {
   const set = play();
-  for (let pass = 0; pass < 20 && loginsNow(set.state) === null; pass++) set.pass();
+  for (let pass = 0; pass < 20 && agentCredentialPhase(set.state) === null; pass++) set.pass();
   const next = (state: State): string | undefined => {
     const { act, waits } = plan(set.reading(), set.desired, state, set.now);
     const step = act?.steps[0];

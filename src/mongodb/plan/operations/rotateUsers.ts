@@ -8,7 +8,7 @@ const MONITOR = 'clusterMonitor';
 type Rotation = Extract<OperationWork, { kind: 'RotateUsers' }>;
 
 /**
- * RotateUsers, run by `planLogins`. Agents hold both the old and the new passwords while the replica sets change them,
+ * RotateUsers, run by `planPasswordRotation`. Agents hold both the old and the new passwords while the replica sets change them,
  * so each always has a valid one. No member restarts.
  */
 export const ROTATE_USERS: OperationRule = {
@@ -66,7 +66,7 @@ export const rotationUnderWay = (state: Pick<State, 'operation'>): Rotation | nu
  * The rotation phase for agents' credentials, identified by `token`. `both`: send the old and the new password. Null
  * unless the agents' password is being rotated.
  */
-export function loginsNow(
+export function agentCredentialPhase(
   state: Pick<State, 'operation'>,
 ): { readonly token: string; readonly both: boolean } | null {
   const work = rotationUnderWay(state);

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
-import { foresee } from '../preview/preview.ts';
+import { detailedPreview } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 import type { Desired } from '../types.ts';
 
-function replaceConfigServer(want: Desired): ReturnType<typeof foresee> {
+function replaceConfigServer(want: Desired): ReturnType<typeof detailedPreview> {
   const executables = { mongod: [want.version], mongos: [want.version] };
   const hosts = ['db1', 'db2', 'db3', 'db4'].map((name) => host(name, { executables }));
-  const made = foresee(observed({ hosts }), want, initialState(want), 0);
+  const made = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const spec = { type: 'Replace', mongodbResourceRef: { name: 'events' }, member: 'events-cfg-1' } as const;
   const requests = [{ uid: 'op', name: 'swap', spec, createdAt: 0, cancelRequested: false }];
-  return foresee({ ...made.observed, requests }, want, made.state, 1_000_000);
+  return detailedPreview({ ...made.observed, requests }, want, made.state, 1_000_000);
 }
 
 test('replacing a config server ends with every router restarted', () => {

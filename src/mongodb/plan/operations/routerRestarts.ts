@@ -1,28 +1,28 @@
 /** The last part of replacing a config server: the routers restart with the new list of config servers. */
 import type { Decision } from '../decisions.ts';
-import type { Scene } from '../planner.ts';
-import { isUnderWay, lacksSnapshot, planRollout } from '../rollout/rollout.ts';
+import type { PlannerInput } from '../planner.ts';
+import { isUnderWay, needsConfig, planRollout } from '../rollout/rollout.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 
 /** The routers that have yet to restart after `substitute` joined. */
-export const routersToRestart = (scene: Scene, substitute: MemberState): readonly string[] =>
+export const routersToRestart = (input: PlannerInput, substitute: MemberState): readonly string[] =>
   substitute.role !== 'configServer'
     ? []
-    : scene.state.members
-        .filter((m) => isRouter(m) && (lacksSnapshot(scene.state, m) || isUnderWay(scene, m)))
+    : input.state.members
+        .filter((m) => isRouter(m) && (needsConfig(input.state, m) || isUnderWay(input, m)))
         .map((m) => m.name);
 
 /**
  * Why the routers cannot restart now; null if they can. The operation does not wait in that case, because the repair may be
  * another operation, which would queue behind it.
  */
-export function restartObstacle(scene: Scene): string | null {
-  if (scene.desired.suspend) return 'the cluster is suspended';
-  const failed = scene.all.find((v) => isRouter(v.member) && v.facts?.process.kind === 'exited');
+export function restartObstacle(input: PlannerInput): string | null {
+  if (input.desired.suspend) return 'the cluster is suspended';
+  const failed = input.all.find((v) => isRouter(v.member) && v.facts?.process.kind === 'exited');
   if (failed !== undefined) return `${failed.member.name} is down`;
   return (
-    planRollout(scene)
+    planRollout(input)
       ?.decisions.map(obstacleOf)
       .find((text) => text !== null) ?? null
   );

@@ -1,4 +1,4 @@
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import type { EndedOperation, OperationRequest, RunningOperation, State } from '../types.ts';
 
 export type Begun = Pick<RunningOperation, 'members' | 'work'>;
@@ -20,17 +20,17 @@ export interface Progress {
  */
 export interface OperationRule {
   /** Why the operation is impossible, or null. It then fails without changing anything. */
-  readonly refuse: (scene: Scene, request: OperationRequest) => string | null;
+  readonly refuse: (input: PlannerInput, request: OperationRequest) => string | null;
   /** Why the operation must stay Waiting, or null. */
-  readonly waitFor: (scene: Scene, request: OperationRequest) => string | null;
+  readonly waitFor: (input: PlannerInput, request: OperationRequest) => string | null;
   /** Fixes the operation's parameters and returns the updated state. */
   readonly begin: (
-    scene: Scene,
+    input: PlannerInput,
     request: OperationRequest,
   ) => { readonly begun: Begun; readonly state: State };
-  readonly progress: (scene: Scene, operation: RunningOperation) => Progress;
+  readonly progress: (input: PlannerInput, operation: RunningOperation) => Progress;
   /** The state after cancelling, or the reason why cancelling is unsafe now. */
-  readonly cancel: (scene: Scene, operation: RunningOperation) => State | string;
+  readonly cancel: (input: PlannerInput, operation: RunningOperation) => State | string;
   /** Whether members may join and leave while it runs. */
   readonly movesMembers: boolean;
 }

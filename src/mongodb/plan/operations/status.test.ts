@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { withMember } from '../state.ts';
 import type { OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { operationRefusal } from './index.ts';
 import { operationStatus } from './status.ts';
 
@@ -137,8 +137,8 @@ test('A13.5 certificates are rotated as long as any member serves TLS, and refus
       activated:
         m.activated && ({ ...m.activated, tlsMode: i < disabled ? 'disabled' : 'allowTLS' } as const),
     }));
-    const scene = { observed: set.reading(), desired: want, state: { ...set.state, members }, now: 0 };
-    return operationRefusal(scene, asked({ spec }));
+    const input = { observed: set.reading(), desired: want, state: { ...set.state, members }, now: 0 };
+    return operationRefusal(input, asked({ spec }));
   };
   expect([refused(0), refused(2)]).toEqual([null, null]);
   expect(refused(3)).toContain('TLS is disabled');

@@ -1,7 +1,7 @@
 import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../decisions.ts';
 import { views } from '../interpret.ts';
-import { type Scene, withoutClock } from '../planner.ts';
+import { type PlannerInput, withoutElapsedTime } from '../planner.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
 
@@ -12,7 +12,7 @@ const text = (at: number): string => new Date(at).toISOString();
 /** The status of an Operation. It contains no elapsed times, which would cause a write on every reconcile. */
 export function operationStatus(
   request: OperationRequest,
-  scene: {
+  input: {
     readonly observed: Observed;
     readonly desired: Desired;
     readonly state: State;
@@ -20,7 +20,7 @@ export function operationStatus(
     readonly now: number;
   },
 ): OperationStatus {
-  const { state, observed, plan } = scene;
+  const { state, observed, plan } = input;
   const common = {
     observedGeneration: 1,
     conditions: [],
@@ -40,7 +40,7 @@ export function operationStatus(
       finishedAt: text(over.finishedAt),
     };
   }
-  const seen = { ...scene, all: views(state, observed) };
+  const seen = { ...input, all: views(state, observed) };
   if (state.operation?.uid === request.uid) return running(seen, state.operation, common, plan);
   const why = operationWaitsFor(seen, request);
   return {
@@ -53,14 +53,14 @@ export function operationStatus(
 }
 
 function running(
-  scene: Scene,
+  input: PlannerInput,
   operation: RunningOperation,
   common: Pick<OperationStatus, 'observedGeneration' | 'conditions' | 'warnings' | 'cancelRequested'>,
   plan: Plan,
 ): OperationStatus {
-  const { state } = scene;
+  const { state } = input;
   const { members, completed, startedAt } = operation;
-  const told = operationProgress(scene, operation);
+  const told = operationProgress(input, operation);
   const left = members.filter((name) => !completed.includes(name));
   const underWay = state.members.find((m) => left.includes(m.name) && m.stage !== 'active');
   const held = plan.act ?? plan.blocks[0] ?? plan.waits[0];
@@ -98,7 +98,7 @@ function concerns(decision: Decision | undefined, member: string): boolean {
 /** Adds the step kind if the detail only lists members. */
 function textOf(held: Decision): string {
   if (held.kind === 'converged') return '';
-  if (held.kind !== 'act') return withoutClock(held.detail);
+  if (held.kind !== 'act') return withoutElapsedTime(held.detail);
   const names = held.steps.map((step) => ('member' in step ? step.member : '')).join(', ');
   return held.detail === names ? `${held.steps[0]?.kind} of ${names}` : held.detail;
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import type { OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { operationWait } from './index.ts';
 import { operationStatus } from './status.ts';
 
@@ -34,8 +34,8 @@ test('A13.6 what waits for the end of a suspension does not stand in the way of 
   set.requests = [asked('Suspend'), asked('Restart')];
   set.toTheEnd();
   expect(set.state.ended.map((e) => [e.uid, e.state])).toEqual([['Suspend', 'Succeeded']]);
-  const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
-  expect(operationWait(scene, asked('Restart'))).toBe(
+  const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
+  expect(operationWait(input, asked('Restart'))).toBe(
     'the cluster is suspended; the operation starts after belay resume orders',
   );
   set.requests = [asked('Suspend'), asked('Restart'), asked('Resume')];
@@ -98,8 +98,8 @@ test('L3 a restart in a cluster that the document suspended meanwhile says what 
   set.desired = { ...set.desired, suspend: true, generation: set.desired.generation + 1 };
   set.toTheEnd();
   const plan = { act: null, waits: [], blocks: [], converged: true };
-  const scene = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now, plan };
-  const told = operationStatus(asked('Restart'), scene);
+  const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now, plan };
+  const told = operationStatus(asked('Restart'), input);
   expect(told.state).toBe('Running');
   expect(told.message).toBe('the cluster is suspended; the operation continues when it is resumed');
 });

@@ -1,4 +1,4 @@
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { act, type Planner, verdict } from '../planner.ts';
 import type { RunningOperation, State } from '../types.ts';
 import type { OperationRule } from './rule.ts';
@@ -17,9 +17,9 @@ const rule = (suspend: boolean): OperationRule => ({
     },
     state,
   }),
-  progress: (scene, operation) => {
-    const completed = operation.members.filter((name) => isThere(scene.state, suspend, name));
-    return { completed, ended: endOf(scene, operation, suspend) };
+  progress: (input, operation) => {
+    const completed = operation.members.filter((name) => isThere(input.state, suspend, name));
+    return { completed, ended: endOf(input, operation, suspend) };
   },
   cancel: ({ state }, { work }) =>
     work.kind === 'Suspension' && work.told === null
@@ -38,7 +38,7 @@ function isThere(state: State, suspend: boolean, name: string): boolean {
   return suspend ? member.serviceId === null : member.stage === 'active';
 }
 
-function endOf({ state, desired }: Scene, { work }: RunningOperation, suspend: boolean) {
+function endOf({ state, desired }: PlannerInput, { work }: RunningOperation, suspend: boolean) {
   if (work.kind !== 'Suspension' || work.told === null) return null;
   if (desired.suspend !== suspend) {
     // Only a newer generation is a conflict; an older one is a stale read.

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import { withFailure, withMember } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { MemberState, OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { operationWait } from './index.ts';
 
 const ref = { mongodbResourceRef: { name: 'orders' } } as const;

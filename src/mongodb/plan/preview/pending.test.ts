@@ -2,19 +2,19 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { DAY } from '../../../base/units.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 import type { Model } from './model.ts';
-import { type Foreseen, foresee, perform } from './preview.ts';
+import { type DetailedPreview, detailedPreview, perform } from './preview.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];
 const executables = { mongod: versions, mongos: versions };
 const hosts = ['db1', 'db2', 'db3', 'db4', 'db5'].map((name) => host(name, { executables }));
 
-const lines = ({ steps }: Foreseen): readonly string[] =>
+const lines = ({ steps }: DetailedPreview): readonly string[] =>
   steps.map((s) => `${s.verb} ${s.targets.join(' ')}`);
 
 /** What is over with its answer, as far as the record knows, and seen a moment later. */
@@ -23,14 +23,14 @@ const AT_ONCE: ReadonlySet<string> = new Set(['initiate', 'stepDown', 'reconfig'
 interface Moment {
   /** The step that was just sent. */
   readonly sent: string;
-  readonly told: Foreseen;
+  readonly told: DetailedPreview;
   readonly rest: readonly string[];
 }
 
 /** Each moment of a plan when a step was sent and the world has not followed yet, with the plan that is told then. */
 function moments(from: Observed, want: Desired, state: State, start: number): readonly Moment[] {
   let model: Model = { observed: { ...from, services: from.services ?? [] }, state, desired: want };
-  const whole = lines(foresee(from, want, state, start));
+  const whole = lines(detailedPreview(from, want, state, start));
   const found: Moment[] = [];
   let [at, done] = [start, 0];
   for (let round = 0; round < 200 && done < whole.length; round++) {
@@ -43,7 +43,7 @@ function moments(from: Observed, want: Desired, state: State, start: number): re
     done += 1;
     if (kind === 'forget') break;
     const next = perform(model, act.steps, at);
-    const told = foresee(model.observed, want, next.state, at);
+    const told = detailedPreview(model.observed, want, next.state, at);
     if (!AT_ONCE.has(kind)) found.push({ sent: whole[done - 1] ?? '', told, rest: whole.slice(done) });
     model = next;
   }
@@ -54,7 +54,8 @@ function moments(from: Observed, want: Desired, state: State, start: number): re
 const isWhole = ({ told, rest }: Moment): boolean =>
   told.converges && told.refusals.length === 0 && lines(told).toSorted().join() === rest.toSorted().join();
 
-const created = (want: Desired): Foreseen => foresee(observed({ hosts }), want, initialState(want), 0);
+const created = (want: Desired): DetailedPreview =>
+  detailedPreview(observed({ hosts }), want, initialState(want), 0);
 
 test.each([
   ['A4.1 a set', desired()],
@@ -85,7 +86,7 @@ test.each([
 
 test('A14.2 a database that comes back has the rest of its plan too, and no place for what is being made ends it', () => {
   const there = created(desired());
-  const asleep = foresee(there.observed, desired({ generation: 2, suspend: true }), there.state, DAY);
+  const asleep = detailedPreview(there.observed, desired({ generation: 2, suspend: true }), there.state, DAY);
   const want = desired({ generation: 3 });
   const all = moments(asleep.observed, want, asleep.state, 2 * DAY);
   expect(all.filter((moment) => !isWhole(moment))).toEqual([]);
@@ -93,5 +94,5 @@ test('A14.2 a database that comes back has the rest of its plan too, and no plac
   const placement = { host: 'db1', address: 'db1', port: 27_017, portFixed: false };
   const known = { ...initialState(want), credentialsReady: true };
   const sent = startStep(known, { kind: 'import', member: 'orders-0', placement }, 'i1', 0);
-  expect(foresee(fresh, want, sent, 0)).toMatchObject({ steps: [], converges: false });
+  expect(detailedPreview(fresh, want, sent, 0)).toMatchObject({ steps: [], converges: false });
 });

@@ -7,7 +7,7 @@ import type { Placement } from '../provisioning/types.ts';
 import { pendingOf } from '../state.ts';
 import { definitionOf } from '../steps.ts';
 import type { Desired, ObservedMember, PendingOperation } from '../types.ts';
-import { majorStep, newestRunOf, tellsItsRuns } from '../versions.ts';
+import { majorStep, newestRunOf, reportsNewestRun } from '../versions.ts';
 import { type Model, withStarted } from './model.ts';
 import { recovered } from './recovery.ts';
 
@@ -26,7 +26,7 @@ export function afterWaits(model: Model, now: Millis): Model | null {
 const unproven = ({ state, observed, desired }: Model): readonly MemberView[] =>
   views(state, observed).filter((view) => {
     const given = pendingOf(state, view.member.name)?.version ?? view.member.deployedVersion;
-    const newest = tellsItsRuns(view) ? newestRunOf(view) : null;
+    const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
     return (
       given !== null &&
       newest !== null &&
@@ -65,8 +65,8 @@ function placesOf({ state, observed, desired }: Model, now: Millis): ReadonlyMap
   const sent = new Set(state.pending.filter((p) => p.action === 'import').map((p) => p.member));
   const importing = state.members.filter((m) => sent.has(m.name));
   const free = { ...state, pending: state.pending.filter((p) => !sent.has(p.member)) };
-  const scene = { observed, desired, state: free, now };
-  const places = scene.observed.place(scene, importing);
+  const input = { observed, desired, state: free, now };
+  const places = input.observed.place(input, importing);
   return places.ok ? places.value : null;
 }
 

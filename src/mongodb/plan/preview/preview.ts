@@ -2,12 +2,12 @@
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { BlockReason, Plan, Step, WaitReason } from '../decisions.ts';
-import { advance } from '../learn.ts';
 import { RETRY_CAP } from '../limits.ts';
 import { plan } from '../plan.ts';
 import type { Disruption } from '../stepDefinition.ts';
 import { definitionOf, guard, predictStep, targetOf } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 import type { Model } from './model.ts';
 import { afterWaits } from './pending.ts';
 import { type PreviewVotes, votesOf } from './votes.ts';
@@ -35,7 +35,7 @@ export interface Preview {
 }
 
 /** A preview with the final observation and state, and the locks that each step would request. */
-export interface Foreseen extends Preview {
+export interface DetailedPreview extends Preview {
   readonly observed: Observed;
   readonly state: State;
   readonly disruptions: readonly (Disruption & { readonly step: number })[];
@@ -47,18 +47,23 @@ const MAX_ROUNDS = 200;
 const TIMED: ReadonlySet<WaitReason> = new Set(['MaintenanceWindow', 'ClientsLookAgain']);
 
 export function preview(observed: Observed, desired: Desired, state: State, now: Millis): Preview {
-  const { steps, refusals, waits, converges } = foresee(observed, desired, state, now);
+  const { steps, refusals, waits, converges } = detailedPreview(observed, desired, state, now);
   return { steps, refusals, waits, converges };
 }
 
-export function foresee(observed: Observed, desired: Desired, state: State, now: Millis): Foreseen {
+export function detailedPreview(
+  observed: Observed,
+  desired: Desired,
+  state: State,
+  now: Millis,
+): DetailedPreview {
   const steps: PreviewStep[] = [];
-  const disruptions: Foreseen['disruptions'][number][] = [];
+  const disruptions: DetailedPreview['disruptions'][number][] = [];
   // The services of a running cluster are not listed.
   let model: Model = { observed: { ...observed, services: observed.services ?? [] }, desired, state };
   let at = now;
   let waits: Preview['waits'] = [];
-  const result = (refusals: Preview['refusals'], converges: boolean): Foreseen => {
+  const result = (refusals: Preview['refusals'], converges: boolean): DetailedPreview => {
     return { observed: model.observed, state: model.state, disruptions, steps, refusals, waits, converges };
   };
   const restore = state.restore?.active;

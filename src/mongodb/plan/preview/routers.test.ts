@@ -2,16 +2,16 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { MemberFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import type { Desired, Observed } from '../types.ts';
-import { type Foreseen, foresee, perform } from './preview.ts';
+import { advance } from '../updateState.ts';
+import { type DetailedPreview, detailedPreview, perform } from './preview.ts';
 
 const executables = { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] };
 const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
 
-const lines = ({ steps }: Foreseen): readonly string[] =>
+const lines = ({ steps }: DetailedPreview): readonly string[] =>
   steps.map((s) => `${s.verb} ${s.targets.join(' ')}`);
 
 type Config = Record<string, unknown>;
@@ -40,7 +40,7 @@ const changedFacts = (
 
 /** A cluster whose first router was given what it cannot take. */
 function rejecting(shard: Config = {}) {
-  const there = foresee(observed({ hosts }), sharded(), initialState(sharded()), 0);
+  const there = detailedPreview(observed({ hosts }), sharded(), initialState(sharded()), 0);
   const bad = wanted(2, { router: { nonsense: 1 }, shard });
   let model = { observed: there.observed, state: there.state, desired: bad };
   for (let at = 1_000_000; at < 1_200_000; at += 1000) {
@@ -62,7 +62,7 @@ function rejecting(shard: Config = {}) {
 
 test('STK-04 the plan of a corrected spec of routers ends without the old refusal and says all that follows', () => {
   const { router, observed: seen, state, at } = rejecting();
-  const told = foresee(seen, wanted(3, {}), state, at + 600_000);
+  const told = detailedPreview(seen, wanted(3, {}), state, at + 600_000);
   expect([told.refusals, told.converges]).toEqual([[], true]);
   expect(lines(told)).toEqual([`reload ${router}`]);
 });
@@ -70,19 +70,19 @@ test('STK-04 the plan of a corrected spec of routers ends without the old refusa
 test('STK-04 A8.3 so it is while the balancer rests, which runs again in the end', () => {
   const shard = { operationProfiling: { slowOpThresholdMs: 1 } };
   const { router, observed: seen, state, at } = rejecting(shard);
-  const told = foresee(seen, wanted(3, { shard }), state, at + 600_000);
+  const told = detailedPreview(seen, wanted(3, { shard }), state, at + 600_000);
   expect([told.refusals, told.converges]).toEqual([[], true]);
   expect(lines(told)).toEqual([`reload ${router}`, 'startBalancer cluster']);
 });
 
 test('L3 while a router is not reported the plan says what it waits for, and every step from then on', () => {
-  const there = foresee(observed({ hosts }), sharded(), initialState(sharded()), 0);
+  const there = detailedPreview(observed({ hosts }), sharded(), initialState(sharded()), 0);
   const want = wanted(2, { router: { net: { maxIncomingConnections: 100 } } });
-  const whole = foresee(there.observed, want, there.state, 1_000_000);
+  const whole = detailedPreview(there.observed, want, there.state, 1_000_000);
   const members = there.observed.members.map((m) =>
     m.name === 'events-mongos-1' ? { ...m, connected: false } : m,
   );
-  const told = foresee({ ...there.observed, members }, want, there.state, 1_000_000);
+  const told = detailedPreview({ ...there.observed, members }, want, there.state, 1_000_000);
   expect(told.waits.map((w) => w.on)).toContain('AgentNotConnected');
   expect([lines(told), told.converges]).toEqual([lines(whole), true]);
 });

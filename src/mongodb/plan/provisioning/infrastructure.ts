@@ -1,31 +1,38 @@
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import { goalHash } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import type { ProcessFacts } from '../facts.ts';
-import { initiated, isHealthy, isNewcomer, isUnanswered, type MemberView, primaryOf } from '../interpret.ts';
+import {
+  hasUnacknowledgedConfig,
+  initiated,
+  isHealthy,
+  isJoining,
+  type MemberView,
+  primaryOf,
+} from '../interpret.ts';
 import {
   act,
   backingOff,
   blocked,
+  blockForFailure,
+  blockForRetry,
   fixOf,
-  helpFor,
-  helpNeeded,
   type Planner,
-  type Scene,
+  type PlannerInput,
   soon,
   verdict,
   wait,
 } from '../planner.ts';
-import { goalHash } from '../snapshotInputs.ts';
 import { pendingOf, retryOf } from '../state.ts';
-import { isRouter, untouched } from '../topology.ts';
+import { isBeforeInitiate, isRouter } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import { firstVersion, majorStep } from '../versions.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
-export const planCredentials: Planner = (scene) => {
-  if (scene.state.credentialsReady || scene.desired.deleting !== null) return null;
-  const held = backingOff(scene, 'ensureCredentials', 'cluster');
-  const members = scene.state.members.map((m) => m.name);
+export const planCredentials: Planner = (input) => {
+  if (input.state.credentialsReady || input.desired.deleting !== null) return null;
+  const held = backingOff(input, 'ensureCredentials', 'cluster');
+  const members = input.state.members.map((m) => m.name);
   return verdict(
     [
       held ??
@@ -40,17 +47,17 @@ export const planCredentials: Planner = (scene) => {
 };
 
 /** Waits for pending platform operations. A member has at most one. */
-export const planPending: Planner = (scene) => {
-  const waits = scene.state.pending
-    .filter((p) => !isLeftBehind(scene, p.member))
+export const planPending: Planner = (input) => {
+  const waits = input.state.pending
+    .filter((p) => !isLeftBehind(input, p.member))
     .map((p) => {
-      const facts = scene.observed.operations[p.stepId];
+      const facts = input.observed.operations[p.stepId];
       const told = facts?.kind === 'running' && facts.detail !== p.action ? facts.detail : '';
       const detail = told === '' ? '' : `: ${told}`;
-      const since = formatDuration(Math.max(0, scene.now - p.startedAt));
+      const since = formatDuration(Math.max(0, input.now - p.startedAt));
       return wait(
         'OperationRunning',
-        soon(scene),
+        soon(input),
         `${p.action} of ${p.member} has been running for ${since}${detail}`,
         p.member,
       );
@@ -59,25 +66,25 @@ export const planPending: Planner = (scene) => {
 };
 
 /** A retired member on an unreachable host is not waited for. */
-const isLeftBehind = ({ state, observed }: Scene, name: string): boolean => {
+const isLeftBehind = ({ state, observed }: PlannerInput, name: string): boolean => {
   const member = state.retired?.find((m) => m.name === name);
   return member !== undefined && !observed.hosts.some((h) => h.name === member.host && h.connected);
 };
 
 /** Provisions all planned members in parallel. */
-export const planImport: Planner = (scene) => {
-  const todo = free(scene, 'planned');
-  if (todo.length === 0 || !wantsRuntime(scene)) return null;
-  const held = todo.map((m) => backingOff(scene, 'import', m.name));
+export const planProvisioning: Planner = (input) => {
+  const todo = free(input, 'planned');
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map((m) => backingOff(input, 'import', m.name));
   const ready = todo.filter((_, i) => held[i] === null);
-  const help = todo.map((m) => helpNeeded(scene, 'import', m.name));
+  const help = todo.map((m) => blockForRetry(input, 'import', m.name));
   if (ready.length === 0) return verdict([...held, ...help], false);
-  const places = scene.observed.place(scene, ready);
+  const places = input.observed.place(input, ready);
   if (!places.ok) return verdict([places.error, ...held], false);
   const steps = ready.map(
     (m): Step => ({ kind: 'import', member: m.name, placement: places.value.get(m.name) ?? null }),
   );
-  return verdict([act(reasonFor(scene, ready), steps, names(ready)), ...held, ...help], false);
+  return verdict([act(reasonFor(input, ready), steps, names(ready)), ...held, ...help], false);
 };
 
 /** The server's exit code for a port that it cannot open. */
@@ -89,7 +96,7 @@ const OTHER_PORTS = 3;
  * The member's port is taken, possibly by a suspended member, and can still change: it is neither fixed by the spec nor
  * in a replica set configuration.
  */
-export function lostItsPort(
+export function hasPortConflict(
   view: MemberView,
   all: readonly MemberView[],
   state: State,
@@ -98,7 +105,7 @@ export function lostItsPort(
   if (desired.port !== null || view.member.serviceId === null) return false;
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
   // Clients know a router's port once it has served.
-  const known = set === undefined ? view.member.stage === 'active' : !untouched(set);
+  const known = set === undefined ? view.member.stage === 'active' : !isBeforeInitiate(set);
   if (known || initiated(all.filter((v) => v.member.replicaSet === view.member.replicaSet)) === true)
     return false;
   const process = view.facts?.process;
@@ -106,24 +113,24 @@ export function lostItsPort(
   return (
     refused ||
     (process?.kind === 'exited' && process.exitCode === EXIT_PORT) ||
-    isAnothers(state, view.member)
+    isPortReserved(state, view.member)
   );
 }
 
 /** Another member of an initiated replica set has the same host and port. */
-function isAnothers({ members, replicaSets }: State, { name, host, port }: MemberState): boolean {
+function isPortReserved({ members, replicaSets }: State, { name, host, port }: MemberState): boolean {
   const there = members.filter((m) => m.name !== name && m.host === host && m.port === port);
-  return there.some((m) => replicaSets.some((r) => r.name === m.replicaSet && !untouched(r)));
+  return there.some((m) => replicaSets.some((r) => r.name === m.replicaSet && !isBeforeInitiate(r)));
 }
 
 /** Recreates the runtime with another port on the same host. The volume is kept. */
-export const planOtherPort: Planner = (scene) => {
-  if (!wantsRuntime(scene)) return null;
-  const unlucky = scene.all.filter((view) => lostItsPort(view, scene.all, scene.state, scene.desired));
+export const planOtherPort: Planner = (input) => {
+  if (!wantsRuntime(input)) return null;
+  const unlucky = input.all.filter((view) => hasPortConflict(view, input.all, input.state, input.desired));
   const steps = unlucky
-    .filter(({ member }) => pendingOf(scene.state, member.name) === null)
+    .filter(({ member }) => pendingOf(input.state, member.name) === null)
     .filter(({ member }) => (member.lostPorts ?? []).length < OTHER_PORTS)
-    .filter(({ member }) => backingOff(scene, 'deleteRuntime', member.name) === null)
+    .filter(({ member }) => backingOff(input, 'deleteRuntime', member.name) === null)
     .map(
       ({ member: { name, port } }): Step => ({
         kind: 'deleteRuntime',
@@ -137,26 +144,26 @@ export const planOtherPort: Planner = (scene) => {
 };
 
 /** Deploys all provisioned members in parallel, and joining members whose version has changed. */
-export const planDeploy: Planner = (scene) => {
-  const { desired, state } = scene;
-  const older = newcomers(scene).filter(
+export const planDeploy: Planner = (input) => {
+  const { desired, state } = input;
+  const older = joiningMembers(input).filter(
     (m) => m.deployedVersion !== desired.version && m.deployedVersion !== firstVersion(desired, state, m),
   );
-  const todo = [...free(scene, 'imported').filter((m) => mayStart(scene, m)), ...older];
-  if (todo.length === 0 || !wantsRuntime(scene)) return null;
-  const held = todo.map((m) => olderThanData(scene, m) ?? backingOff(scene, 'deploy', m.name));
+  const todo = [...free(input, 'imported').filter((m) => mayStart(input, m)), ...older];
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map((m) => olderThanData(input, m) ?? backingOff(input, 'deploy', m.name));
   const ready = todo.filter((_, i) => held[i] === null);
-  const help = todo.map((m) => helpNeeded(scene, 'deploy', m.name));
+  const help = todo.map((m) => blockForRetry(input, 'deploy', m.name));
   const steps = ready.map(
     (m): Step => ({ kind: 'deploy', member: m.name, version: firstVersion(desired, state, m) }),
   );
-  const go = steps.length > 0 ? act(reasonFor(scene, ready), steps, names(ready)) : null;
+  const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
   return verdict([go, ...held, ...help], false);
 };
 
 /** Even a recreated runtime must not open data files with an older release series. */
-export function olderThanData(scene: Scene, { name, newestRun }: MemberState): Decision | null {
-  const { version } = scene.desired;
+export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
+  const { version } = input.desired;
   if (newestRun === undefined || majorStep(newestRun, version) !== 'down') return null;
   return blocked(
     'VersionStep',
@@ -170,23 +177,23 @@ export function olderThanData(scene: Scene, { name, newestRun }: MemberState): D
  * Sends deployed members their first config, which starts them. None is serving, so they get it in parallel, as do
  * joining members whose config has changed.
  */
-export const planFirstPublish: Planner = (scene) => {
-  const { goal } = scene.state;
-  const first = scene.state.members.filter((m) => m.stage === 'deployed' && m.activated === null);
-  const stale = newcomers(scene).filter(
+export const planFirstPublish: Planner = (input) => {
+  const { goal } = input.state;
+  const first = input.state.members.filter((m) => m.stage === 'deployed' && m.activated === null);
+  const stale = joiningMembers(input).filter(
     (m) =>
       m.activated !== null &&
       goal !== null &&
-      (isUnanswered(m) || m.activated.configHash !== goalHash(goal, m.role)),
+      (hasUnacknowledgedConfig(m) || m.activated.configHash !== goalHash(goal, m.role)),
   );
   const todo = [...first, ...stale];
-  if (todo.length === 0 || !wantsRuntime(scene)) return null;
-  const held = todo.map((m) => servesAlone(scene, m, todo) ?? backingOff(scene, 'publish', m.name));
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map((m) => servesAlone(input, m, todo) ?? backingOff(input, 'publish', m.name));
   const ready = todo.filter((_, i) => held[i] === null);
   const steps = ready.map(
-    (m): Step => ({ kind: 'publish', member: m.name, configVersion: scene.state.configVersion }),
+    (m): Step => ({ kind: 'publish', member: m.name, configVersion: input.state.configVersion }),
   );
-  const go = steps.length > 0 ? act(reasonFor(scene, ready), steps, names(ready)) : null;
+  const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
   return verdict([go, ...held], false);
 };
 
@@ -194,62 +201,67 @@ export const planFirstPublish: Planner = (scene) => {
  * A router may already serve with a configuration whose acknowledgement was lost. Publishing again can restart it, so the
  * last serving router of the batch waits until one outside the batch serves and is not about to restart.
  */
-function servesAlone(scene: Scene, { name }: MemberState, batch: readonly MemberState[]): Decision | null {
-  const routers = scene.all.filter((v) => isRouter(v.member));
-  const serving = routers.filter((v) => isHealthy(v, scene.all));
+function servesAlone(
+  input: PlannerInput,
+  { name }: MemberState,
+  batch: readonly MemberState[],
+): Decision | null {
+  const routers = input.all.filter((v) => isRouter(v.member));
+  const serving = routers.filter((v) => isHealthy(v, input.all));
   const inBatch = serving.filter((v) => batch.some((m) => m.name === v.member.name));
   if (routers.length < 2 || inBatch.at(-1)?.member.name !== name) return null;
   if (serving.some((v) => !inBatch.includes(v) && !restartsSoon(v))) return null;
   const detail = `${name} is the only available router; it will be reconfigured when another one is available`;
-  return wait('WaitingForRouter', soon(scene), detail, name);
+  return wait('WaitingForRouter', soon(input), detail, name);
 }
 
 const restartsSoon = ({ member, facts }: MemberView): boolean =>
   member.stage === 'upgrading' ||
-  isUnanswered(member) ||
+  hasUnacknowledgedConfig(member) ||
   (facts?.configVersion ?? 0) < (member.activated?.configVersion ?? 0);
 
-const newcomers = (scene: Scene): readonly MemberState[] =>
-  scene.all
-    .filter((v) => isNewcomer(v, scene.all) && pendingOf(scene.state, v.member.name) === null)
-    .filter((v) => scene.state.replicaSets.find((r) => r.name === v.member.replicaSet)?.stage !== 'bootstrap')
+const joiningMembers = (input: PlannerInput): readonly MemberState[] =>
+  input.all
+    .filter((v) => isJoining(v, input.all) && pendingOf(input.state, v.member.name) === null)
+    .filter((v) => input.state.replicaSets.find((r) => r.name === v.member.replicaSet)?.stage !== 'bootstrap')
     .map((v) => v.member);
 
 /** Routers start once the config server replica set has users and a primary. */
-function mayStart(scene: Scene, member: MemberState): boolean {
+function mayStart(input: PlannerInput, member: MemberState): boolean {
   if (!isRouter(member)) return true;
-  const config = scene.state.replicaSets.find((r) => r.role === 'configServer');
-  const servers = scene.all.filter((v) => v.member.role === 'configServer');
+  const config = input.state.replicaSets.find((r) => r.role === 'configServer');
+  const servers = input.all.filter((v) => v.member.role === 'configServer');
   return config?.stage === 'ready' && primaryOf(servers) !== null;
 }
 
-function reasonFor({ state }: Scene, members: readonly MemberState[]): Reason {
+function reasonFor({ state }: PlannerInput, members: readonly MemberState[]): Reason {
   if (state.phase === 'suspended') return 'Resuming';
   return members.find((m) => m.replacement)?.replacement?.because ?? 'Creating';
 }
 
-const wantsRuntime = (scene: Scene): boolean => scene.desired.deleting === null && !scene.desired.suspend;
+const wantsRuntime = (input: PlannerInput): boolean =>
+  input.desired.deleting === null && !input.desired.suspend;
 
-const free = (scene: Scene, stage: MemberState['stage']): readonly MemberState[] =>
-  scene.state.members.filter((m) => m.stage === stage && pendingOf(scene.state, m.name) === null);
+const free = (input: PlannerInput, stage: MemberState['stage']): readonly MemberState[] =>
+  input.state.members.filter((m) => m.stage === stage && pendingOf(input.state, m.name) === null);
 
 export const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
 
 /** Reports why deployed members are not running yet: the process, its config or its agent. */
-export const planStarting: Planner = (scene) =>
+export const planStarting: Planner = (input) =>
   verdict(
-    scene.all.map((view) => starting(scene, view)),
+    input.all.map((view) => starting(input, view)),
     false,
   );
 
-function starting(scene: Scene, { member, facts }: MemberView): Decision | null {
+function starting(input: PlannerInput, { member, facts }: MemberView): Decision | null {
   const { name, host, serviceId, activated } = member;
   if (serviceId === null || activated === null) return null;
   if (facts === null) {
     const where = host === null ? '' : ` on host ${host}`;
     const detail = `the state of ${name} is unknown: no agent${where} reports it`;
-    return wait('AgentNotConnected', soon(scene), detail, name);
+    return wait('AgentNotConnected', soon(input), detail, name);
   }
   const { configError, process, database } = facts;
   if (configError !== null)
@@ -259,19 +271,19 @@ function starting(scene: Scene, { member, facts }: MemberView): Decision | null 
       `${name} rejected its configuration: ${configError}`,
       'correct the reported option or revert the last change, then run belay apply; this member is updated first, and the others only after it starts',
     );
-  if (process.kind === 'exited') return exited(scene, member, process);
+  if (process.kind === 'exited') return exited(input, member, process);
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
-    const what = silence(process, scene.now);
-    return wait('ProcessStarting', soon(scene), `${name} ${what}${what === STOPPING ? '' : why}`, name);
+    const what = unresponsiveText(process, input.now);
+    return wait('ProcessStarting', soon(input), `${name} ${what}${what === STOPPING ? '' : why}`, name);
   }
   if (facts.configVersion >= activated.configVersion) return null;
   const detail = `${name} is applying configuration ${activated.configVersion}`;
-  return wait('SnapshotNotAcknowledged', soon(scene), detail, name);
+  return wait('SnapshotNotAcknowledged', soon(input), detail, name);
 }
 
 /** Describes an unresponsive process. */
-function silence(process: ProcessFacts, now: Millis): string {
+function unresponsiveText(process: ProcessFacts, now: Millis): string {
   if (process.kind !== 'running') return 'is starting';
   if (process.stopping === true) return STOPPING;
   return now - process.since > STARTS_WITHIN ? 'is running but not responding' : 'is starting';
@@ -283,7 +295,7 @@ const STARTS_WITHIN: Millis = MINUTE;
 const STARTS_BEFORE_BLOCKED = 3;
 
 function exited(
-  scene: Scene,
+  input: PlannerInput,
   { name, host, serviceId }: MemberState,
   process: Extract<ProcessFacts, { kind: 'exited' }>,
 ): Decision {
@@ -297,7 +309,7 @@ function exited(
     );
   // With a code, the process never ran and the message is the agent's.
   const refused = `${name} on host ${host} was not started: ${process.message}`;
-  const help = process.code === undefined ? null : helpFor(scene, process.code, name, refused);
+  const help = process.code === undefined ? null : blockForFailure(input, process.code, name, refused);
   if (help !== null) return help;
   const detail = `${name} stopped: ${process.message}`;
   if (process.failures >= STARTS_BEFORE_BLOCKED || process.nextStartAt === null) {
@@ -308,7 +320,7 @@ function exited(
   }
   return wait(
     'ProcessStarting',
-    process.nextStartAt > scene.now ? process.nextStartAt : soon(scene),
+    process.nextStartAt > input.now ? process.nextStartAt : soon(input),
     `${detail}; restarting`,
     name,
   );

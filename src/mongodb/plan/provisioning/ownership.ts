@@ -1,6 +1,6 @@
 import type { Decision, Step } from '../decisions.ts';
 import type { OwnerMarker, ServiceFacts } from '../facts.ts';
-import { act, blocked, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import { act, blocked, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { serviceHostname } from '../topology.ts';
 import type { MemberState } from '../types.ts';
@@ -9,21 +9,21 @@ import type { MemberState } from '../types.ts';
  * Checks existing services before provisioning. A foreign service with any planned member's name blocks the whole
  * cluster. Services and volumes are adopted by owner marker, never by name.
  */
-export const planOwnership: Planner = (scene) => {
-  const unplaced = scene.state.members.filter(
-    (m) => m.stage === 'planned' && pendingOf(scene.state, m.name) === null,
+export const planOwnership: Planner = (input) => {
+  const unplaced = input.state.members.filter(
+    (m) => m.stage === 'planned' && pendingOf(input.state, m.name) === null,
   );
-  if (unplaced.length === 0 || scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const services = scene.observed.services;
+  if (unplaced.length === 0 || input.desired.deleting !== null || input.desired.suspend) return null;
+  const services = input.observed.services;
   if (services === null) {
     // This text is the first event of a change, so it describes the work rather than the missing observation.
     const who = unplaced.map((m) => m.name).join(', ');
     const detail = `checking for existing services before creating ${who}`;
-    return verdict([wait('ObservationStale', soon(scene), detail)], true);
+    return verdict([wait('ObservationStale', soon(input), detail)], true);
   }
-  const conflicts = unplaced.map((m) => conflict(scene, m, services)).filter((d) => d !== null);
+  const conflicts = unplaced.map((m) => conflict(input, m, services)).filter((d) => d !== null);
   if (conflicts.length > 0) return verdict(conflicts, true);
-  const steps = unplaced.map((m) => adoption(scene, m, services)).filter((s): s is Step => s !== null);
+  const steps = unplaced.map((m) => adoption(input, m, services)).filter((s): s is Step => s !== null);
   return steps.length === 0
     ? null
     : verdict([act('Adopting', steps, 'adopt the services created by an earlier reconcile')], true);
@@ -31,11 +31,11 @@ export const planOwnership: Planner = (scene) => {
 
 /** Blocks if a service with this member's name is not known to belong to it. */
 export function conflict(
-  scene: Scene,
+  input: PlannerInput,
   member: MemberState,
   services: readonly ServiceFacts[],
 ): Extract<Decision, { kind: 'blocked' }> | null {
-  const hostname = serviceHostname(scene.desired, member.name);
+  const hostname = serviceHostname(input.desired, member.name);
   for (const service of services) {
     if (service.hostname !== hostname) continue;
     if (service.masked && member.serviceId !== service.id) {
@@ -47,7 +47,7 @@ export function conflict(
       );
     }
     if (
-      !isOurs(scene, member, service.owner) &&
+      !isOwned(input, member, service.owner) &&
       service.id !== member.volumeId &&
       service.id !== member.serviceId
     ) {
@@ -64,8 +64,8 @@ export function conflict(
   return null;
 }
 
-export function isOurs(
-  { state }: Pick<Scene, 'state'>,
+export function isOwned(
+  { state }: Pick<PlannerInput, 'state'>,
   member: MemberState,
   owner: OwnerMarker | null,
 ): boolean {
@@ -73,9 +73,12 @@ export function isOurs(
 }
 
 /** Describes a member's volume that lacks its owner marker and so must not be deleted; otherwise null. */
-export function strangeVolume(scene: Pick<Scene, 'state' | 'observed'>, member: MemberState): string | null {
-  const listed = scene.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
-  if (member.volumeId === null || listed === undefined || isOurs(scene, member, listed.owner)) return null;
+export function foreignVolume(
+  input: Pick<PlannerInput, 'state' | 'observed'>,
+  member: MemberState,
+): string | null {
+  const listed = input.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
+  if (member.volumeId === null || listed === undefined || isOwned(input, member, listed.owner)) return null;
   const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
   return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
 }
@@ -83,12 +86,12 @@ export function strangeVolume(scene: Pick<Scene, 'state' | 'observed'>, member: 
 export const REMOVE_BY_HAND =
   "inspect the volume, then move it out of volumes/ in the agent's data directory on that host";
 
-function adoption(scene: Scene, member: MemberState, services: readonly ServiceFacts[]): Step | null {
-  const ours = services.filter((s) => isOurs(scene, member, s.owner));
+function adoption(input: PlannerInput, member: MemberState, services: readonly ServiceFacts[]): Step | null {
+  const ours = services.filter((s) => isOwned(input, member, s.owner));
   const runtime = ours.find((s) => s.kind === 'runtime');
   if (runtime === undefined || runtime.host === null || runtime.port === null) return null;
   const volume = ours.find((s) => s.kind === 'volume');
-  const host = scene.observed.hosts.find((h) => h.name === runtime.host);
+  const host = input.observed.hosts.find((h) => h.name === runtime.host);
   if (host === undefined) return null;
   return {
     kind: 'adopt',

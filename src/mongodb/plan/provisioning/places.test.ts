@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest';
 import { desired, host, markerOf, observed, serviceOf } from '../../../../test/support/plan/fixtures.ts';
 import type { OwnerMarker, ServiceFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { initialState, memberOf, withMember } from '../state.ts';
 import { applyOutcome, guard, startStep } from '../steps.ts';
 import type { Desired, Observed, ObservedHost, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const want = desired({}, 2);
 const state = { ...initialState(want), credentialsReady: true };
@@ -39,15 +39,15 @@ test('A4.6 A3.4 S10 what a forgotten import made on another host than the one ch
   const record = forgotten(want, { 'orders-0': 'db1', 'orders-1': 'db2' });
   expect(record.pending).toEqual([]);
   const volume = service({ id: 'v-1', kind: 'volume', host: 'db3', port: null });
-  const reading = observed({ services: [volume, service({ host: 'db3', port: 27020 })] });
-  const step = plan(reading, want, record, 1000).act?.steps[0];
+  const observation = observed({ services: [volume, service({ host: 'db3', port: 27020 })] });
+  const step = plan(observation, want, record, 1000).act?.steps[0];
   const placement = { host: 'db3', address: 'db3', port: 27020, portFixed: true };
   expect(step).toEqual({ kind: 'adopt', member: 'orders-0', serviceId: 's-1', volumeId: 'v-1', placement });
   if (step === undefined) throw new Error('it is taken over');
-  expect(guard(step, reading, want, record, 1000)).toBeNull();
+  expect(guard(step, observation, want, record, 1000)).toBeNull();
   // Where it was before, as after a suspension, is not where it was found.
   const moved = withMember(record, 'orders-0', { host: 'db1' });
-  expect(plan(reading, want, moved, 1000).act?.steps[0]).toEqual(step);
+  expect(plan(observation, want, moved, 1000).act?.steps[0]).toEqual(step);
   const known = applyOutcome(
     startStep(record, step, 'a', 1000),
     step,
@@ -63,7 +63,7 @@ test('A4.6 A3.4 S10 what a forgotten import made on another host than the one ch
     serviceId: 's-1',
     volumeId: 'v-1',
   });
-  const next = plan(reading, want, advance(known, want, reading, 2000), 2000).act?.steps ?? [];
+  const next = plan(observation, want, advance(known, want, observation, 2000), 2000).act?.steps ?? [];
   expect(next.filter((s) => s.kind === 'import')).toMatchObject([{ member: 'orders-1' }]);
 });
 

@@ -9,7 +9,7 @@ import {
 import type { StepOf } from '../decisions.ts';
 import type { ServiceFacts } from '../facts.ts';
 import { guardMemberIdle, guardNoDowngrade, type Refusal, refuse } from '../guard.ts';
-import { isNewcomer, views } from '../interpret.ts';
+import { isJoining, views } from '../interpret.ts';
 import { FIRST_PORT } from '../limits.ts';
 import {
   type Model,
@@ -35,7 +35,7 @@ import {
   type StepTable,
   unchanged,
 } from '../stepDefinition.ts';
-import { hostPort, serviceHostname, untouched } from '../topology.ts';
+import { hostPort, isBeforeInitiate, serviceHostname } from '../topology.ts';
 import type { PendingOperation, State } from '../types.ts';
 import type { Placement, ProvisioningStep } from './types.ts';
 
@@ -123,7 +123,7 @@ function guardPublish({ member }: StepOf<'publish'>, { observed, state }: Cluste
   if (!view?.member.serviceId) return refuse('NotPlaced', `${member} has no service`);
   if (view.member.activated === null || view.member.role === 'router') return null;
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
-  const mayVote = set !== undefined && !untouched(set) && !isNewcomer(view, all);
+  const mayVote = set !== undefined && !isBeforeInitiate(set) && !isJoining(view, all);
   return mayVote
     ? refuse('OperationPending', `${member} may now be a voting member and requires a rolling change`)
     : null;

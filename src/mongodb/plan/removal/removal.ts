@@ -4,30 +4,30 @@ import {
   act,
   backingOff,
   blocked,
-  helpNeeded,
+  blockForRetry,
   type Planner,
-  type Scene,
+  type PlannerInput,
   soon,
   type Verdict,
   verdict,
   wait,
 } from '../planner.ts';
-import { REMOVE_BY_HAND, strangeVolume } from '../provisioning/ownership.ts';
+import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
 import { everyMember, pendingOf } from '../state.ts';
 import { serviceHostname } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 
 /** Deletes runtimes, then owned volumes, then secrets, then the state. Failed provisioning does not block it. */
-export const planDeletion: Planner = (scene) => {
-  const deleting = scene.desired.deleting;
+export const planDeletion: Planner = (input) => {
+  const deleting = input.desired.deleting;
   if (deleting === null) return null;
-  const runtimes = removeRuntimes(scene, 'Deleting');
+  const runtimes = removeRuntimes(input, 'Deleting');
   if (runtimes !== null) return exclusive(runtimes);
   if (!deleting.keepVolumes) {
-    const volumes = removeVolumes(scene);
+    const volumes = removeVolumes(input);
     if (volumes !== null) return exclusive(volumes);
   }
-  if (!deleting.keepVolumes && !scene.state.secretsDeleted) {
+  if (!deleting.keepVolumes && !input.state.secretsDeleted) {
     return verdict(
       [act('Deleting', [{ kind: 'deleteSecrets' }], 'delete credentials and certificates')],
       true,
@@ -37,26 +37,26 @@ export const planDeletion: Planner = (scene) => {
 };
 
 /** Suspension deletes runtimes and keeps volumes and credentials. */
-export const planSuspend: Planner = (scene) => {
-  if (!scene.desired.suspend) return null;
-  return exclusive(removeRuntimes(scene, 'Suspending') ?? []);
+export const planSuspend: Planner = (input) => {
+  if (!input.desired.suspend) return null;
+  return exclusive(removeRuntimes(input, 'Suspending') ?? []);
 };
 
 /** Skips later planners even when there are no decisions. */
 const exclusive = (decisions: readonly Decision[]): Verdict => ({ decisions, barrier: true });
 
-function removeRuntimes(scene: Scene, because: Reason): readonly Decision[] | null {
-  const services = scene.observed.services;
+function removeRuntimes(input: PlannerInput, because: Reason): readonly Decision[] | null {
+  const services = input.observed.services;
   if (services === null)
-    return [wait('ObservationStale', soon(scene), 'the platform has not listed its services yet')];
-  const strays = adoptions(scene, services);
+    return [wait('ObservationStale', soon(input), 'the platform has not listed its services yet')];
+  const strays = adoptions(input, services);
   if (strays.length > 0)
     return [act('Adopting', strays, 'adopt the services created by an interrupted reconcile')];
-  const there = everyMember(scene.state).filter((m) => m.serviceId !== null);
-  const left = firstToGo(there.filter((m) => !isSkippable(scene, m)));
-  const importing = scene.state.pending.filter((p) => p.action === 'import' || p.action === 'deploy');
-  if (left.length === 0 && importing.length === 0 && scene.state.pending.length === 0) return null;
-  return each(scene, left, 'deleteRuntime', because, (m) => ({ kind: 'deleteRuntime', member: m.name }));
+  const there = everyMember(input.state).filter((m) => m.serviceId !== null);
+  const left = firstToGo(there.filter((m) => !isSkippable(input, m)));
+  const importing = input.state.pending.filter((p) => p.action === 'import' || p.action === 'deploy');
+  if (left.length === 0 && importing.length === 0 && input.state.pending.length === 0) return null;
+  return each(input, left, 'deleteRuntime', because, (m) => ({ kind: 'deleteRuntime', member: m.name }));
 }
 
 /** Routers stop first, then shards, then config servers. */
@@ -69,28 +69,28 @@ function firstToGo(members: readonly MemberState[]): readonly MemberState[] {
 }
 
 /** An unreachable replaced member delays deletion, but not suspension. */
-const isSkippable = (scene: Scene, member: MemberState): boolean =>
-  scene.desired.deleting === null &&
-  (scene.state.retired ?? []).includes(member) &&
-  unreachable(scene, member) !== null;
+const isSkippable = (input: PlannerInput, member: MemberState): boolean =>
+  input.desired.deleting === null &&
+  (input.state.retired ?? []).includes(member) &&
+  unreachable(input, member) !== null;
 
-function removeVolumes(scene: Scene): readonly Decision[] | null {
-  const left = everyMember(scene.state).filter((m) => m.volumeId !== null);
-  if (left.length === 0 && scene.state.pending.length === 0) return null;
-  return each(scene, left, 'deleteVolume', 'Deleting', (m) => ({ kind: 'deleteVolume', member: m.name }));
+function removeVolumes(input: PlannerInput): readonly Decision[] | null {
+  const left = everyMember(input.state).filter((m) => m.volumeId !== null);
+  if (left.length === 0 && input.state.pending.length === 0) return null;
+  return each(input, left, 'deleteVolume', 'Deleting', (m) => ({ kind: 'deleteVolume', member: m.name }));
 }
 
 /** Owned runtimes that are missing from the state because a reply was lost. */
-function adoptions(scene: Scene, services: readonly ServiceFacts[]): readonly Step[] {
+function adoptions(input: PlannerInput, services: readonly ServiceFacts[]): readonly Step[] {
   const steps: Step[] = [];
   for (const service of services) {
-    if (service.kind !== 'runtime' || service.owner?.clusterUid !== scene.state.uid) continue;
-    const member = everyMember(scene.state).find((m) => m.name === service.owner?.member);
-    if (member === undefined || member.serviceId !== null || pendingOf(scene.state, member.name) !== null)
+    if (service.kind !== 'runtime' || service.owner?.clusterUid !== input.state.uid) continue;
+    const member = everyMember(input.state).find((m) => m.name === service.owner?.member);
+    if (member === undefined || member.serviceId !== null || pendingOf(input.state, member.name) !== null)
       continue;
-    if (service.hostname !== serviceHostname(scene.desired, member.name) || service.host === null) continue;
+    if (service.hostname !== serviceHostname(input.desired, member.name) || service.host === null) continue;
     const volume = services.find(
-      (s) => s.kind === 'volume' && s.owner?.clusterUid === scene.state.uid && s.owner.member === member.name,
+      (s) => s.kind === 'volume' && s.owner?.clusterUid === input.state.uid && s.owner.member === member.name,
     );
     const placement = { host: service.host, address: service.host, port: service.port ?? 0, portFixed: true };
     steps.push({
@@ -105,7 +105,7 @@ function adoptions(scene: Scene, services: readonly ServiceFacts[]): readonly St
 }
 
 function each(
-  scene: Scene,
+  input: PlannerInput,
   members: readonly MemberState[],
   action: 'deleteRuntime' | 'deleteVolume',
   because: Reason,
@@ -114,15 +114,15 @@ function each(
   const decisions: Decision[] = [];
   const steps: Step[] = [];
   for (const member of members) {
-    if (pendingOf(scene.state, member.name) !== null) continue;
-    const strange = action === 'deleteVolume' ? strangeVolume(scene, member) : null;
+    if (pendingOf(input.state, member.name) !== null) continue;
+    const strange = action === 'deleteVolume' ? foreignVolume(input, member) : null;
     const held =
-      backingOff(scene, action, member.name) ??
-      unreachable(scene, member) ??
+      backingOff(input, action, member.name) ??
+      unreachable(input, member) ??
       (strange === null ? null : blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND));
     if (held !== null) decisions.push(held);
     else steps.push(step(member));
-    const help = helpNeeded(scene, action, member.name);
+    const help = blockForRetry(input, action, member.name);
     if (help !== null) decisions.push(help);
   }
   if (steps.length > 0)
@@ -136,16 +136,16 @@ function each(
   return decisions;
 }
 
-function unreachable(scene: Scene, member: MemberState): Decision | null {
-  const host = scene.observed.hosts.find((h) => h.name === member.host);
+function unreachable(input: PlannerInput, member: MemberState): Decision | null {
+  const host = input.observed.hosts.find((h) => h.name === member.host);
   if (member.host === null || host?.connected) return null;
-  return waitingToBeRemoved(scene, member);
+  return waitingToBeRemoved(input, member);
 }
 
-export const waitingToBeRemoved = (scene: Scene, { name, host }: MemberState): Decision =>
+export const waitingToBeRemoved = (input: PlannerInput, { name, host }: MemberState): Decision =>
   wait(
     'AgentNotConnected',
-    soon(scene),
+    soon(input),
     `host ${host} is not connected; ${name} will be removed when it reconnects`,
     name,
   );

@@ -1,9 +1,9 @@
 import { type Cluster, findView } from '../cluster.ts';
 import type { StepOf } from '../decisions.ts';
 import { type Refusal, refuse } from '../guard.ts';
-import { isOut, views } from '../interpret.ts';
+import { isOutsideSet, views } from '../interpret.ts';
 import { modelId, withFacts, withOperationDone, withoutService } from '../preview/model.ts';
-import { lostItsPort } from '../provisioning/infrastructure.ts';
+import { hasPortConflict } from '../provisioning/infrastructure.ts';
 import { everyMember, memberOf, withMember, withoutRetry } from '../state.ts';
 import {
   clusterTarget,
@@ -19,7 +19,7 @@ import {
   unchanged,
   withWork,
 } from '../stepDefinition.ts';
-import { isRouter, memberHost, untouched } from '../topology.ts';
+import { isBeforeInitiate, isRouter, memberHost } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import type { RemovalStep } from './types.ts';
 
@@ -91,14 +91,14 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
 /** The member is marked for removal and is no longer in the replica set configuration. */
 function hasLeft(member: string, { state, observed }: Cluster): boolean {
   const record = memberOf(state, member);
-  return record?.stage === 'removing' && isOut({ all: views(state, observed), state }, record);
+  return record?.stage === 'removing' && isOutsideSet({ all: views(state, observed), state }, record);
 }
 
 function guardDeleteRuntime({ member }: DeleteRuntime, cluster: Cluster): Refusal | null {
   const { desired, state, observed } = cluster;
   if (desired.deleting !== null || desired.suspend || hasLeft(member, cluster)) return null;
   const view = findView(cluster, member);
-  if (view !== undefined && lostItsPort(view, views(state, observed), state, desired)) return null;
+  if (view !== undefined && hasPortConflict(view, views(state, observed), state, desired)) return null;
   return refuse('NotDeleting', 'deletion or suspension is no longer requested');
 }
 
@@ -163,7 +163,7 @@ export function withoutRuntime(state: State, member: string): State {
     deployedVersion: null,
     activated: null,
     unanswered: [],
-    ...(set !== undefined && untouched(set) ? { port: null } : {}),
+    ...(set !== undefined && isBeforeInitiate(set) ? { port: null } : {}),
   });
 }
 

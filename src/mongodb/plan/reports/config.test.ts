@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { desired, placed } from '../../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../../base/units.ts';
 import { type MongoDBSpec, validate } from '../../../model/index.ts';
+import { cacheGb, configInputs } from '../configInputs.ts';
 import { desiredFrom, unsupportedFeatures } from '../desired.ts';
-import { cacheGb, snapshotInputs } from '../snapshotInputs.ts';
 
 const document = (spec: Readonly<Record<string, unknown>>) => ({
   apiVersion: 'belay.dev/v1',
@@ -83,7 +83,7 @@ test('RES-02 A9.6 every version is told its cache explicitly, whatever the machi
   for (const version of ['6.0.29-23', '7.0.43-23', '8.0.32-14']) {
     const want = desired({ version, memoryBytes: 16 * GIB });
     const state = placed(want);
-    expect(snapshotInputs(state, want, state.members[0]!, 1).cacheGb).toBe(7.75);
+    expect(configInputs(state, want, state.members[0]!, 1).cacheGb).toBe(7.75);
   }
   expect(cacheGb({ memoryBytes: null })).toBe(0.25);
 });

@@ -3,11 +3,11 @@ import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
 import type { ServiceFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import { startStep } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const gone = (want: Desired, keepVolumes = false): Desired => ({ ...want, deleting: { keepVolumes } });
 
@@ -15,14 +15,14 @@ const gone = (want: Desired, keepVolumes = false): Desired => ({ ...want, deleti
 function deleted(
   want: Desired,
   from: State,
-  reading: (state: State) => Observed,
+  observation: (state: State) => Observed,
   limit = 40,
 ): readonly string[] {
   const lines: string[] = [];
   let state = from;
   for (let pass = 0; pass < limit; pass++) {
     const now = pass * 1000;
-    const o = reading(state);
+    const o = observation(state);
     state = advance(state, want, o, now);
     const steps = plan(o, want, state, now).act?.steps ?? [];
     for (const [i, step] of steps.entries()) {
@@ -45,11 +45,11 @@ const VOLUMES = ['deleteVolume orders-0', 'deleteVolume orders-1', 'deleteVolume
 
 test('DEL-06 A14.3 runtimes first and their absence seen, then volumes, then secrets, then the record', () => {
   const play = new Play(desired());
-  const reading = (state: State): Observed => {
+  const observation = (state: State): Observed => {
     play.state = state;
     return play.reading();
   };
-  expect(deleted(gone(desired()), play.state, reading)).toEqual([
+  expect(deleted(gone(desired()), play.state, observation)).toEqual([
     ...RUNTIMES,
     ...VOLUMES,
     'deleteSecrets',
@@ -125,11 +125,11 @@ test('A3.6 A14.3 while all that goes is under way, nothing else is wanted of it 
       ? { ...m, facts: { ...m.facts, configError: 'no such option' } }
       : m,
   );
-  const reading = { ...read, members };
-  const steps = plan(reading, want, play.state, 0).act?.steps ?? [];
+  const observation = { ...read, members };
+  const steps = plan(observation, want, play.state, 0).act?.steps ?? [];
   expect(steps).toHaveLength(3);
   const state = steps.reduce((s, step, i) => startStep(s, step, `d${i}`, 0), play.state);
-  const next = plan(reading, want, state, 1000);
+  const next = plan(observation, want, state, 1000);
   expect(next).toMatchObject({ act: null, blocks: [], converged: false });
   expect(next.waits.map((w) => w.on)).toEqual(['OperationRunning', 'OperationRunning', 'OperationRunning']);
 });

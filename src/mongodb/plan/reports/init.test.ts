@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { SECOND } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
 import { applyOutcome, guard, startStep } from '../steps.ts';
 import type { Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const want = desired();
 const BLANK = ['STARTUP', 'STARTUP', 'STARTUP'] as const;

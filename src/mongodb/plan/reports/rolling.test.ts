@@ -4,12 +4,12 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
 import type { DatabaseFacts, MemberStateName, PeerFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
 import { guard } from '../steps.ts';
 import { memberHost } from '../topology.ts';
 import type { Desired, Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 type Database = Extract<DatabaseFacts, { kind: 'reachable' }>;
 

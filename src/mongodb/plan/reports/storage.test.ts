@@ -4,10 +4,10 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import { GIB } from '../../../base/units.ts';
 import { eventsFor } from '../events.ts';
 import type { MemberFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { status } from '../status.ts';
 import type { Desired, Observed, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const want = desired();
 const state = running(want);

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, placed, seen } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../decisions.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
 import { disruptionsOf, startStep } from '../steps.ts';
 import type { Observed, ObservedMember, OperationRequest } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const CHANGED = { operationProfiling: { slowOpThresholdMs: 50 } };
 const WRONG = { setParameter: { noSuchParameter: 1 } };
@@ -100,9 +100,9 @@ test('STK-05 S6 a member whose volume is gone too is never made anew under its n
 
 test('STK-05 S6 a running member that ends without its data is said to have lost its volume, with the way out', () => {
   const play = new Play(desired());
-  const { reading } = play;
+  const { reading: observation } = play;
   play.reading = (): Observed => {
-    const seen = reading.call(play);
+    const seen = observation.call(play);
     const ended = {
       ...({ kind: 'exited', since: 0, exitCode: null, signal: null, failures: 1, nextStartAt: 9 } as const),
       ...{ code: 'VolumeNotFound', message: 'volume v-orders-2 is missing or has no readable owner marker' },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { TlsMode } from '../../../model/index.ts';
-import { foresee } from '../preview/preview.ts';
+import { detailedPreview } from '../preview/preview.ts';
 import { initialState } from '../state.ts';
 
 const MODES: readonly TlsMode[] = ['disabled', 'allowTLS', 'preferTLS', 'requireTLS'];
@@ -16,7 +16,7 @@ test.each([
 ] as const)(
   'TLS-07 A9.3 S12 %s → %s in a sharded cluster: config servers, shards and routers pass every mode, and every pair can talk at every step',
   (from, to) => {
-    const before = foresee(
+    const before = detailedPreview(
       observed({ hosts }),
       sharded({ tlsMode: from }),
       initialState(sharded({ tlsMode: from })),
@@ -24,7 +24,7 @@ test.each([
     );
     expect(before.converges).toBe(true);
     const want = { ...sharded({ tlsMode: to }), generation: 2 };
-    const plan = foresee(before.observed, want, before.state, 1_000_000);
+    const plan = detailedPreview(before.observed, want, before.state, 1_000_000);
     expect([plan.refusals, plan.converges]).toEqual([[], true]);
     const direction = MODES.indexOf(to) > MODES.indexOf(from) ? 1 : -1;
     const places = new Map(before.state.members.map((m) => [m.name, MODES.indexOf(from)]));

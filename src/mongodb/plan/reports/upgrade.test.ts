@@ -2,18 +2,18 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { desired, seen } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
+import { migrateState } from '../migrateState.ts';
 import { plan } from '../plan.ts';
-import { recordOf } from '../record.ts';
 import { status } from '../status.ts';
 import type { Desired, Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 /** A record as the version before operations and sharded clusters left it in the store. */
 const GOLDEN: unknown = JSON.parse(
   readFileSync(new URL('../../../../test/cases/record-before-operations.json', import.meta.url), 'utf8'),
 );
 const want = desired();
-const record = () => ({ ...recordOf(GOLDEN), users: [] });
+const record = () => ({ ...migrateState(GOLDEN), users: [] });
 
 function healthy(): Observed {
   const o = seen(record(), want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
@@ -41,11 +41,11 @@ test('UPG-06 A6.2 the record of the version before and the same spec: no step, n
 });
 
 test('UPG-06 A2.5 what other parts keep in the record stays, and a record of this version is not touched', () => {
-  const state = recordOf(GOLDEN);
+  const state = migrateState(GOLDEN);
   expect(state['pbmCleanup']).toEqual({ kept: true });
   expect(state.users).toHaveLength(1);
   expect(state.nextMemberIndex).toEqual({ orders: 3 });
-  expect(recordOf(state)).toBe(state);
+  expect(migrateState(state)).toBe(state);
 });
 
 /** A set whose record comes from the version before. */

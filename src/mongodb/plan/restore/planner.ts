@@ -5,7 +5,16 @@ import { viewsOfSet } from '../cluster.ts';
 import type { Decision } from '../decisions.ts';
 import { isHealthy, primaryOf } from '../interpret.ts';
 import { busyText } from '../operations/busy.ts';
-import { act, backingOff, blocked, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
 import { planRollout } from '../rollout/rollout.ts';
 import { describeSource, UNKNOWN_OUTCOME_FIX } from './checks.ts';
 import { queuedRestores } from './progress.ts';
@@ -14,47 +23,47 @@ import { restoreOwnsPbm } from './state.ts';
 import type { ActiveRestore, RestoreHold, StageStepKind } from './types.ts';
 
 /** Runs before all planners except deletion. */
-export const planActiveRestore: Planner = (scene) => {
-  const restore = scene.state.restore?.active;
+export const planActiveRestore: Planner = (input) => {
+  const restore = input.state.restore?.active;
   if (restore === undefined) {
-    const hold = holdOf(scene);
+    const hold = holdOf(input);
     const fix =
       hold?.reason === 'RestoreOutcomeUnknown'
         ? UNKNOWN_OUTCOME_FIX
         : 'create a new Restore, or delete this database';
     return hold === undefined
       ? null
-      : verdict([blocked(hold.reason, 'person', hold.message, fix), ...pbmGoals(scene)], false);
+      : verdict([blocked(hold.reason, 'person', hold.message, fix), ...pbmGoals(input)], false);
   }
-  const detail = `restore ${restore.name}: ${describeProgress(scene, restore)}`;
+  const detail = `restore ${restore.name}: ${describeProgress(input, restore)}`;
   const kind = restore.stage as StageStepKind;
-  const steps = openTasks(scene, restore).flatMap(({ target, via }) =>
-    via === null || backingOff(scene, kind, target) !== null
+  const steps = openTasks(input, restore).flatMap(({ target, via }) =>
+    via === null || backingOff(input, kind, target) !== null
       ? []
       : { kind, restore: restore.uid, target, via: via.member.name },
   );
-  const retries = scene.state.retries.filter((r) => r.action === kind && r.nextTryAt > scene.now);
-  const until = Math.min(soon(scene), ...retries.map((r) => r.nextTryAt));
+  const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
+  const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
   const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
-  return verdict([own, ...pbmGoals(scene)], restore.exclusive);
+  return verdict([own, ...pbmGoals(input)], restore.exclusive);
 };
 
-const pbmGoals = (scene: Scene): readonly Decision[] =>
-  restoreOwnsPbm(scene.state) ? (planPbmGoals(scene)?.decisions ?? []) : [];
+const pbmGoals = (input: PlannerInput): readonly Decision[] =>
+  restoreOwnsPbm(input.state) ? (planPbmGoals(input)?.decisions ?? []) : [];
 
-export function describeProgress(scene: Scene, restore: ActiveRestore): string {
-  const detail = reportedJob(scene, restore)?.message ?? stageObstacle(scene, restore);
+export function describeProgress(input: PlannerInput, restore: ActiveRestore): string {
+  const detail = reportedJob(input, restore)?.message ?? stageObstacle(input, restore);
   return `${STAGES[restore.stage].description}${detail ? ` (${detail})` : ''}`;
 }
 
 /** Why the data cannot be trusted. A clone whose Restore was deleted does not get another one. */
-export function holdOf(scene: Pick<Scene, 'state' | 'observed'>): RestoreHold | undefined {
-  const { hold, initialRestore, active } = scene.state.restore ?? {};
+export function holdOf(input: Pick<PlannerInput, 'state' | 'observed'>): RestoreHold | undefined {
+  const { hold, initialRestore, active } = input.state.restore ?? {};
   if (
     hold !== undefined ||
     initialRestore !== 'queued' ||
     active !== undefined ||
-    queuedRestores(scene).length > 0
+    queuedRestores(input).length > 0
   )
     return hold;
   return {
@@ -65,29 +74,29 @@ export function holdOf(scene: Pick<Scene, 'state' | 'observed'>): RestoreHold | 
 }
 
 /** Runs after the planners whose work a restore waits for, and never blocks them. */
-export const planQueuedRestore: Planner = (scene) => {
-  const { state } = scene;
+export const planQueuedRestore: Planner = (input) => {
+  const { state } = input;
   if (state.restore?.initialRestore === 'pending') {
     if (state.phase !== 'running') return null;
     const queue = act('Restoring', [{ kind: 'queueClone' }], 'restore spec.dataSource');
-    return verdict([backingOff(scene, 'queueClone', 'cluster') ?? queue], false);
+    return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue], false);
   }
-  const [request] = queuedRestores(scene);
+  const [request] = queuedRestores(input);
   if (request === undefined || 'unavailable' in request.source) return null;
-  const obstacle = restoreObstacle(scene);
+  const obstacle = restoreObstacle(input);
   if (obstacle !== null)
-    return verdict([wait('RestoreQueued', soon(scene), `restore ${request.name} waits: ${obstacle}`)], false);
+    return verdict([wait('RestoreQueued', soon(input), `restore ${request.name} waits: ${obstacle}`)], false);
   const begin = act(
     'Restoring',
     [{ kind: 'beginRestore', request: { ...request, source: request.source } }],
     `restore ${describeSource(request.source, request.time)}`,
   );
-  return verdict([backingOff(scene, 'beginRestore', 'cluster') ?? begin], false);
+  return verdict([backingOff(input, 'beginRestore', 'cluster') ?? begin], false);
 };
 
 /** Why no restore can begin now, apart from maintenance locks. */
-export function restoreObstacle(scene: Scene): string | null {
-  const { state, desired, all } = scene;
+export function restoreObstacle(input: PlannerInput): string | null {
+  const { state, desired, all } = input;
   if (desired.paused) return 'the database is paused';
   if (desired.suspend) return `the database is suspended; run belay resume ${desired.name}`;
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
@@ -102,10 +111,10 @@ export function restoreObstacle(scene: Scene): string | null {
   if (unhealthy !== undefined) return `${unhealthy.member.name} is not healthy; repair or replace it`;
   const set = state.replicaSets.find(
     ({ name, role, registered }) =>
-      primaryOf(viewsOfSet(scene, name)) === null || (role === 'shardServer' && !registered),
+      primaryOf(viewsOfSet(input, name)) === null || (role === 'shardServer' && !registered),
   );
   if (set !== undefined) return `replica set ${set.name} is not ready`;
-  return planRollout(scene)?.decisions.some(isMoving) ? 'a rolling restart is in progress' : null;
+  return planRollout(input)?.decisions.some(isMoving) ? 'a rolling restart is in progress' : null;
 }
 
 /** A rollout that waits for a maintenance window or for a user does not hold up a restore. */

@@ -1,6 +1,6 @@
 /** The stages that a restore would go through if it began now and succeeded. */
 import type { StepOf } from '../decisions.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
 import { describeSource } from './checks.ts';
@@ -11,16 +11,16 @@ import type { ActiveRestore, RestoreStage } from './types.ts';
 type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & { readonly verb: RestoreStage };
 
 export function previewRestore(
-  scene: Scene,
+  input: PlannerInput,
   request: StepOf<'beginRestore'>['request'],
   location: string,
 ): readonly PreviewStage[] {
-  const outcome = { state: 'Succeeded', message: '', at: scene.now } as const;
-  const restore: ActiveRestore = { ...newRestore(request, scene.now), location, touched: true, outcome };
-  return STAGE_ORDER.filter((stage) => STAGES[stage].needed(restore, scene)).map((stage, index) => ({
+  const outcome = { state: 'Succeeded', message: '', at: input.now } as const;
+  const restore: ActiveRestore = { ...newRestore(request, input.now), location, touched: true, outcome };
+  return STAGE_ORDER.filter((stage) => STAGES[stage].needed(restore, input)).map((stage, index) => ({
     number: index + 1,
     verb: stage,
-    targets: [scene.desired.name],
+    targets: [input.desired.name],
     detail:
       stage === 'restoreData' ? describeSource(request.source, request.time) : STAGES[stage].description,
     impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,

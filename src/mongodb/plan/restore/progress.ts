@@ -3,7 +3,7 @@ import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import { pbmLeader } from '../backup/goals.ts';
 import type { PbmRequest } from '../backup/pbm.ts';
 import { type MemberView, views } from '../interpret.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { isRouter } from '../topology.ts';
 import type { Desired, MemberState, Observed, State } from '../types.ts';
 import { describeSource, restoreProblems, selects } from './checks.ts';
@@ -23,7 +23,7 @@ export const CLEANUP_LIMIT: Millis = MINUTE;
 
 export function trackRestores(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (state.restore === undefined && observed.restores === undefined && !desired.clone) return state;
-  const sceneOf = (current: State): Scene => ({
+  const sceneOf = (current: State): PlannerInput => ({
     state: current,
     desired,
     observed,
@@ -43,7 +43,7 @@ export function trackRestores(state: State, desired: Desired, observed: Observed
 export const queuedRestores = ({
   observed,
   state: { restore },
-}: Pick<Scene, 'observed' | 'state'>): readonly RestoreRequest[] =>
+}: Pick<PlannerInput, 'observed' | 'state'>): readonly RestoreRequest[] =>
   (observed.restores ?? []).filter(
     ({ uid }) => uid !== restore?.active?.uid && !restore?.ended?.some((e) => e.uid === uid),
   );
@@ -69,9 +69,9 @@ const withEnded = (state: State, ended: EndedRestore): State =>
 
 const DELETED = 'the database is being deleted';
 
-function rejectRequests(scene: Scene): State {
-  const { desired, now } = scene;
-  return queuedRestores(scene).reduce((state, request) => {
+function rejectRequests(input: PlannerInput): State {
+  const { desired, now } = input;
+  return queuedRestores(input).reduce((state, request) => {
     const problem =
       desired.deleting === null ? restoreProblems(request, desired, state)[0]?.message : DELETED;
     if (problem === undefined) return state;
@@ -79,7 +79,7 @@ function rejectRequests(scene: Scene): State {
     const held =
       awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
     return withEnded(held, { uid: request.uid, ...outcome });
-  }, scene.state);
+  }, input.state);
 }
 
 function withHold(
@@ -101,20 +101,20 @@ function withHold(
 }
 
 /** Makes one transition, or returns the same state. */
-function proceed(scene: Scene, restore: ActiveRestore): State {
-  const { state, desired, now } = scene;
+function proceed(input: PlannerInput, restore: ActiveRestore): State {
+  const { state, desired, now } = input;
   if (desired.deleting !== null)
     return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
   const moved =
-    adoptStartedJob(scene, restore) ?? (STAGES[restore.stage].job ? followJob(scene, restore) : null);
+    adoptStartedJob(input, restore) ?? (STAGES[restore.stage].job ? followJob(input, restore) : null);
   if (moved !== null) return moved;
-  const obstacle = stageObstacle(scene, restore);
-  if (obstacle !== null) return enforceLimit(scene, restore, obstacle);
-  return STAGES[restore.stage].job || openTasks(scene, restore).length > 0
+  const obstacle = stageObstacle(input, restore);
+  if (obstacle !== null) return enforceLimit(input, restore, obstacle);
+  return STAGES[restore.stage].job || openTasks(input, restore).length > 0
     ? state
-    : nextStage(scene, restore, restore.stage);
+    : nextStage(input, restore, restore.stage);
 }
 
 const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] => ({
@@ -124,79 +124,79 @@ const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] 
 });
 
 /** If the store was rolled back to a copy, PBM may have run this restore already. The data must not be dropped again. */
-function adoptStartedJob(scene: Scene, restore: ActiveRestore): State | null {
+function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | null {
   if (restore.outcome !== undefined || (restore.stage === 'restoreData' && restore.job !== null)) return null;
   const id = jobId({ uid: restore.uid, stage: 'restoreData' });
-  const member = scene.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
+  const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
   if (member === undefined) return null;
-  return withActive(scene.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
+  return withActive(input.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
 }
 
-function followJob(scene: Scene, restore: ActiveRestore): State | null {
+function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
   const { job, waitingSince, pbmName } = restore;
   if (job === null) {
-    const leader = pbmLeader(scene);
-    return leader === null ? null : withActive(scene.state, { job: jobOn(leader, false) });
+    const leader = pbmLeader(input);
+    return leader === null ? null : withActive(input.state, { job: jobOn(leader, false) });
   }
-  const report = reportedJob(scene, restore);
+  const report = reportedJob(input, restore);
   if (report === undefined) return null;
   if (report.name !== undefined && report.name !== pbmName)
-    return withActive(scene.state, { pbmName: report.name });
-  if (report.state !== 'running') return endJob(scene, restore, report);
+    return withActive(input.state, { pbmName: report.name });
+  if (report.state !== 'running') return endJob(input, restore, report);
   return job.accepted && waitingSince === null
     ? null
-    : withActive(scene.state, { job: { ...job, accepted: true }, waitingSince: null });
+    : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
 }
 
-function endJob(scene: Scene, restore: ActiveRestore, report: PbmRequest): State {
-  if (report.state !== 'succeeded') return fail(scene, restore, report.message, report.state === 'unknown');
-  if (restore.stage !== 'restoreData') return nextStage(scene, restore, restore.stage);
+function endJob(input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State {
+  if (report.state !== 'succeeded') return fail(input, restore, report.message, report.state === 'unknown');
+  if (restore.stage !== 'restoreData') return nextStage(input, restore, restore.stage);
   const message = `restored ${restore.namespaces.join(', ') || 'all data'} from ${describeSource(restore.source, restore.time)}`;
   return nextStage(
-    scene,
-    { ...restore, outcome: { state: 'Succeeded', message, at: scene.now } },
+    input,
+    { ...restore, outcome: { state: 'Succeeded', message, at: input.now } },
     'restoreData',
   );
 }
 
-function enforceLimit(scene: Scene, restore: ActiveRestore, obstacle: string): State {
-  const { state, now } = scene;
+function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
+  const { state, now } = input;
   const { stage, waitingSince, outcome } = restore;
   if (waitingSince === null) return withActive(state, { waitingSince: now });
   const { limit, tasks } = STAGES[stage];
   const overdue = now - waitingSince >= limit;
   if (outcome === undefined) {
     if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
-      return fail(scene, restore, obstacle, false);
+      return fail(input, restore, obstacle, false);
     const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
     return overdue
-      ? fail(scene, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted)
+      ? fail(input, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted)
       : state;
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
   // Cleanup steps are never skipped, but they must not block the repair that they may be waiting for.
-  return tasks === undefined ? nextStage(scene, restore, stage) : endExclusion(state);
+  return tasks === undefined ? nextStage(input, restore, stage) : endExclusion(state);
 }
 
-function fail(scene: Scene, restore: ActiveRestore, cause: string, unknown: boolean): State {
+function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
   const effect = restore.touched ? 'the data may be incomplete' : 'no data was changed';
   const outcome: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
     message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[restore.stage].description}`}: ${cause}; ${effect}`,
-    at: scene.now,
+    at: input.now,
   };
   const state =
-    restore.touched || awaitsClone(scene.state) ? withHold(scene.state, restore, outcome) : scene.state;
-  return nextStage({ ...scene, state }, { ...restore, outcome }, 'restoreData');
+    restore.touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
+  return nextStage({ ...input, state }, { ...restore, outcome }, 'restoreData');
 }
 
-function nextStage(scene: Scene, restore: ActiveRestore, after: RestoreStage): State {
+function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreStage): State {
   const stage = STAGE_ORDER.slice(STAGE_ORDER.indexOf(after) + 1).find((name) =>
-    STAGES[name].needed(restore, scene),
+    STAGES[name].needed(restore, input),
   );
   const { outcome } = restore;
   let state = withActive(
-    { ...scene.state, retries: scene.state.retries.filter(({ action }) => action !== restore.stage) },
+    { ...input.state, retries: input.state.retries.filter(({ action }) => action !== restore.stage) },
     { ...restore, stage: stage ?? restore.stage, completed: [], waitingSince: null, job: null },
   );
   if (after === 'createRecoveryUser') state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
@@ -205,7 +205,7 @@ function nextStage(scene: Scene, restore: ActiveRestore, after: RestoreStage): S
     state = withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
   if (outcome === undefined || stage === 'resetUsers') return state;
   state = endExclusion(state);
-  return stage === undefined ? finish(state, restore, { ...outcome, at: scene.now }) : state;
+  return stage === undefined ? finish(state, restore, { ...outcome, at: input.now }) : state;
 }
 
 /** Releases the locks. The provisioning planner starts the routers, with a newer config than the one that stopped them. */

@@ -4,7 +4,7 @@ import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import type { PbmRequest } from '../backup/pbm.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import { configRowOf, hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
-import type { Scene } from '../planner.ts';
+import type { PlannerInput } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isRouter } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
@@ -20,12 +20,12 @@ interface Task {
 interface Stage {
   readonly description: string;
   /** Evaluated when the stage before has ended. */
-  readonly needed: (restore: ActiveRestore, scene: Scene) => boolean;
+  readonly needed: (restore: ActiveRestore, input: PlannerInput) => boolean;
   /** How long it may wait or fail. A PBM job has no limit while its agent reports it as running. */
   readonly limit: Millis;
-  readonly tasks?: (scene: Scene) => readonly Task[];
+  readonly tasks?: (input: PlannerInput) => readonly Task[];
   /** What must still be observed after the tasks; null if nothing. */
-  readonly awaits?: (scene: Scene) => string | null;
+  readonly awaits?: (input: PlannerInput) => string | null;
   /** The stage is a PBM job. */
   readonly job?: true;
   /** Its effect on clients, if it has one. */
@@ -33,12 +33,12 @@ interface Stage {
 }
 
 const always = (): boolean => true;
-const isSharded = (_: ActiveRestore, { desired }: Scene): boolean => desired.sharded !== null;
+const isSharded = (_: ActiveRestore, { desired }: PlannerInput): boolean => desired.sharded !== null;
 const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
   !source.physical && namespaces.length === 0;
 /** In a full restore of a sharded cluster, users have no roles until the routers have stopped. */
-const blocksWrites = (restore: ActiveRestore, scene: Scene): boolean =>
-  restore.namespaces.length > 0 || (isFullLogical(restore) && !isSharded(restore, scene));
+const blocksWrites = (restore: ActiveRestore, input: PlannerInput): boolean =>
+  restore.namespaces.length > 0 || (isFullLogical(restore) && !isSharded(restore, input));
 const isKnown = ({ outcome }: ActiveRestore): boolean => outcome?.state !== 'Unknown';
 const usersChanged = (restore: ActiveRestore): boolean =>
   restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source.physical);
@@ -48,28 +48,29 @@ const usesRecoveryUser = (restore: ActiveRestore): boolean => isFullLogical(rest
 const revokesRecoveryUser = (restore: ActiveRestore): boolean =>
   usesRecoveryUser(restore) && restore.location !== undefined && isKnown(restore);
 
-const routersOf = ({ all }: Scene): readonly MemberView[] => all.filter((view) => isRouter(view.member));
+const routersOf = ({ all }: PlannerInput): readonly MemberView[] =>
+  all.filter((view) => isRouter(view.member));
 
-const onPrimaries = (scene: Scene, shards?: boolean): readonly Task[] =>
-  scene.state.replicaSets
+const onPrimaries = (input: PlannerInput, shards?: boolean): readonly Task[] =>
+  input.state.replicaSets
     .filter(
       (set) => set.stage === 'ready' && (shards === undefined || shards === (set.role === 'shardServer')),
     )
-    .map(({ name }) => ({ target: name, via: primaryOf(viewsOfSet(scene, name)) }));
+    .map(({ name }) => ({ target: name, via: primaryOf(viewsOfSet(input, name)) }));
 
 /** Where clients connect: a router, or the primary. */
-const onEndpoint = (scene: Scene): readonly Task[] =>
-  scene.desired.sharded === null
-    ? onPrimaries(scene)
-    : [{ target: scene.desired.name, via: workingRouter(scene.all) }];
+const onEndpoint = (input: PlannerInput): readonly Task[] =>
+  input.desired.sharded === null
+    ? onPrimaries(input)
+    : [{ target: input.desired.name, via: workingRouter(input.all) }];
 
-function pbmAgentsPending(scene: Scene): string | null {
+function pbmAgentsPending(input: PlannerInput): string | null {
   // A delayed member gets a new user late, and never becomes the primary that runs a logical restore.
   const takesPart = (view: MemberView): boolean =>
     !isRouter(view.member) &&
-    (leavesMongodToPbm(scene.state) || !configRowOf(view, scene.all)?.secondaryDelaySecs);
-  const late = scene.all.find((view) => takesPart(view) && !hasAcknowledged(scene, view));
-  if (late === undefined) return inventoryOf(scene) === null ? 'PBM has not reported its state' : null;
+    (leavesMongodToPbm(input.state) || !configRowOf(view, input.all)?.secondaryDelaySecs);
+  const late = input.all.find((view) => takesPart(view) && !hasAcknowledged(input, view));
+  if (late === undefined) return inventoryOf(input) === null ? 'PBM has not reported its state' : null;
   return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
 }
 
@@ -95,8 +96,8 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   stopPitr: {
     description: 'stop saving the oplog',
-    needed: (_, scene) => {
-      const pitr = inventoryOf(scene)?.pitr;
+    needed: (_, input) => {
+      const pitr = inventoryOf(input)?.pitr;
       return pitr !== undefined && (pitr.enabled || pitr.running);
     },
     limit: 5 * MINUTE,
@@ -104,13 +105,13 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   attachStorage: {
     description: "point PBM at the backup's storage",
-    needed: ({ location, source }, scene) => {
-      const inventory = inventoryOf(scene);
+    needed: ({ location, source }, input) => {
+      const inventory = inventoryOf(input);
       const backup = inventory?.backups.find(({ name }) => name === source.pbmName);
       const listed =
         inventory?.storage === location && backup?.state === 'succeeded' && backup.profile === undefined;
       // PBM's copy of the storage keys is not updated during a hold.
-      return !listed || scene.state.restore?.hold !== undefined;
+      return !listed || input.state.restore?.hold !== undefined;
     },
     limit: 5 * MINUTE,
     job: true,
@@ -144,9 +145,9 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'stop the routers',
     needed: isSharded,
     limit: 5 * MINUTE,
-    tasks: (scene) => routersOf(scene).map((via) => ({ target: via.member.name, via })),
-    awaits: (scene) => {
-      const running = routersOf(scene).find((view) => !hasEnded(view));
+    tasks: (input) => routersOf(input).map((via) => ({ target: via.member.name, via })),
+    awaits: (input) => {
+      const running = routersOf(input).find((view) => !hasEnded(view));
       return running === undefined ? null : `${running.member.name} has not stopped`;
     },
     impact: () => 'all routers go down',
@@ -154,9 +155,9 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // After a failed restore, shards can hold collections that the config servers do not list.
   dropShardData: {
     description: 'drop what is left on the shards',
-    needed: (restore, scene) => isSharded(restore, scene) && isFullLogical(restore),
+    needed: (restore, input) => isSharded(restore, input) && isFullLogical(restore),
     limit: 15 * MINUTE,
-    tasks: (scene) => onPrimaries(scene, true),
+    tasks: (input) => onPrimaries(input, true),
   },
   restoreData: {
     description: 'restore the data',
@@ -176,7 +177,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   unblockWrites: {
     description: 'allow user writes',
-    needed: (restore, scene) => restore.touched && blocksWrites(restore, scene),
+    needed: (restore, input) => restore.touched && blocksWrites(restore, input),
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
@@ -186,11 +187,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     needed: (restore, { desired }) =>
       desired.backup === undefined && restore.location !== undefined && isKnown(restore),
     limit: MINUTE,
-    tasks: (scene) => onPrimaries(scene, false),
+    tasks: (input) => onPrimaries(input, false),
   },
   resumeBalancer: {
     description: 'start the routers and reset the balancer',
-    needed: (restore, scene) => isSharded(restore, scene) && restore.outcome?.state === 'Succeeded',
+    needed: (restore, input) => isSharded(restore, input) && restore.outcome?.state === 'Succeeded',
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
@@ -210,10 +211,10 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'apply the declared users',
     needed: (restore) => restore.outcome?.state === 'Succeeded',
     limit: MINUTE,
-    awaits: (scene) => {
-      const router = routersOf(scene).find((view) => !isHealthy(view, scene.all));
+    awaits: (input) => {
+      const router = routersOf(input).find((view) => !isHealthy(view, input.all));
       if (router !== undefined) return `${router.member.name} is starting`;
-      return planUsers(scene) === null ? null : 'in progress';
+      return planUsers(input) === null ? null : 'in progress';
     },
   },
 };
@@ -222,31 +223,31 @@ export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
 
 export const jobId = ({ uid, stage }: Pick<ActiveRestore, 'uid' | 'stage'>): string => `${stage}-${uid}`;
 
-function jobMember(scene: Scene, { job }: ActiveRestore): MemberView | null {
-  const view = job === null ? undefined : findView(scene, job.member);
+function jobMember(input: PlannerInput, { job }: ActiveRestore): MemberView | null {
+  const view = job === null ? undefined : findView(input, job.member);
   return view?.facts != null && view.member.serviceId === job?.serviceId ? view : null;
 }
 
 /** The current stage's PBM job as its agent reports it. */
-export const reportedJob = (scene: Scene, restore: ActiveRestore): PbmRequest | undefined =>
-  jobMember(scene, restore)?.facts?.pbm?.requests.find(({ id }) => id === jobId(restore));
+export const reportedJob = (input: PlannerInput, restore: ActiveRestore): PbmRequest | undefined =>
+  jobMember(input, restore)?.facts?.pbm?.requests.find(({ id }) => id === jobId(restore));
 
-export function openTasks(scene: Scene, restore: ActiveRestore): readonly Task[] {
+export function openTasks(input: PlannerInput, restore: ActiveRestore): readonly Task[] {
   const { job, tasks } = STAGES[restore.stage];
   if (job)
-    return restore.job?.accepted ? [] : [{ target: scene.desired.name, via: jobMember(scene, restore) }];
-  return (tasks?.(scene) ?? []).filter(({ target }) => !restore.completed.includes(target));
+    return restore.job?.accepted ? [] : [{ target: input.desired.name, via: jobMember(input, restore) }];
+  return (tasks?.(input) ?? []).filter(({ target }) => !restore.completed.includes(target));
 }
 
 /** Why the current stage makes no progress; null if it does, or is complete. */
-export function stageObstacle(scene: Scene, restore: ActiveRestore): string | null {
+export function stageObstacle(input: PlannerInput, restore: ActiveRestore): string | null {
   const { stage, job } = restore;
-  if (reportedJob(scene, restore) !== undefined) return null;
-  if (job !== null && (job.accepted || jobMember(scene, restore) === null))
+  if (reportedJob(input, restore) !== undefined) return null;
+  if (job !== null && (job.accepted || jobMember(input, restore) === null))
     return `waiting for a report from the agent of ${job.member}`;
-  const tasks = openTasks(scene, restore);
-  if (tasks.length === 0) return STAGES[stage].awaits?.(scene) ?? null;
+  const tasks = openTasks(input, restore);
+  if (tasks.length === 0) return STAGES[stage].awaits?.(input) ?? null;
   const unreachable = tasks.find(({ via }) => via === null);
   if (unreachable !== undefined) return `waiting for ${unreachable.target} to be available`;
-  return scene.state.retries.find(({ action }) => action === stage)?.message ?? null;
+  return input.state.retries.find(({ action }) => action === stage)?.message ?? null;
 }

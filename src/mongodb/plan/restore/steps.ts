@@ -48,9 +48,9 @@ const TASK: StepDefinition<StageStep> = {
   target: (step) => step.target,
   guard: (step, input) => {
     const restore = input.state.restore?.active;
-    const scene = { ...input, all: views(input.state, input.observed) };
+    const plannerInput = { ...input, all: views(input.state, input.observed) };
     const current = restore?.uid === step.restore && restore.stage === step.kind;
-    return current && openTasks(scene, restore).some(({ via }) => via?.member.name === step.via)
+    return current && openTasks(plannerInput, restore).some(({ via }) => via?.member.name === step.via)
       ? null
       : refuse('Stale', `${step.via} can no longer run this step`);
   },

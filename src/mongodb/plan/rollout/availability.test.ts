@@ -4,11 +4,11 @@ import { desired, host, observed, sharded } from '../../../../test/support/plan/
 import { Play } from '../../../../test/support/plan/play.ts';
 import { type MemberView, views } from '../interpret.ts';
 import { operationRefusal } from '../operations/index.ts';
-import { foresee, preview } from '../preview/preview.ts';
+import { detailedPreview, preview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';
 import { guard } from '../steps.ts';
 import type { Desired, DesiredMember, OperationRequest } from '../types.ts';
-import { mayGoDown, unwellBeside } from './availability.ts';
+import { availabilityObstacle, unhealthyPeers } from './availability.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({
   generation,
@@ -40,21 +40,21 @@ test('S1 a set of two voters that is to have three is not asked for an interrupt
   };
   const [first, second, third] = desired().members as [DesiredMember, DesiredMember, DesiredMember];
   const o = set.reading();
-  const scene = {
+  const input = {
     observed: o,
     desired: desired(slow(1)),
     state: set.state,
     now: 1,
     all: views(set.state, o),
   };
-  const one = scene.all[1] as MemberView;
-  expect(mayGoDown(scene, one, scene.all)).toMatchObject({
+  const one = input.all[1] as MemberView;
+  expect(availabilityObstacle(input, one, input.all)).toMatchObject({
     kind: 'wait',
     detail:
       'restart of orders-1 is waiting until the replica set has 3 voting members; with 2 it would lose its majority',
   });
   const two = desired({ members: [first, second, { ...third, votes: 0, priority: 0 }] });
-  expect(mayGoDown({ ...scene, desired: two }, one, scene.all)).toMatchObject({
+  expect(availabilityObstacle({ ...input, desired: two }, one, input.all)).toMatchObject({
     kind: 'blocked',
     by: 'WouldInterrupt',
   });
@@ -130,8 +130,8 @@ test('A13.6 L1 a restart that can never be done is refused, so that it holds not
     expect(set.toTheEnd()).toEqual(['converged']);
     expect(set.state.operation).toBeNull();
     const { state, now } = set;
-    const scene = { observed: set.reading(), desired: want, state, now };
-    expect(operationRefusal(scene, set.requests[0] as OperationRequest)).toMatch(why);
+    const input = { observed: set.reading(), desired: want, state, now };
+    expect(operationRefusal(input, set.requests[0] as OperationRequest)).toMatch(why);
   }
   const rest = new Play(cases[1][0]);
   rest.requests = [restart(['orders-1', 'orders-2'])];
@@ -142,13 +142,13 @@ test('S1 C2.5 a router is not restarted while another one does not work, many as
   const executables = { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] };
   const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
   const want = sharded({}, { routers: 3 });
-  const { state, observed: seen } = foresee(observed({ hosts }), want, initialState(want), 0);
+  const { state, observed: seen } = detailedPreview(observed({ hosts }), want, initialState(want), 0);
   const may = (silent: readonly string[]) => {
     const members = seen.members.map((m) => (silent.includes(m.name) ? { ...m, connected: false } : m));
     const o = { ...seen, members };
-    const scene = { observed: o, desired: want, state, now: 1, all: views(state, o) };
-    const routers = scene.all.filter((v) => v.member.role === 'router');
-    return mayGoDown(scene, routers[0] as MemberView, routers);
+    const input = { observed: o, desired: want, state, now: 1, all: views(state, o) };
+    const routers = input.all.filter((v) => v.member.role === 'router');
+    return availabilityObstacle(input, routers[0] as MemberView, routers);
   };
   expect(may([])).toBeNull();
   expect(may(['events-mongos-2'])).toMatchObject({
@@ -164,7 +164,7 @@ test('A13.6 ROL-07 who is not in its set yet is missed by nobody; a member of it
   const beside = (config: Play['config'], state = set.state): readonly string[] => {
     set.config = config;
     const all = views(state, set.reading());
-    return unwellBeside(all[0] as MemberView, all).map((v) => v.member.name);
+    return unhealthyPeers(all[0] as MemberView, all).map((v) => v.member.name);
   };
   const whole = set.config;
   expect(beside(whole)).toEqual(['orders-3']);

@@ -2,17 +2,17 @@ import type { Decision } from '../decisions.ts';
 import {
   configOf,
   configRowOf,
-  doubterOf,
   hasEnded,
   isHealthy,
-  isIrreplaceable,
+  isOnlyElectable,
   isStopping,
   type MemberView,
   majority,
+  peerReportingDown,
   quorumOf,
   stateOf,
 } from '../interpret.ts';
-import { blocked, type Scene, soon, wait } from '../planner.ts';
+import { blocked, type PlannerInput, soon, wait } from '../planner.ts';
 import { groupsOf, isRouter } from '../topology.ts';
 import type { DesiredMember, MemberRole } from '../types.ts';
 
@@ -27,9 +27,9 @@ export function isIndispensable(view: MemberView, members: readonly MemberView[]
 }
 
 /** No other member is electable. */
-export function leadsAlone(view: MemberView, members: readonly MemberView[]): boolean {
+export function hasNoElectablePeer(view: MemberView, members: readonly MemberView[]): boolean {
   const [config, row] = [configOf(members), configRowOf(view, members)];
-  return config !== null && row !== null && isIrreplaceable(config, row);
+  return config !== null && row !== null && isOnlyElectable(config, row);
 }
 
 /** The healthy voters that remain without this member. */
@@ -40,14 +40,14 @@ export function votesWithout(view: MemberView, members: readonly MemberView[]) {
 }
 
 /** Other unhealthy members. Those outside the configuration are ignored: they may be waiting for this rollout. */
-export function unwellBeside(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
+export function unhealthyPeers(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
   const config = configOf(members);
   const isIn = (v: MemberView): boolean => config === null || configRowOf(v, members) !== null;
   return members.filter((v) => v !== view && isIn(v) && !isHealthy(v, members));
 }
 
 /** Lists the members with their health problems. */
-export const lacking = (unhealthy: readonly MemberView[], members: readonly MemberView[]): string =>
+export const unhealthyText = (unhealthy: readonly MemberView[], members: readonly MemberView[]): string =>
   unhealthy.map((view) => `${view.member.name} (${healthProblem(view, members)})`).join(', ');
 
 function healthProblem(view: MemberView, members: readonly MemberView[]): string {
@@ -55,28 +55,32 @@ function healthProblem(view: MemberView, members: readonly MemberView[]): string
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
   if (view.database === null) return 'not responding';
-  const doubter = doubterOf(view, members);
-  if (doubter !== null) return `not yet reachable from ${doubter.member.name}`;
+  const reporter = peerReportingDown(view, members);
+  if (reporter !== null) return `not yet reachable from ${reporter.member.name}`;
   if (isRouter(view.member)) return 'cannot reach the config servers';
   return stateOf(view) === 'SECONDARY' ? 'not caught up' : (stateOf(view) ?? 'state unknown');
 }
 
 /** Null if all other members are healthy and a majority remains, or the spec allows the interruption. */
-export function mayGoDown(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision | null {
+export function availabilityObstacle(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision | null {
   const { name } = view.member;
-  const unhealthy = unwellBeside(view, members);
+  const unhealthy = unhealthyPeers(view, members);
   if (unhealthy.length === 0 && isIndispensable(view, members))
-    return scene.desired.interruption ? null : interruption(scene, view, members);
+    return input.desired.interruption ? null : interruption(input, view, members);
   const { left, enough, healthyVoters, voters, needed } = votesWithout(view, members);
   if (unhealthy.length === 0 && enough) return null;
-  const who = lacking(unhealthy, members);
+  const who = unhealthyText(unhealthy, members);
   const why =
     who === ''
       ? `restart of ${name} would reduce the healthy voters to ${left}`
       : `restart of ${name} is waiting for ${who}`;
   return wait(
     'WouldLoseMajority',
-    soon(scene),
+    soon(input),
     `${why}: healthy voters ${healthyVoters} of ${voters}, majority ${needed}`,
     name,
   );
@@ -89,14 +93,14 @@ const MORE: Readonly<Record<MemberRole, string>> = {
   router: 'raise spec.mongosCount',
 };
 
-function interruption(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
+function interruption(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
   const { name } = view.member;
   const { voters } = quorumOf(members);
-  const wanted = wantedOf(scene, view).filter((m) => m.votes === 1).length;
+  const wanted = wantedOf(input, view).filter((m) => m.votes === 1).length;
   const needed = isRouter(view.member) ? 1 : majority(wanted);
   if (wanted > voters && wanted - 1 >= needed) {
     const detail = `restart of ${name} is waiting until the replica set has ${wanted} voting members; with ${voters} it would lose its majority`;
-    return wait('WouldLoseMajority', soon(scene), detail, name);
+    return wait('WouldLoseMajority', soon(input), detail, name);
   }
   const [what, remedy] =
     members.length === 1
@@ -114,15 +118,19 @@ function interruption(scene: Scene, view: MemberView, members: readonly MemberVi
 }
 
 /** Waits for an electable secondary, or blocks if the spec provides for none. */
-export function withoutHeir(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
+export function noElectableSecondary(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision {
   const { name } = view.member;
   const detail = `${name} is primary and no electable secondary is caught up`;
-  return noSuccessor(scene, view, members) ?? wait('NoElectableSecondary', soon(scene), detail);
+  return noSuccessor(input, view, members) ?? wait('NoElectableSecondary', soon(input), detail);
 }
 
-function noSuccessor(scene: Scene, view: MemberView, members: readonly MemberView[]): Blocked | null {
-  const able = wantedOf(scene, view).filter((m) => m.votes === 1 && m.priority > 0).length;
-  if (!leadsAlone(view, members) || able > 1) return null;
+function noSuccessor(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Blocked | null {
+  const able = wantedOf(input, view).filter((m) => m.votes === 1 && m.priority > 0).length;
+  if (!hasNoElectablePeer(view, members) || able > 1) return null;
   return blocked(
     'WouldInterrupt',
     'spec',
@@ -134,11 +142,15 @@ function noSuccessor(scene: Scene, view: MemberView, members: readonly MemberVie
 type Blocked = Extract<Decision, { readonly kind: 'blocked' }>;
 
 /** The block if this spec never allows the member to restart. */
-export function neverSpared(scene: Scene, view: MemberView, members: readonly MemberView[]): Blocked | null {
-  if (!isIndispensable(view, members)) return noSuccessor(scene, view, members);
-  const decision = scene.desired.interruption ? null : interruption(scene, view, members);
+export function restartBlock(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Blocked | null {
+  if (!isIndispensable(view, members)) return noSuccessor(input, view, members);
+  const decision = input.desired.interruption ? null : interruption(input, view, members);
   return decision?.kind === 'blocked' ? decision : null;
 }
 
-const wantedOf = ({ desired }: Scene, { member }: MemberView): readonly DesiredMember[] =>
+const wantedOf = ({ desired }: PlannerInput, { member }: MemberView): readonly DesiredMember[] =>
   groupsOf(desired).find((g) => g.name === member.replicaSet)?.component.members ?? [];

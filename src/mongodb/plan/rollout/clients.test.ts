@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import type { Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };
 

@@ -1,30 +1,30 @@
 import { formatDuration } from '../../../base/units.ts';
 import type { Decision } from '../decisions.ts';
 import { isHealthy, type MemberView } from '../interpret.ts';
-import { CLIENTS_LOOK } from '../limits.ts';
-import { type Scene, wait } from '../planner.ts';
+import { DRIVER_HEARTBEAT } from '../limits.ts';
+import { type PlannerInput, wait } from '../planner.ts';
 
 /**
  * Drivers rediscover a restarted member only every `heartbeatFrequencyMS`; stepping down sooner pauses writes half a
  * second longer. This is an optimization, so a start time in the future (clock skew) is ignored.
  */
-export function clientsMiss(
-  scene: Scene,
+export function awaitDriverDiscovery(
+  input: PlannerInput,
   primary: MemberView,
   members: readonly MemberView[],
 ): Decision | null {
   const back = members.flatMap((view) => {
     const process = view.facts?.process;
     if (view === primary || process?.kind !== 'running' || !isHealthy(view, members)) return [];
-    const known = process.since + CLIENTS_LOOK;
-    return process.since <= scene.now && known > scene.now ? [{ name: view.member.name, known }] : [];
+    const known = process.since + DRIVER_HEARTBEAT;
+    return process.since <= input.now && known > input.now ? [{ name: view.member.name, known }] : [];
   });
   if (back.length === 0) return null;
   const names = back.map(({ name }) => name).join(', ');
   return wait(
     'ClientsLookAgain',
     Math.max(...back.map(({ known }) => known)),
-    `${primary.member.name} will step down after clients rediscover ${names}; drivers recheck unavailable members every ${formatDuration(CLIENTS_LOOK)}`,
+    `${primary.member.name} will step down after clients rediscover ${names}; drivers recheck unavailable members every ${formatDuration(DRIVER_HEARTBEAT)}`,
     primary.member.name,
   );
 }

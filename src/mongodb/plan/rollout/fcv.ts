@@ -2,7 +2,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import type { Decision } from '../decisions.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
-import { act, backingOff, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import type { ReplicaSetState, RunningOperation, State } from '../types.ts';
 
@@ -41,64 +41,64 @@ export const awaitsReport = ({ toldAt }: { readonly toldAt?: Millis }, now: Mill
   toldAt !== undefined && Math.abs(now - toldAt) < REPORT_TIMEOUT;
 
 /** Raises the FCV, only on request. */
-export const planFcv: Planner = (scene) => {
-  const { operation, replicaSets } = scene.state;
-  if (operation?.work.kind !== 'RaiseFCV' || scene.desired.deleting !== null || scene.desired.suspend)
+export const planFcv: Planner = (input) => {
+  const { operation, replicaSets } = input.state;
+  if (operation?.work.kind !== 'RaiseFCV' || input.desired.deleting !== null || input.desired.suspend)
     return null;
   const { version } = operation.work;
-  const lacking = replicaSets.filter((set) => fcvOf(scene.all, set.name) !== version);
+  const lacking = replicaSets.filter((set) => fcvOf(input.all, set.name) !== version);
   if (lacking.length === 0) return null;
-  const differs = notOfSeries(scene.all, version);
+  const differs = notOfSeries(input.all, version);
   if (differs !== null)
     return verdict(
       [
         wait(
           'WaitingForMembers',
-          soon(scene),
+          soon(input),
           `waiting to set feature compatibility version ${version}: ${differs}`,
         ),
       ],
       false,
     );
   const decisions =
-    scene.desired.sharded === null
-      ? lacking.map((set) => raise(scene, operation, set, primaryOf(membersOf(scene, set))))
-      : [raise(scene, operation, lacking[0] as ReplicaSetState, workingRouter(scene.all))];
+    input.desired.sharded === null
+      ? lacking.map((set) => raise(input, operation, set, primaryOf(membersOf(input, set))))
+      : [raise(input, operation, lacking[0] as ReplicaSetState, workingRouter(input.all))];
   return verdict(decisions, false);
 };
 
-const membersOf = (scene: Scene, set: ReplicaSetState): readonly MemberView[] =>
-  scene.all.filter((v) => v.member.replicaSet === set.name);
+const membersOf = (input: PlannerInput, set: ReplicaSetState): readonly MemberView[] =>
+  input.all.filter((v) => v.member.replicaSet === set.name);
 
 function raise(
-  scene: Scene,
+  input: PlannerInput,
   { work }: RunningOperation,
   set: ReplicaSetState,
   through: MemberView | null,
 ): Decision | null {
   if (work.kind !== 'RaiseFCV') return null;
   if (through === null) {
-    return scene.desired.sharded === null
+    return input.desired.sharded === null
       ? wait(
           'WaitingForPrimary',
-          soon(scene),
+          soon(input),
           `${set.name} has no primary on which to set the feature compatibility version`,
         )
       : wait(
           'WaitingForRouter',
-          soon(scene),
+          soon(input),
           `waiting for a router to reach the config servers before raising the feature compatibility version of ${set.name}`,
         );
   }
-  if (awaitsReport(work, scene.now))
+  if (awaitsReport(work, input.now))
     return wait(
       'ObservationStale',
-      soon(scene),
+      soon(input),
       `waiting for ${set.name} to report the new feature compatibility version`,
     );
-  const from = fcvOf(scene.all, set.name) ?? 'unknown';
+  const from = fcvOf(input.all, set.name) ?? 'unknown';
   return (
-    backingOff(scene, 'setFcv', set.name) ??
+    backingOff(input, 'setFcv', set.name) ??
     act(
       'FcvRequested',
       [{ kind: 'setFcv', replicaSet: set.name, via: through.member.name, version: work.version }],

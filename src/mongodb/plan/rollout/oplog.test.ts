@@ -3,7 +3,7 @@ import { desired, running, seen } from '../../../../test/support/plan/fixtures.t
 import { withMechanisms } from '../../../model/mechanisms.ts';
 import type { Step } from '../decisions.ts';
 import { views } from '../interpret.ts';
-import { foresee } from '../preview/preview.ts';
+import { detailedPreview } from '../preview/preview.ts';
 import { startStep } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { unappliedFields } from '../unappliedFields.ts';
@@ -12,31 +12,34 @@ const want = desired({ mongodConfig: withMechanisms({ replication: { oplogSizeMB
 const start = running(want);
 const olderAgents = seen(start, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
 const enforced = { authenticationModes: true, resourceLimits: true };
-const reading: Observed = {
+const observation: Observed = {
   ...olderAgents,
   members: olderAgents.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, enforced } })),
 };
 
 const stepsOf = (observed: Observed, goal: Desired, state: State): readonly string[] =>
-  foresee(observed, goal, state, 0).steps.map(({ verb, targets }) => `${verb} ${targets.join(' ')}`);
+  detailedPreview(observed, goal, state, 0).steps.map(({ verb, targets }) => `${verb} ${targets.join(' ')}`);
 
 test('secondaries are resized before the primary, once', () => {
-  expect(stepsOf(reading, want, start)).toEqual(['resizeOplog orders-1 orders-2', 'resizeOplog orders-0']);
-  expect(unappliedFields(want, start, views(start, reading))).toEqual([]);
+  expect(stepsOf(observation, want, start)).toEqual([
+    'resizeOplog orders-1 orders-2',
+    'resizeOplog orders-0',
+  ]);
+  expect(unappliedFields(want, start, views(start, observation))).toEqual([]);
 });
 
 test('a resize without a reply is undone when the spec is reverted', () => {
   const lost: Step = { kind: 'resizeOplog', member: 'orders-1', sizeMB: 990 };
-  const { state } = foresee(reading, want, start, 0);
-  expect(stepsOf(reading, want, startStep(state, lost, 'id', 0))).toEqual(['resizeOplog orders-1']);
+  const { state } = detailedPreview(observation, want, start, 0);
+  expect(stepsOf(observation, want, startStep(state, lost, 'id', 0))).toEqual(['resizeOplog orders-1']);
 });
 
 test.each<[string, Observed, Desired, State]>([
   ['upgrade the agent to apply it', olderAgents, want, start],
   ['upgrade the agent, then run belay restart orders', olderAgents, want, start],
-  ['the next spec change applies it', reading, { ...want, earlierRevision: { warnings: [] } }, start],
+  ['the next spec change applies it', observation, { ...want, earlierRevision: { warnings: [] } }, start],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
-  expect(foresee(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
+  expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
   expect(unappliedFields(goal, state, views(state, observed)).join()).toContain(
     `${warning} (orders-0, orders-1, orders-2)`,
   );

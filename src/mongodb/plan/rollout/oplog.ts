@@ -23,8 +23,8 @@ export function resizeObstacle(desired: Desired, { facts }: MemberView): string 
 }
 
 /** Resizes secondaries before primaries. An unhealthy member holds up no other: it may need a larger oplog on its sync source. */
-export const planOplog: Planner = (scene) => {
-  const { desired, state, all } = scene;
+export const planOplog: Planner = (input) => {
+  const { desired, state, all } = input;
   if (desired.deleting !== null || desired.suspend) return null;
   const due = all.flatMap((view) => {
     const { name, stage } = view.member;
@@ -32,7 +32,7 @@ export const planOplog: Planner = (scene) => {
     if (sizeMB === null || stage !== 'active' || pendingOf(state, name) !== null) return [];
     if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
     return [
-      { name, sizeMB, primary: stateOf(view) === 'PRIMARY', held: backingOff(scene, 'resizeOplog', name) },
+      { name, sizeMB, primary: stateOf(view) === 'PRIMARY', held: backingOff(input, 'resizeOplog', name) },
     ];
   });
   const ready = due.filter(({ held }) => held === null);

@@ -3,10 +3,10 @@ import { desired, host, observed } from '../../../../test/support/plan/fixtures.
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Plan } from '../decisions.ts';
 import type { OperationFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import type { Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { preflightsNeeded } from './preflight.ts';
 
 test('a change is checked from the first observation on, unless the database is paused', () => {
@@ -26,11 +26,11 @@ test.each<[OperationFacts, string]>([
   [{ kind: 'succeeded', result: {} }, 'VersionChanged'],
 ])('A1.7 the check of the last member decides about the first: %o gives %s', (facts, reason) => {
   const play = new Play(desired({ version: '8.0.29-13' }));
-  const reading = { ...play.reading(), preflights: [{ member: 'orders-0', host: 'db1', facts }] };
+  const observation = { ...play.reading(), preflights: [{ member: 'orders-0', host: 'db1', facts }] };
   const { act, blocks, waits } = plan(
-    reading,
+    observation,
     desired(),
-    advance(play.state, desired(), reading, 1000),
+    advance(play.state, desired(), observation, 1000),
     1000,
   );
   expect(act?.because ?? blocks[0]?.by ?? waits[0]?.on).toBe(reason);
@@ -67,11 +67,11 @@ test.each([
 
 test('A1.7 placement waits for probes and spreads over hosts that can install the version', () => {
   const place = (installable: readonly string[] | null): Plan => {
-    const reading = observed({ hosts: [host('a'), host('b', { executables: {}, installable })] });
+    const observation = observed({ hosts: [host('a'), host('b', { executables: {}, installable })] });
     return plan(
-      reading,
+      observation,
       desired(),
-      advance({ ...initialState(desired()), credentialsReady: true }, desired(), reading, 0),
+      advance({ ...initialState(desired()), credentialsReady: true }, desired(), observation, 0),
       0,
     );
   };

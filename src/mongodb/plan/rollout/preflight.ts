@@ -1,19 +1,13 @@
 /** No running member is stopped for a change until the connected hosts have its binary and that binary accepts its configuration. */
+
+import { type ConfigInputs, configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
-import { blocked, helpFor, type Scene, soon, wait } from '../planner.ts';
-import {
-  goalHash,
-  goalOf,
-  optionsIn,
-  type SnapshotInputs,
-  snapshotInputs,
-  stable,
-} from '../snapshotInputs.ts';
+import { blocked, blockForFailure, type PlannerInput, soon, wait } from '../planner.ts';
 import { isBeingReplaced } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
 
 type Preflight = NonNullable<Observed['preflights']>[number];
-type PreflightRequest = Pick<Preflight, 'host' | 'only'> & { readonly inputs: SnapshotInputs };
+type PreflightRequest = Pick<Preflight, 'host' | 'only'> & { readonly inputs: ConfigInputs };
 
 /** The target version and configuration of each member that does not have them yet. */
 export function preflightsNeeded(state: State, desired: Desired): readonly PreflightRequest[] {
@@ -25,7 +19,7 @@ export function preflightsNeeded(state: State, desired: Desired): readonly Prefl
     if (host === null || activated === null || stage === 'removing' || isBeingReplaced(state, member))
       return [];
     if (deployedVersion === desired.version && activated.configHash === goalHash(goal, role)) return [];
-    const inputs = snapshotInputs({ ...state, goal }, desired, member, state.configVersion);
+    const inputs = configInputs({ ...state, goal }, desired, member, state.configVersion);
     const target = { ...inputs, version: desired.version };
     const current = inputs.version === desired.version ? undefined : optionsIn(activated.configHash);
     if (current === undefined || stable(current) === stable(target.userConfig))
@@ -51,9 +45,9 @@ export function needsConfigFirst({ preflights = [] }: Observed, member: string):
 }
 
 /** The block or wait that holds the rollout; null when every check has passed. */
-export function preflightHold(scene: Scene): Decision | null {
+export function preflightHold(input: PlannerInput): Decision | null {
   // A failed check of half a change only decides the order.
-  const checks = (scene.observed.preflights ?? []).filter(
+  const checks = (input.observed.preflights ?? []).filter(
     ({ only, facts }) => only === undefined || facts.kind !== 'failed',
   );
   for (const { member, host, facts } of checks) {
@@ -62,12 +56,12 @@ export function preflightHold(scene: Scene): Decision | null {
       return blocked(
         'SnapshotRejected',
         'spec',
-        `MongoDB ${scene.desired.version} rejects the configuration of ${member}: ${facts.message}`,
+        `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
         'correct that option in additionalMongodConfig, or revert the change; the members keep running',
       );
     const detail = `host ${host}: ${facts.message}`;
     return (
-      helpFor(scene, facts.code, member, detail) ??
+      blockForFailure(input, facts.code, member, detail) ??
       blocked('Refused', 'person', detail, 'repair the host, or revert the change; the check is retried')
     );
   }
@@ -75,5 +69,5 @@ export function preflightHold(scene: Scene): Decision | null {
   if (pending === undefined) return null;
   const detail =
     pending.facts.kind === 'running' ? pending.facts.detail : 'waiting for the configuration check';
-  return wait('OperationRunning', soon(scene), `host ${pending.host}: ${detail}`);
+  return wait('OperationRunning', soon(input), `host ${pending.host}: ${detail}`);
 }

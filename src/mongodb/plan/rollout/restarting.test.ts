@@ -10,30 +10,30 @@ import {
   sharded,
 } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import { goalHash } from '../configInputs.ts';
 import type { ReplSetConfig } from '../facts.ts';
 import {
   hasEnded,
+  hasUnacknowledgedConfig,
   isAboutToRestart,
-  isBehind,
-  isOut,
-  isUnanswered,
+  isConfigStale,
+  isOutsideSet,
+  isVoterApplyingConfig,
   type MemberView,
-  takesOver,
   views,
 } from '../interpret.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { goalHash } from '../snapshotInputs.ts';
 import { memberOf, withMember } from '../state.ts';
 import { guard } from '../steps.ts';
 import { initialConfig } from '../topology.ts';
-import type { ActivatedSnapshot, MemberState, Observed, PendingOperation, State } from '../types.ts';
-import { isUnderWay, lacksSnapshot, needOf } from './rollout.ts';
+import type { AssignedConfig, MemberState, Observed, PendingOperation, State } from '../types.ts';
+import { advance } from '../updateState.ts';
+import { isUnderWay, needOf, needsConfig } from './rollout.ts';
 
 const d = desired();
 const HEALTHY = ['PRIMARY', 'SECONDARY', 'SECONDARY'] as const;
-const given = (configVersion: number): ActivatedSnapshot => ({
-  ...(running(d).members[2]?.activated as ActivatedSnapshot),
+const given = (configVersion: number): AssignedConfig => ({
+  ...(running(d).members[2]?.activated as AssignedConfig),
   configVersion,
 });
 const member = (change: Partial<MemberState>): MemberState => ({
@@ -69,11 +69,9 @@ test('S2 A9.1 only what was sent after what is known to be there leaves open wha
     const activated = version === null ? null : given(version);
     const { unanswered: _, ...plain } = member({ activated });
     const is = unanswered === undefined ? plain : { ...plain, unanswered };
-    expect(isUnanswered(is), JSON.stringify([unanswered, version])).toBe(open);
+    expect(hasUnacknowledgedConfig(is), JSON.stringify([unanswered, version])).toBe(open);
     // Who was never given anything runs with nothing else.
-    expect(lacksSnapshot(running(d), is), JSON.stringify([unanswered, version])).toBe(
-      open && version !== null,
-    );
+    expect(needsConfig(running(d), is), JSON.stringify([unanswered, version])).toBe(open && version !== null);
   }
 });
 
@@ -87,12 +85,12 @@ test('S2 a voter that has not taken over what it was given holds others back; on
       m.name === 'orders-2' && m.facts !== null ? { ...m, facts: { ...m.facts, configVersion: has } } : m,
     );
     const all = views(state, { ...o, members });
-    return takesOver(all[2] as MemberView, all);
+    return isVoterApplyingConfig(all[2] as MemberView, all);
   };
   expect([of(2, 1), of(2, 2), of(2, 3), of(2, 1, 0)]).toEqual([true, false, false, false]);
   const away = withMember(running(d), 'orders-2', { activated: given(2) });
   const all = views(away, seen(away, d, ['PRIMARY', 'SECONDARY', null]));
-  expect(takesOver(all[2] as MemberView, all)).toBe(false);
+  expect(isVoterApplyingConfig(all[2] as MemberView, all)).toBe(false);
 });
 
 test('STK-05 S15 a process has ended when its agent says so; of one that is unknown, starting or running nobody says it', () => {
@@ -128,7 +126,7 @@ test('S2 who goes down any moment: its binary or its change is under way and not
 test('S4 who is out of its set: by the word of its own primary, everybody before there is a set, and routers always', () => {
   const state = running(d);
   const out = (record: State, o: Observed): readonly boolean[] =>
-    record.members.map((m) => isOut({ all: views(record, o), state: record }, m));
+    record.members.map((m) => isOutsideSet({ all: views(record, o), state: record }, m));
   expect(out(state, seen(state, d, HEALTHY))).toEqual([false, false, false]);
   expect(out(state, seen(state, d, ['SECONDARY', 'SECONDARY', 'SECONDARY']))).toEqual([false, false, false]);
   const apart = withMember(state, 'orders-2', { port: 27099 });
@@ -149,7 +147,7 @@ test('S4 who is out of its set: by the word of its own primary, everybody before
     }),
   }));
   const seenOut = (name: string): boolean =>
-    isOut(
+    isOutsideSet(
       { all: views(record, observed({ members })), state: record },
       memberOf(record, name) as MemberState,
     );
@@ -177,8 +175,8 @@ test('A6.4 L1 who leaves and is out needs nothing any more; who leaves and still
   const need = (): ReturnType<typeof needOf> => {
     const o = play.reading();
     const state = advance(play.state, changed, o, 1);
-    const scene = { observed: o, desired: changed, state, now: 1, all: views(state, o) };
-    return needOf(scene, memberOf(state, 'orders-2') as MemberState);
+    const input = { observed: o, desired: changed, state, now: 1, all: views(state, o) };
+    return needOf(input, memberOf(state, 'orders-2') as MemberState);
   };
   expect(need()).toBe('reload');
   const members = play.config.members.filter((row) => row._id !== 2);
@@ -236,7 +234,10 @@ test('S1 S5 a reading is from before the last configuration when its term is les
       ...(term === undefined ? {} : { term }),
     };
     const set = reconfigured === undefined ? {} : { reconfigured };
-    return isBehind(set as Parameters<typeof isBehind>[0], views(state, seen(state, d, HEALTHY, { config })));
+    return isConfigStale(
+      set as Parameters<typeof isConfigStale>[0],
+      views(state, seen(state, d, HEALTHY, { config })),
+    );
   };
   expect(behind(undefined, 1)).toBe(false);
   expect(behind({ version: 3, term: null }, 2)).toBe(true);
@@ -249,7 +250,7 @@ test('S1 S5 a reading is from before the last configuration when its term is les
   expect(behind({ version: 3, term: 1 }, 2)).toBe(false);
   const state = running(d);
   const leaderless = seen(state, d, ['SECONDARY', 'SECONDARY', 'SECONDARY']);
-  expect(isBehind({ reconfigured: { version: 3, term: null } } as never, views(state, leaderless))).toBe(
+  expect(isConfigStale({ reconfigured: { version: 3, term: null } } as never, views(state, leaderless))).toBe(
     false,
   );
 });

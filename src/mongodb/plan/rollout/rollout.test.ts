@@ -3,17 +3,17 @@ import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { TlsMode } from '../../../model/index.ts';
+import { nextTlsMode } from '../configInputs.ts';
 import type { Step } from '../decisions.ts';
 import type { MemberFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
-import { nextTlsMode } from '../snapshotInputs.ts';
 import { withMember } from '../state.ts';
 import { status } from '../status.ts';
 import { guard, startStep } from '../steps.ts';
 import { memberHost } from '../topology.ts';
 import type { Observed } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 test('A7.3 A9.1 A8.2 S3 a changed configuration: secondaries from the highest index, then a hand-over, then the old primary', () => {
   const play = new Play(desired());
@@ -259,18 +259,18 @@ test('S3 nobody restarts while an election is on: who follows may lead by now, a
   const want = desired({ mongodConfig: { a: 1 }, generation: 2 });
   const before = running(desired());
   const secondaries = ['SECONDARY', 'SECONDARY', 'SECONDARY'] as const;
-  const reading = (primary: string | null): Observed => seen(before, want, secondaries, { primary });
-  const state = advance(before, want, reading(null), 1000);
+  const observation = (primary: string | null): Observed => seen(before, want, secondaries, { primary });
+  const state = advance(before, want, observation(null), 1000);
   const reload: Step = { kind: 'reload', member: 'orders-2', configVersion: 2 };
   const [first] = state.members.map((m) => memberHost(m) ?? '');
   for (const said of [null, first ?? '']) {
-    expect(plan(reading(said), want, state, 1000).act, `${said}`).toBeNull();
-    expect(guard(reload, reading(said), want, state, 1000), `${said}`).toMatchObject({
+    expect(plan(observation(said), want, state, 1000).act, `${said}`).toBeNull();
+    expect(guard(reload, observation(said), want, state, 1000), `${said}`).toMatchObject({
       reason: 'NotSecondary',
     });
   }
   // Whom they follow may be one that nobody reports: then none of them leads.
-  expect(guard(reload, reading('away:27017'), want, state, 1000)).toBeNull();
+  expect(guard(reload, observation('away:27017'), want, state, 1000)).toBeNull();
 });
 
 test('S2 A9.4 the next member waits until the one before runs its snapshot and has caught up', () => {

@@ -1,21 +1,22 @@
 import { formatDuration } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
+import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import {
-  doubterOf,
-  isBehind,
+  hasUnacknowledgedConfig,
+  isConfigStale,
   isHealthy,
-  isNewcomer,
-  isOut,
+  isJoining,
+  isOutsideSet,
   isStopping,
-  isUnanswered,
+  isVoterApplyingConfig,
   lagOf,
   type MemberView,
-  mayLeadByNow,
+  mayBePrimary,
+  peerReportingDown,
   primaryOf,
-  runsItsSnapshot,
+  runsAssignedConfig,
   stateOf,
-  takesOver,
 } from '../interpret.ts';
 import { LAG_LIMIT } from '../limits.ts';
 import {
@@ -23,35 +24,34 @@ import {
   backingOff,
   behind,
   blocked,
-  helpNeeded,
+  blockForRetry,
   type Planner,
-  type Scene,
+  type PlannerInput,
   soon,
   verdict,
   wait,
 } from '../planner.ts';
-import { goalHash, restartToken } from '../snapshotInputs.ts';
-import { losesItsRuntime, pendingOf, retryOf } from '../state.ts';
+import { isRuntimeBeingDeleted, pendingOf, retryOf } from '../state.ts';
 import {
   certificateNeed,
   hasExpired,
   nextVersion,
   presentsItsCertificate,
-  takesOnline,
+  supportsOnlineRotation,
 } from '../tls/certificates.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter, memberHost } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
-import { majorStep, newestRunOf, tellsItsRuns } from '../versions.ts';
+import { majorStep, newestRunOf, reportsNewestRun } from '../versions.ts';
 import { closedWindow } from '../windows.ts';
 import {
+  availabilityObstacle,
+  hasNoElectablePeer,
   isIndispensable,
-  lacking,
-  leadsAlone,
-  mayGoDown,
-  unwellBeside,
-  withoutHeir,
+  noElectableSecondary,
+  unhealthyPeers,
+  unhealthyText,
 } from './availability.ts';
-import { clientsMiss } from './clients.ts';
+import { awaitDriverDiscovery } from './clients.ts';
 import { clusterFcv } from './fcv.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
 
@@ -65,70 +65,70 @@ import { needsConfigFirst, preflightHold } from './preflight.ts';
 
 type Need = 'upgrade' | 'reload' | 'certificate' | null;
 
-export const planRollout: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const groups = groupsOf(scene.desired).filter((g) => isSetUp(scene, g));
+export const planRollout: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
+  const groups = groupsOf(input.desired).filter((g) => isSetUp(input, g));
   // One member at a time in the whole cluster: config servers, then shards, then routers.
   const busy = groups.find((g) =>
-    scene.state.members.some((m) => m.replicaSet === g.name && isUnderWay(scene, m)),
+    input.state.members.some((m) => m.replicaSet === g.name && isUnderWay(input, m)),
   );
-  if (busy !== undefined) return verdict(roll(scene, busy), false);
-  const dead = scene.all.find((v) => needsRepair(scene, v));
+  if (busy !== undefined) return verdict(roll(input, busy), false);
+  const dead = input.all.find((v) => needsRepair(input, v));
   for (const group of groups) {
-    const decisions = roll(scene, group);
-    const later = decisions.length === 0 ? awaitReplacement(scene, group) : null;
+    const decisions = roll(input, group);
+    const later = decisions.length === 0 ? awaitReplacement(input, group) : null;
     if (decisions.length === 0 && later === null) continue;
     const first = dead !== undefined && dead.member.replicaSet !== group.name ? dead : null;
-    return verdict(first === null ? [...decisions, later] : [restart(scene, first, 'reload')], false);
+    return verdict(first === null ? [...decisions, later] : [restart(input, first, 'reload')], false);
   }
   return null;
 };
 
 /** A failed member gets its config out of group order, but keeps its binary. Stopping the balancer needs a router. */
-const needsRepair = (scene: Scene, view: MemberView): boolean =>
+const needsRepair = (input: PlannerInput, view: MemberView): boolean =>
   view.member.stage === 'active' &&
-  (isDown(view) || (isUnresponsiveRouter(view) && hasOtherRouter(scene, view))) &&
-  needOf(scene, view.member) !== null &&
-  lacksSnapshot(scene.state, view.member);
+  (isDown(view) || (isUnresponsiveRouter(view) && hasOtherRouter(input, view))) &&
+  needOf(input, view.member) !== null &&
+  needsConfig(input.state, view.member);
 
 /** A member being replaced is not upgraded, so later groups wait until it is gone. */
-function awaitReplacement(scene: Scene, group: Group): Decision | null {
-  if (scene.desired.sharded === null) return null;
-  const old = scene.state.members.find(
+function awaitReplacement(input: PlannerInput, group: Group): Decision | null {
+  if (input.desired.sharded === null) return null;
+  const old = input.state.members.find(
     (m) =>
       m.replicaSet === group.name &&
-      isBeingReplaced(scene.state, m) &&
+      isBeingReplaced(input.state, m) &&
       m.deployedVersion !== null &&
-      m.deployedVersion !== scene.desired.version,
+      m.deployedVersion !== input.desired.version,
   );
   if (old === undefined) return null;
-  const detail = `the other members will be upgraded to ${scene.desired.version} after ${old.name} is replaced`;
-  return wait('OperationInProgress', soon(scene), detail, old.name);
+  const detail = `the other members will be upgraded to ${input.desired.version} after ${old.name} is replaced`;
+  return wait('OperationInProgress', soon(input), detail, old.name);
 }
 
-const isSetUp = (scene: Scene, group: Group): boolean =>
+const isSetUp = (input: PlannerInput, group: Group): boolean =>
   group.role === 'router' ||
-  scene.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
+  input.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
 
 /** The member's next change. The binary comes before the config, unless it rejects the current options. */
-export function needOf(scene: Scene, member: MemberState): Need {
+export function needOf(input: PlannerInput, member: MemberState): Need {
   if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return null;
-  const view = scene.all.find((v) => v.member.name === member.name);
-  if (view !== undefined && isNewcomer(view, scene.all)) return null;
+  const view = input.all.find((v) => v.member.name === member.name);
+  if (view !== undefined && isJoining(view, input.all)) return null;
   // A member that is about to leave is not restarted.
-  if (isBeingReplaced(scene.state, member)) return null;
-  if (member.stage === 'removing' && isOut(scene, member)) return null;
-  if (member.deployedVersion !== null && member.deployedVersion !== scene.desired.version)
-    return needsConfigFirst(scene.observed, member.name) && lacksSnapshot(scene.state, member)
+  if (isBeingReplaced(input.state, member)) return null;
+  if (member.stage === 'removing' && isOutsideSet(input, member)) return null;
+  if (member.deployedVersion !== null && member.deployedVersion !== input.desired.version)
+    return needsConfigFirst(input.observed, member.name) && needsConfig(input.state, member)
       ? 'reload'
       : 'upgrade';
-  if (lacksSnapshot(scene.state, member)) return 'reload';
-  return certificateNeed(scene.state, scene.observed, member, scene.now) === null ? null : 'certificate';
+  if (needsConfig(input.state, member)) return 'reload';
+  return certificateNeed(input.state, input.observed, member, input.now) === null ? null : 'certificate';
 }
 
 /** The member's config is outdated or unknown, or a restart was requested. */
-export const lacksSnapshot = (state: State, member: MemberState): boolean =>
-  member.activated !== null && (isUnanswered(member) || isStale(state, member));
+export const needsConfig = (state: State, member: MemberState): boolean =>
+  member.activated !== null && (hasUnacknowledgedConfig(member) || isStale(state, member));
 
 function isStale(state: State, member: MemberState): boolean {
   const { activated } = member;
@@ -137,34 +137,34 @@ function isStale(state: State, member: MemberState): boolean {
   return stale || activated.restartToken !== restartToken(state, member);
 }
 
-function roll(scene: Scene, set: Group): readonly (Decision | null)[] {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
-  const outdated = members.filter((v) => needOf(scene, v.member) !== null);
-  const underWay = members.filter((v) => isUnderWay(scene, v.member));
-  if (underWay.length > 0) return continueWith(scene, set, underWay[0] as MemberView, outdated, members);
+function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const outdated = members.filter((v) => needOf(input, v.member) !== null);
+  const underWay = members.filter((v) => isUnderWay(input, v.member));
+  if (underWay.length > 0) return continueWith(input, set, underWay[0] as MemberView, outdated, members);
   if (outdated.length === 0) return [];
-  const state = scene.state.replicaSets.find((r) => r.name === set.name);
-  if (state !== undefined && isBehind(state, members)) return [behind(scene, set.name)];
+  const state = input.state.replicaSets.find((r) => r.name === set.name);
+  if (state !== undefined && isConfigStale(state, members)) return [behind(input, set.name)];
   const refused =
-    versionObstacle(scene, set, members) ?? (outdated.some(isDown) ? null : preflightHold(scene));
-  if (refused !== null) return [renewal(scene, members), refused];
+    versionObstacle(input, set, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
+  if (refused !== null) return [renewal(input, members), refused];
   // An unreported member is not assumed to be down.
   const known = outdated.filter((v) => v.facts !== null);
   const next =
     known.find(isDown) ?? known.find(isUnresponsiveRouter) ?? highestSecondary(known) ?? primaryAmong(known);
-  if (next !== undefined) return [stepFor(scene, set, next, members)];
+  if (next !== undefined) return [stepFor(input, set, next, members)];
   return outdated.map(({ member: { name } }) =>
-    wait('AgentNotConnected', soon(scene), `${name} will be updated when its agent reports it`, name),
+    wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
   );
 }
 
 /** Belay is stopping or restarting the member. */
-export const isUnderWay = ({ all, state }: Scene, member: MemberState): boolean =>
+export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): boolean =>
   member.stage === 'reloading' ||
   member.stage === 'upgrading' ||
   pendingOf(state, member.name)?.action === 'upgrade' ||
-  losesItsRuntime(state, member) ||
-  all.some((v) => v.member === member && takesOver(v, all));
+  isRuntimeBeingDeleted(state, member) ||
+  all.some((v) => v.member === member && isVoterApplyingConfig(v, all));
 
 /** The agent reports the member as down. */
 export const isDown = (view: MemberView): boolean =>
@@ -173,7 +173,7 @@ export const isDown = (view: MemberView): boolean =>
     view.facts.process.kind === 'absent' ||
     view.facts.configError !== null);
 
-const hasOtherRouter = ({ all }: Scene, view: MemberView): boolean =>
+const hasOtherRouter = ({ all }: PlannerInput, view: MemberView): boolean =>
   all.some((v) => v !== view && isRouter(v.member) && isHealthy(v, all));
 
 /** The router has not opened its port, so a restart interrupts nothing. */
@@ -187,54 +187,59 @@ const primaryAmong = (views: readonly MemberView[]): MemberView | undefined =>
   views.find((v) => stateOf(v) === 'PRIMARY');
 
 function continueWith(
-  scene: Scene,
+  input: PlannerInput,
   set: Group,
   view: MemberView,
   outdated: readonly MemberView[],
   members: readonly MemberView[],
 ): readonly (Decision | null)[] {
   const { member } = view;
-  if (pendingOf(scene.state, member.name) !== null) return []; // planPending says what runs
+  if (pendingOf(input.state, member.name) !== null) return []; // planPending says what runs
   // The reply to a certificate rotation was lost: repeat it.
   const newer = (view.facts?.configVersion ?? 0) > (member.activated?.configVersion ?? 0);
   const lost = newer && !isDown(view) && !presentsItsCertificate(view);
-  if (lost && takesOnline(scene.state, view)) {
-    if (!lacksSnapshot(scene.state, member)) return [rotateOnline(scene, view, members)];
+  if (lost && supportsOnlineRotation(input.state, view)) {
+    if (!needsConfig(input.state, member)) return [rotateOnline(input, view, members)];
     // The spec has changed since, and that restart needs the usual checks.
-    if (!hasOlderBefore(scene, member))
-      return [versionObstacle(scene, set, members) ?? stepFor(scene, set, view, members)];
+    if (!hasOlderBefore(input, member))
+      return [versionObstacle(input, set, members) ?? stepFor(input, set, view, members)];
   }
   // Delivery of the config is unknown: resolve that before changing another member.
-  const need = needOf(scene, member);
-  if (isUnanswered(member) && view.facts !== null && need !== 'upgrade' && !isStale(scene.state, member)) {
+  const need = needOf(input, member);
+  if (
+    hasUnacknowledgedConfig(member) &&
+    view.facts !== null &&
+    need !== 'upgrade' &&
+    !isStale(input.state, member)
+  ) {
     // The change was reverted. If it was never delivered, no restart is needed.
     const undelivered = view.facts.configVersion <= (member.activated?.configVersion ?? 0) && !isDown(view);
     return [
-      undelivered && takesOnline(scene.state, view)
-        ? rotateOnline(scene, view, members)
-        : stepDownOrRestart(scene, set, view, members, 'certificate'),
+      undelivered && supportsOnlineRotation(input.state, view)
+        ? rotateOnline(input, view, members)
+        : stepDownOrRestart(input, set, view, members, 'certificate'),
     ];
   }
   // A new certificate justifies another restart only if the member is down.
   const restartHelps = need !== 'certificate' || isDown(view);
   // Binaries change in group order, except to revert a failed upgrade.
-  const early = need === 'upgrade' && hasOlderBefore(scene, member) && !isRevertedUpgrade(scene, view);
+  const early = need === 'upgrade' && hasOlderBefore(input, member) && !isRevertedUpgrade(input, view);
   if (early)
     return [
-      lacksSnapshot(scene.state, member)
-        ? stepDownOrRestart(scene, set, view, members, 'reload')
-        : awaitRecovery(scene, view, members),
+      needsConfig(input.state, member)
+        ? stepDownOrRestart(input, set, view, members, 'reload')
+        : awaitRecovery(input, view, members),
     ];
   if (outdated.includes(view) && view.facts !== null && restartHelps) {
     // The newer binary may have run by now.
-    const refused = need === 'upgrade' ? versionObstacle(scene, set, members) : null;
-    return [refused ?? stepDownOrRestart(scene, set, view, members)];
+    const refused = need === 'upgrade' ? versionObstacle(input, set, members) : null;
+    return [refused ?? stepDownOrRestart(input, set, view, members)];
   }
-  return [awaitRecovery(scene, view, members)];
+  return [awaitRecovery(input, view, members)];
 }
 
 /** A member of an earlier group does not have the target binary yet. */
-function hasOlderBefore({ desired, state }: Scene, member: MemberState): boolean {
+function hasOlderBefore({ desired, state }: PlannerInput, member: MemberState): boolean {
   const groups = groupsOf(desired).map((g) => g.name);
   const place = groups.indexOf(member.replicaSet);
   return state.members.some(
@@ -246,19 +251,19 @@ function hasOlderBefore({ desired, state }: Scene, member: MemberState): boolean
 }
 
 /** The member fails on a binary that is newer than the spec's and has never served. */
-const isRevertedUpgrade = ({ desired }: Scene, view: MemberView): boolean =>
+const isRevertedUpgrade = ({ desired }: PlannerInput, view: MemberView): boolean =>
   isDown(view) &&
   (view.member.unproven === true || view.member.stage === 'upgrading') &&
   view.facts?.configError === null &&
   desired.version.localeCompare(view.member.deployedVersion ?? '', 'en', { numeric: true }) < 0;
 
-function awaitRecovery(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
+function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
   const { name, deployedVersion } = view.member;
   const others = 'changes to other members are on hold';
   if (view.facts === null)
     return wait(
       'AgentNotConnected',
-      soon(scene),
+      soon(input),
       `${name} has not reported since it was updated; ${others}`,
       name,
     );
@@ -266,67 +271,72 @@ function awaitRecovery(scene: Scene, view: MemberView, members: readonly MemberV
   if (running !== undefined && running !== deployedVersion) {
     return wait(
       'DisruptionInProgress',
-      soon(scene),
+      soon(input),
       `${name} still runs ${running}, not ${deployedVersion}`,
       name,
     );
   }
-  if (!runsItsSnapshot(view) || isStopping(view))
-    return wait('DisruptionInProgress', soon(scene), `${name} is restarting; ${others}`, name);
+  if (!runsAssignedConfig(view) || isStopping(view))
+    return wait('DisruptionInProgress', soon(input), `${name} is restarting; ${others}`, name);
   if (!presentsItsCertificate(view))
-    return wait('DisruptionInProgress', soon(scene), `${name} is reloading its certificate; ${others}`, name);
-  const doubter = doubterOf(view, members);
-  if (doubter !== null) {
-    const detail = `${name} has restarted but is not yet reachable from ${doubter.member.name}; ${others}`;
-    return wait('DisruptionInProgress', soon(scene), detail, name);
+    return wait('DisruptionInProgress', soon(input), `${name} is reloading its certificate; ${others}`, name);
+  const reporter = peerReportingDown(view, members);
+  if (reporter !== null) {
+    const detail = `${name} has restarted but is not yet reachable from ${reporter.member.name}; ${others}`;
+    return wait('DisruptionInProgress', soon(input), detail, name);
   }
   const lag = lagOf(view, members);
   const behind =
     lag !== null && lag > LAG_LIMIT
       ? `is ${formatDuration(lag)} behind the primary`
       : `is ${stateOf(view) ?? 'not responding'}`;
-  return wait('DisruptionInProgress', soon(scene), `${name} ${behind}; ${others}`, name);
+  return wait('DisruptionInProgress', soon(input), `${name} ${behind}; ${others}`, name);
 }
 
-function stepFor(scene: Scene, set: Group, view: MemberView, members: readonly MemberView[]): Decision {
-  if (isDown(view)) return restart(scene, view);
-  if (needOf(scene, view.member) === 'certificate' && takesOnline(scene.state, view))
-    return rotateOnline(scene, view, members);
+function stepFor(
+  input: PlannerInput,
+  set: Group,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision {
+  if (isDown(view)) return restart(input, view);
+  if (needOf(input, view.member) === 'certificate' && supportsOnlineRotation(input.state, view))
+    return rotateOnline(input, view, members);
   const busy = stateOf(view);
   if (busy === 'STARTUP2' || busy === 'ROLLBACK') {
     return wait(
       'InitialSync',
-      soon(scene),
+      soon(input),
       `${view.member.name} is ${busy}, and a restart would discard its progress`,
       view.member.name,
     );
   }
-  const later = outsideWindow(scene, view);
+  const later = outsideWindow(input, view);
   if (later !== null) return later;
-  if (mayLeadByNow(view, members)) {
+  if (mayBePrimary(view, members)) {
     const detail = `${view.member.name} may be elected, so its restart is waiting until the replica set has a primary`;
-    return wait('WaitingForPrimary', soon(scene), detail, view.member.name);
+    return wait('WaitingForPrimary', soon(input), detail, view.member.name);
   }
-  const safe = mayGoDown(scene, view, members);
-  return safe ?? stepDownOrRestart(scene, set, view, members);
+  const safe = availabilityObstacle(input, view, members);
+  return safe ?? stepDownOrRestart(input, set, view, members);
 }
 
 /** A primary steps down first, even one elected during its own restart. */
 function stepDownOrRestart(
-  scene: Scene,
+  input: PlannerInput,
   set: Group,
   view: MemberView,
   members: readonly MemberView[],
-  lacks = needOf(scene, view.member),
+  lacks = needOf(input, view.member),
 ): Decision {
-  const unchecked = isDown(view) ? null : preflightHold(scene);
+  const unchecked = isDown(view) ? null : preflightHold(input);
   if (unchecked !== null) return unchecked;
-  if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(scene, view, lacks);
+  if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
-  if (isIndispensable(view, members) && leadsAlone(view, members)) return restart(scene, view, lacks);
-  if (heirOf(view, members) === null) return withoutHeir(scene, view, members);
-  const held = backingOff(scene, 'stepDown', set.name) ?? clientsMiss(scene, view, members);
-  const because = reasonOf(scene, view.member);
+  if (isIndispensable(view, members) && hasNoElectablePeer(view, members)) return restart(input, view, lacks);
+  if (electableSecondary(view, members) === null) return noElectableSecondary(input, view, members);
+  const held = backingOff(input, 'stepDown', set.name) ?? awaitDriverDiscovery(input, view, members);
+  const because = reasonOf(input, view.member);
   return (
     held ??
     act(
@@ -338,8 +348,8 @@ function stepDownOrRestart(
 }
 
 /** Voluntary restarts wait for a maintenance window. */
-function outsideWindow(scene: Scene, { member }: MemberView): Decision | null {
-  const closed = closedWindow(scene.desired, scene.state, scene.now);
+function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | null {
+  const closed = closedWindow(input.desired, input.state, input.now);
   if (closed === null) return null;
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
   const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
@@ -347,7 +357,7 @@ function outsideWindow(scene: Scene, { member }: MemberView): Decision | null {
 }
 
 /** A healthy, caught-up secondary that can become primary. */
-export function heirOf(primary: MemberView, members: readonly MemberView[]): MemberView | null {
+export function electableSecondary(primary: MemberView, members: readonly MemberView[]): MemberView | null {
   const config = primary.database?.config ?? null;
   const electable = (v: MemberView): boolean => {
     const row = config?.members.find((m) => m.host === memberHost(v.member));
@@ -356,28 +366,28 @@ export function heirOf(primary: MemberView, members: readonly MemberView[]): Mem
   return members.find(electable) ?? null;
 }
 
-function restart(scene: Scene, view: MemberView, lacks = needOf(scene, view.member)): Decision {
+function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {
   const { member } = view;
   const need = lacks === 'upgrade' ? 'upgrade' : 'reload';
   const configVersion =
-    lacks === 'certificate' ? nextVersion(scene.state, member) : scene.state.configVersion;
-  const held = backingOff(scene, need, member.name);
-  if (held !== null && !(need === 'reload' && supersedes(scene, member)))
-    return helpNeeded(scene, need, member.name) ?? held;
+    lacks === 'certificate' ? nextVersion(input.state, member) : input.state.configVersion;
+  const held = backingOff(input, need, member.name);
+  if (held !== null && !(need === 'reload' && supersedes(input, member)))
+    return blockForRetry(input, need, member.name) ?? held;
   const step: Step =
     need === 'upgrade'
-      ? { kind: 'upgrade', member: member.name, version: scene.desired.version }
+      ? { kind: 'upgrade', member: member.name, version: input.desired.version }
       : { kind: 'reload', member: member.name, configVersion };
-  const alone = scene.all.every((v) => v === view || v.member.replicaSet !== member.replicaSet);
+  const alone = input.all.every((v) => v === view || v.member.replicaSet !== member.replicaSet);
   const leader = alone ? 'the only member' : 'the primary';
   const inSet =
     stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'already down' : 'a secondary';
   const role = member.role === 'router' && !isDown(view) ? 'a router' : inSet;
   const what =
     need === 'upgrade'
-      ? `${member.deployedVersion} → ${scene.desired.version}`
-      : `configuration ${configVersion}${tlsText(scene.state, member)}`;
-  return act(reasonOf(scene, member), [step], `${member.name} (${role}): ${what}`);
+      ? `${member.deployedVersion} → ${input.desired.version}`
+      : `configuration ${configVersion}${tlsText(input.state, member)}`;
+  return act(reasonOf(input, member), [step], `${member.name} (${role}): ${what}`);
 }
 
 function tlsText({ goal }: State, { activated }: MemberState): string {
@@ -386,52 +396,56 @@ function tlsText({ goal }: State, { activated }: MemberState): string {
 }
 
 /** A newer goal skips the backoff of the failed one. */
-const supersedes = (scene: Scene, member: MemberState): boolean =>
-  (retryOf(scene.state, 'reload', member.name)?.tried ?? 0) < scene.state.configVersion;
+const supersedes = (input: PlannerInput, member: MemberState): boolean =>
+  (retryOf(input.state, 'reload', member.name)?.tried ?? 0) < input.state.configVersion;
 
-function reasonOf(scene: Scene, member: MemberState): Reason {
-  const need = needOf(scene, member);
+function reasonOf(input: PlannerInput, member: MemberState): Reason {
+  const need = needOf(input, member);
   if (need === 'upgrade') return 'VersionChanged';
-  if (need === 'certificate') return certificateReason(scene, member);
-  const { goal } = scene.state;
+  if (need === 'certificate') return certificateReason(input, member);
+  const { goal } = input.state;
   if (goal !== null && member.activated?.configHash === goalHash(goal, member.role))
     return 'RestartRequested';
-  return member.activated?.tlsMode !== scene.state.goal?.tlsMode ? 'TlsChanged' : 'ConfigurationChanged';
+  return member.activated?.tlsMode !== input.state.goal?.tlsMode ? 'TlsChanged' : 'ConfigurationChanged';
 }
 
 /** Rotates the certificate without a restart, one member at a time. */
-function rotateOnline(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision {
+function rotateOnline(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
   const { member } = view;
-  const safe = hasExpired(member, scene.now) ? null : amongHealthy(scene, view, members);
-  const held = backingOff(scene, 'rotateCertificate', member.name);
-  const configVersion = nextVersion(scene.state, member);
+  const safe = hasExpired(member, input.now) ? null : amongHealthy(input, view, members);
+  const held = backingOff(input, 'rotateCertificate', member.name);
+  const configVersion = nextVersion(input.state, member);
   const step: Step = { kind: 'rotateCertificate', member: member.name, configVersion };
   const what = `${member.name}: rotate the certificate without a restart`;
-  return safe ?? held ?? act(certificateReason(scene, member), [step], what);
+  return safe ?? held ?? act(certificateReason(input, member), [step], what);
 }
 
 /** A failed rotation must not coincide with another failure. */
-function amongHealthy(scene: Scene, view: MemberView, members: readonly MemberView[]): Decision | null {
-  const unhealthy = unwellBeside(view, members);
+function amongHealthy(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision | null {
+  const unhealthy = unhealthyPeers(view, members);
   if (unhealthy.length === 0) return null;
   const { name } = view.member;
-  const detail = `certificate rotation of ${name} is waiting for ${lacking(unhealthy, members)}`;
-  return wait('WouldLoseMajority', soon(scene), detail, name);
+  const detail = `certificate rotation of ${name} is waiting for ${unhealthyText(unhealthy, members)}`;
+  return wait('WouldLoseMajority', soon(input), detail, name);
 }
 
 /** A blocked upgrade must not let certificates expire. */
-function renewal(scene: Scene, members: readonly MemberView[]): Decision | null {
+function renewal(input: PlannerInput, members: readonly MemberView[]): Decision | null {
   // Any other pending change would be delivered too, and restart the member.
   const due = (v: MemberView): boolean =>
-    certificateNeed(scene.state, scene.observed, v.member, scene.now) !== null &&
-    takesOnline(scene.state, v) &&
-    !lacksSnapshot(scene.state, v.member);
+    certificateNeed(input.state, input.observed, v.member, input.now) !== null &&
+    supportsOnlineRotation(input.state, v) &&
+    !needsConfig(input.state, v.member);
   const next = highestSecondary(members.filter(due)) ?? members.find(due);
-  return next === undefined ? null : rotateOnline(scene, next, members);
+  return next === undefined ? null : rotateOnline(input, next, members);
 }
 
-function certificateReason(scene: Scene, member: MemberState): Reason {
-  switch (certificateNeed(scene.state, scene.observed, member, scene.now)) {
+function certificateReason(input: PlannerInput, member: MemberState): Reason {
+  switch (certificateNeed(input.state, input.observed, member, input.now)) {
     case 'issuer':
     case 'trust':
       return 'AuthorityChanged';
@@ -456,7 +470,7 @@ function canRevert(
   for (const view of members) {
     const { database, facts } = view;
     if (database !== null && majorStep(database.binaryVersion, wanted) === 'same') continue;
-    const newest = tellsItsRuns(view) ? newestRunOf(view) : null;
+    const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
     const never = database === null && newest !== null && majorStep(newest, wanted) === 'same';
     if (!never) return 'no';
     if (facts?.process.kind !== 'exited') verdict = 'unsure';
@@ -465,8 +479,8 @@ function canRevert(
 }
 
 /** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
-function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[]): Decision | null {
-  const { desired, state } = scene;
+function versionObstacle(input: PlannerInput, set: Group, members: readonly MemberView[]): Decision | null {
+  const { desired, state } = input;
   const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
   if (from === null || from === undefined) return null;
   const step = majorStep(from, desired.version);
@@ -480,7 +494,7 @@ function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[
   if (back === 'yes') return null;
   if (back === 'unsure') {
     const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
-    return wait('ProcessStarting', soon(scene), detail);
+    return wait('ProcessStarting', soon(input), detail);
   }
   if (step !== 'next') {
     const detail =
@@ -499,16 +513,16 @@ function versionObstacle(scene: Scene, set: Group, members: readonly MemberView[
   if (primary === null && fcv === null)
     return wait(
       'WaitingForPrimary',
-      soon(scene),
+      soon(input),
       `${set.name} has no primary to read its feature compatibility version from`,
     );
   const series = seriesOf(from) ?? '';
   if (fcv === series) return null;
   // A new shard reports the cluster's FCV a few seconds late.
-  if (set.role === 'shardServer' && clusterFcv(scene.all, state) === series)
+  if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
     return wait(
       'WaitingForMembers',
-      soon(scene),
+      soon(input),
       `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: belay raise-fcv ${desired.name}`,
     );
   return blocked(

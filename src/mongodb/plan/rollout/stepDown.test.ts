@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import type { MemberStateName } from '../facts.ts';
-import type { Desired, HandOverRequest, Plan } from '../index.ts';
+import type { Desired, Plan, StepDownRequest } from '../index.ts';
 import { plan } from '../plan.ts';
 import { disruptionsOf } from '../steps.ts';
 
-const asked = (member: string): HandOverRequest => ({
+const asked = (member: string): StepDownRequest => ({
   member,
   task: 'm-1',
   owner: 'eve',

@@ -17,7 +17,7 @@ import {
   type Refusal,
   refuse,
 } from '../guard.ts';
-import { doubterOf, isHealthy, type MemberView, mayLeadByNow, stateOf, views } from '../interpret.ts';
+import { isHealthy, type MemberView, mayBePrimary, peerReportingDown, stateOf, views } from '../interpret.ts';
 import { isShrinkingToOneVoter } from '../membership/steps.ts';
 import {
   databaseOf,
@@ -47,9 +47,9 @@ import {
 } from '../stepDefinition.ts';
 import { memberHost } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
-import { isIndispensable, leadsAlone, unwellBeside, votesWithout } from './availability.ts';
+import { hasNoElectablePeer, isIndispensable, unhealthyPeers, votesWithout } from './availability.ts';
 import { notOfSeries } from './fcv.ts';
-import { heirOf, isDown, lacksSnapshot } from './rollout.ts';
+import { electableSecondary, isDown, needsConfig } from './rollout.ts';
 import type { RolloutStep } from './types.ts';
 
 type Restart = StepOf<'reload' | 'upgrade'>;
@@ -145,13 +145,14 @@ function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
     return refuse('Stale', 'the replica set configuration has changed');
   if (view.facts === null) return refuse('Stale', `the state of ${member} is unknown`);
   const members = viewsOfSet(cluster, view.member.replicaSet);
-  if (view.member.stage === 'active' && mayLeadByNow(view, members))
+  if (view.member.stage === 'active' && mayBePrimary(view, members))
     return refuse('NotSecondary', `the primary is unknown, so ${member} may have been elected`);
   const migratesChunks = desired.sharded !== null && view.member.role !== 'router';
   if (migratesChunks && !isDown(view) && state.balancer?.confirmed !== true)
     return refuse('BalancerRuns', 'the balancer has not been stopped yet');
   // A member that only some peers cannot reach may still serve, so it gets the checks of a healthy one.
-  if (!isHealthy(view, members) && doubterOf(view, members) === null) return guardUnhealthy(view, members);
+  if (!isHealthy(view, members) && peerReportingDown(view, members) === null)
+    return guardUnhealthy(view, members);
   if (isIndispensable(view, members)) return guardInterruption(view, members, desired);
   if (view.database?.writablePrimary) return mustStepDown(view);
   const { left, needed, healthyVoters, voters } = votesWithout(view, members);
@@ -166,7 +167,7 @@ const noMajority = (healthy: number, voters: number, needed: number): Refusal =>
 
 function guardUnhealthy(view: MemberView, members: readonly MemberView[]): Refusal | null {
   // A primary is not writable while it steps down, and stays primary if that fails.
-  if (stateOf(view) === 'PRIMARY' && members.length > 1 && !leadsAlone(view, members))
+  if (stateOf(view) === 'PRIMARY' && members.length > 1 && !hasNoElectablePeer(view, members))
     return mustStepDown(view);
   if (isDown(view) || isIndispensable(view, members)) return null;
   // A running member may be about to recover and restore the majority.
@@ -182,16 +183,17 @@ function guardInterruption(
 ): Refusal | null {
   if (!desired.interruption)
     return refuse('WouldInterrupt', `the replica set cannot accept writes without ${view.member.name}`);
-  const [unhealthy] = unwellBeside(view, members);
+  const [unhealthy] = unhealthyPeers(view, members);
   if (unhealthy !== undefined) return refuse('WouldLoseMajority', `${unhealthy.member.name} is unhealthy`);
-  const canStepDown = members.length > 1 && view.database?.writablePrimary && !leadsAlone(view, members);
+  const canStepDown =
+    members.length > 1 && view.database?.writablePrimary && !hasNoElectablePeer(view, members);
   return canStepDown ? mustStepDown(view) : null;
 }
 
 function guardStepDown({ member }: StepOf<'stepDown'>, cluster: Cluster): Refusal | null {
   const view = findView(cluster, member);
   if (!view?.database?.writablePrimary) return refuse('NotPrimary', `${member} is no longer primary`);
-  return heirOf(view, viewsOfSet(cluster, view.member.replicaSet)) === null
+  return electableSecondary(view, viewsOfSet(cluster, view.member.replicaSet)) === null
     ? refuse('NoHeir', `no electable secondary is caught up with ${member}`)
     : null;
 }
@@ -233,7 +235,7 @@ function predictUpgrade(model: Model, { member: name, version }: StepOf<'upgrade
   const next = updateDatabases(deployed, [{ name }], () => ({ binaryVersion: version }));
   const member = memberOf(next.state, name);
   const facts = modelFacts(next, name);
-  if (member === null || facts === null || !lacksSnapshot(next.state, member)) return next;
+  if (member === null || facts === null || !needsConfig(next.state, member)) return next;
   const process = { kind: 'starting', pid: 1, since: next.observed.at } as const;
   const starting = withFacts(next, name, { ...facts, process, database: null });
   return { ...starting, awaitingConfig: { ...model.awaitingConfig, [name]: facts } };

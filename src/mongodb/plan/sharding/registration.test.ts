@@ -3,14 +3,15 @@ import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { views } from '../interpret.ts';
 import { plan } from '../plan.ts';
-import { type Foreseen, foresee } from '../preview/preview.ts';
+import { type DetailedPreview, detailedPreview } from '../preview/preview.ts';
 import { initialState, withMember, withReplicaSet } from '../state.ts';
 import type { Desired, MemberState, Observed, State } from '../types.ts';
 import { planShards } from './sharding.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];
 const hosts = [host('db1', { executables: { mongod: versions, mongos: versions } })];
-const made = (want: Desired): Foreseen => foresee(observed({ hosts }), want, initialState(want), 0);
+const made = (want: Desired): DetailedPreview =>
+  detailedPreview(observed({ hosts }), want, initialState(want), 0);
 
 /** A cluster of series 8.0 one of whose shards is made and not registered yet. */
 function beforeRegistration(want: Desired = sharded()) {
@@ -51,8 +52,8 @@ test('S7 A5.3 a set whose binaries are older than the cluster’s compatibility 
     [bare, runsOld, `${second.name} runs 8.0`],
     [{ ...bare, retired: [retired] }, unlisted, 'its former member events-s0-9 is removed'],
   ] as const;
-  for (const [late, reading, why] of cases) {
-    const decided = plan(reading, want, late, 1_000);
+  for (const [late, observation, why] of cases) {
+    const decided = plan(observation, want, late, 1_000);
     expect(decided.act?.steps.map((s) => s.kind) ?? []).not.toContain('addShard');
     expect(decided.waits.map((w) => w.detail).join()).toContain(`will be added as a shard when ${why}`);
   }
@@ -66,8 +67,8 @@ test('S7 A5.3 what is left of a replaced member holds up no other set, nor its o
     { ...left, host: 'db9' },
     { ...left, host: 'db1', serviceId: null },
   ]) {
-    const reading = { ...unlisted, hosts: [...unlisted.hosts, host('db9', { connected: false })] };
-    const decided = plan(reading, want, { ...bare, retired: [gone] }, 1_000);
+    const observation = { ...unlisted, hosts: [...unlisted.hosts, host('db9', { connected: false })] };
+    const decided = plan(observation, want, { ...bare, retired: [gone] }, 1_000);
     expect(decided.act?.steps).toMatchObject([{ kind: 'addShard', replicaSet: set }]);
   }
 });

@@ -1,27 +1,28 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { MemberFacts, RouterFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { operationRefusal } from '../operations/index.ts';
 import { plan } from '../plan.ts';
-import { type Foreseen, foresee } from '../preview/preview.ts';
+import { type DetailedPreview, detailedPreview } from '../preview/preview.ts';
 import { initialState, memberOf, withMember } from '../state.ts';
 import { applyOutcome, startStep } from '../steps.ts';
 import { connectionString, initialConfig } from '../topology.ts';
 import type { Desired, MemberState, Observed, OperationRequest, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 import { firstVersion } from '../versions.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];
 const executables = { mongod: versions, mongos: versions };
 const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
 
-const created = (want: Desired): Foreseen => foresee(observed({ hosts }), want, initialState(want), 0);
+const created = (want: Desired): DetailedPreview =>
+  detailedPreview(observed({ hosts }), want, initialState(want), 0);
 
 /** What follows when the spec changes in a running cluster. */
-const changed = (before: Foreseen, want: Desired): Foreseen =>
-  foresee(before.observed, { ...want, generation: 2 }, before.state, 1_000_000);
+const changed = (before: DetailedPreview, want: Desired): DetailedPreview =>
+  detailedPreview(before.observed, { ...want, generation: 2 }, before.state, 1_000_000);
 
-const lines = (plan: Foreseen): string[] => plan.steps.map((s) => `${s.verb} ${s.targets.join(' ')}`);
+const lines = (plan: DetailedPreview): string[] => plan.steps.map((s) => `${s.verb} ${s.targets.join(' ')}`);
 
 const CONFIG = 'events-cfg-0 events-cfg-1 events-cfg-2';
 const SHARDS = 'events-s0-0 events-s0-1 events-s0-2 events-s1-0 events-s1-1 events-s1-2';
@@ -202,7 +203,7 @@ test('A8.2 A8.3 S7 S14 binaries: balancer off, config servers, shards, routers, 
 
 test('A8.3 S14 SHD-09 a balancer that a person switched off is off afterwards too', () => {
   const before = created(sharded({ version: '8.0.29-13' }));
-  const off: Foreseen = {
+  const off: DetailedPreview = {
     ...before,
     observed: withRouters(before.observed, (router) => ({ ...router, balancer: 'off' })),
   };
@@ -225,7 +226,7 @@ test('A13.1 S14 a person switches the balancer off; an upgrade later leaves it o
     cancelRequested: false,
   };
   const asked = { ...before.observed, requests: [request] };
-  const off = foresee(asked, sharded({ version: '8.0.29-13' }), before.state, 10_000);
+  const off = detailedPreview(asked, sharded({ version: '8.0.29-13' }), before.state, 10_000);
   expect(lines(off)).toEqual(['switchBalancer cluster']);
   expect(off.state.ended).toMatchObject([{ state: 'Succeeded', message: 'the balancer is stopped' }]);
   const upgraded = changed(off, sharded({ version: '8.0.32-14' }));
@@ -339,14 +340,14 @@ test('A8.4 S7 A14.1 a shard that still shows the compatibility version from befo
       return { ...m, facts: { ...(m.facts as MemberFacts), database: changed } };
     }),
   });
-  const plan = foresee(shows('6.0', 'events-s1'), want, state, 1_000_000);
+  const plan = detailedPreview(shows('6.0', 'events-s1'), want, state, 1_000_000);
   expect(plan.refusals).toEqual([]);
   expect(plan.waits.map(({ detail }) => detail.split(';')[0])).toEqual([
     'events-s1 still reports feature compatibility version 6.0, but the cluster has 7.0',
   ]);
   expect(plan.converges).toBe(true);
   // Where the whole cluster has an older one, that is in the way.
-  expect(foresee(shows('6.0', 'events'), want, state, 1_000_000).refusals).toMatchObject([
+  expect(detailedPreview(shows('6.0', 'events'), want, state, 1_000_000).refusals).toMatchObject([
     { by: 'FcvTooOld' },
   ]);
 });
@@ -391,7 +392,7 @@ test('A13.3 A13.7 a router is replaced like any member: the new one serves befor
     member: 'events-mongos-0',
   } as const;
   const request = { uid: 'op-1', name: 'r', spec, createdAt: 0, cancelRequested: false };
-  const plan = foresee({ ...before.observed, requests: [request] }, want, before.state, 1_000_000);
+  const plan = detailedPreview({ ...before.observed, requests: [request] }, want, before.state, 1_000_000);
   expect(plan.refusals).toEqual([]);
   expect(lines(plan)).toEqual([
     'import events-mongos-2',
@@ -410,7 +411,7 @@ test('A13.3 A13.7 a router is replaced like any member: the new one serves befor
       m.name === 'events-mongos-0' ? { ...m, connected: false, facts: null } : m,
     ),
   };
-  const lost = foresee(observedNow, want, before.state, 1_000_000);
+  const lost = detailedPreview(observedNow, want, before.state, 1_000_000);
   expect(lines(lost)).toEqual([
     'import events-mongos-2',
     'deploy events-mongos-2',

@@ -3,19 +3,20 @@ import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { StepOutcome } from '../decisions.ts';
 import type { RouterFacts } from '../facts.ts';
-import { advance } from '../learn.ts';
 import { plan } from '../plan.ts';
-import { type Foreseen, foresee, preview } from '../preview/preview.ts';
+import { type DetailedPreview, detailedPreview, preview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';
 import { status } from '../status.ts';
 import { applyOutcome, disruptionsOf, guard, startStep } from '../steps.ts';
 import type { Desired, DesiredComponent, Observed, OperationRequest, State } from '../types.ts';
+import { advance } from '../updateState.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];
 const hosts = ['db1', 'db2', 'db3'].map((name) =>
   host(name, { executables: { mongod: versions, mongos: versions } }),
 );
-const made = (want: Desired): Foreseen => foresee(observed({ hosts }), want, initialState(want), 0);
+const made = (want: Desired): DetailedPreview =>
+  detailedPreview(observed({ hosts }), want, initialState(want), 0);
 const OLDER = { version: '8.0.29-13' };
 const newer = { generation: 2, version: '8.0.32-14' };
 
@@ -256,12 +257,12 @@ test('A8.3 C7.1 the balancer does not rest for what waits for a maintenance wind
   ];
   const want = sharded({ ...newer, windows });
   const monday = Date.UTC(2026, 10, 30, 12);
-  const reading = { ...seen, at: monday };
-  const record = advance(state, want, reading, monday);
-  const decided = plan(reading, want, record, monday);
+  const observation = { ...seen, at: monday };
+  const record = advance(state, want, observation, monday);
+  const decided = plan(observation, want, record, monday);
   expect([decided.act, decided.waits.map((w) => w.on)]).toEqual([null, ['MaintenanceWindow']]);
   const resting = { ...record, balancer: { wasEnabled: true, confirmed: true } };
-  expect(plan(balancerTold(reading, 'off'), want, resting, monday).act?.steps).toMatchObject([
+  expect(plan(balancerTold(observation, 'off'), want, resting, monday).act?.steps).toMatchObject([
     { kind: 'startBalancer', enable: true },
   ]);
 });
@@ -554,9 +555,9 @@ test('A8.3 S14 the balancer rests before a primary of a set hands over too', () 
     createdAt: 0,
     cancelRequested: false,
   };
-  const reading = { ...balancerTold(seen, 'full'), requests: [request] };
-  const record = advance(state, want, reading, 60_000);
-  expect(plan(reading, want, record, 60_000).act?.steps).toMatchObject([
+  const observation = { ...balancerTold(seen, 'full'), requests: [request] };
+  const record = advance(state, want, observation, 60_000);
+  expect(plan(observation, want, record, 60_000).act?.steps).toMatchObject([
     { kind: 'stopBalancer', wasEnabled: true, before: { kind: 'stepDown', member: primary } },
   ]);
 });

@@ -1,14 +1,14 @@
 import { majorOf } from '../../../model/index.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
-import { BALANCER_KNOWN } from '../limits.ts';
-import { act, backingOff, type Planner, type Scene, soon, verdict, wait } from '../planner.ts';
+import { BALANCER_PROPAGATION } from '../limits.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { fcvOf } from '../rollout/fcv.ts';
 import { isDown, needOf, planRollout } from '../rollout/rollout.ts';
 import type { DisruptiveRolloutStep } from '../rollout/types.ts';
 import { pendingOf } from '../state.ts';
 import { memberHost } from '../topology.ts';
-import type { BalancerRest, MemberState, ReplicaSetState, State } from '../types.ts';
+import type { MemberState, ReplicaSetState, SavedBalancer, State } from '../types.ts';
 import { workingRouter } from './routers.ts';
 
 /** `set/host:port,…` as addShard takes it: full members only. */
@@ -18,38 +18,38 @@ export function shardAddress(state: Pick<State, 'members'>, set: string): string
 }
 
 /** Adds each shard once it has users and a primary. */
-export const planShards: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
-  const todo = scene.state.replicaSets.filter(
+export const planShards: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
+  const todo = input.state.replicaSets.filter(
     (r) => r.role === 'shardServer' && r.stage === 'ready' && !r.registered,
   );
   if (todo.length === 0) return null;
-  const router = workingRouter(scene.all);
+  const router = workingRouter(input.all);
   if (router === null) {
     const names = todo.map((r) => r.name).join(', ');
     const detail = `${names} will be added as a shard when a router reaches the config servers`;
-    return verdict([wait('WaitingForRouter', soon(scene), detail)], false);
+    return verdict([wait('WaitingForRouter', soon(input), detail)], false);
   }
   return verdict(
-    todo.map((set) => register(scene, set, router)),
+    todo.map((set) => register(input, set, router)),
     false,
   );
 };
 
-function register(scene: Scene, set: ReplicaSetState, router: MemberView): Decision {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+function register(input: PlannerInput, set: ReplicaSetState, router: MemberView): Decision {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
   if (primaryOf(members) === null || !members.some((v) => v.member.stage === 'active'))
     return wait(
       'WaitingForPrimary',
-      soon(scene),
+      soon(input),
       `${set.name} will be added as a shard when it has a primary`,
     );
-  const behind = behindCluster(scene, set.name, members);
+  const behind = behindCluster(input, set.name, members);
   if (behind !== null)
-    return wait('WaitingForMembers', soon(scene), `${set.name} will be added as a shard when ${behind}`);
-  const shard = shardAddress(scene.state, set.name);
+    return wait('WaitingForMembers', soon(input), `${set.name} will be added as a shard when ${behind}`);
+  const shard = shardAddress(input.state, set.name);
   return (
-    backingOff(scene, 'addShard', set.name) ??
+    backingOff(input, 'addShard', set.name) ??
     act(
       'ShardMissing',
       [{ kind: 'addShard', replicaSet: set.name, via: router.member.name, shard }],
@@ -59,9 +59,9 @@ function register(scene: Scene, set: ReplicaSetState, router: MemberView): Decis
 }
 
 /** addShard gives the shard the cluster's FCV, so older binaries, even on replaced members, must be gone first. */
-function behindCluster(scene: Scene, set: string, members: readonly MemberView[]): string | null {
-  const config = scene.state.replicaSets.find((r) => r.role === 'configServer');
-  const fcv = config === undefined ? null : fcvOf(scene.all, config.name);
+function behindCluster(input: PlannerInput, set: string, members: readonly MemberView[]): string | null {
+  const config = input.state.replicaSets.find((r) => r.role === 'configServer');
+  const fcv = config === undefined ? null : fcvOf(input.all, config.name);
   const isOld = (version: string): boolean => (majorOf(version) ?? 0) < (majorOf(fcv ?? '') ?? 0);
   const old = members.find(
     ({ member, database }) =>
@@ -70,7 +70,7 @@ function behindCluster(scene: Scene, set: string, members: readonly MemberView[]
       (database !== null && isOld(database.binaryVersion)),
   );
   if (old !== undefined) return `${old.member.name} runs ${fcv} like the config servers`;
-  const { state, observed } = scene;
+  const { state, observed } = input;
   const left = state.retired?.find(
     (m) =>
       m.replicaSet === set &&
@@ -85,25 +85,25 @@ function behindCluster(scene: Scene, set: string, members: readonly MemberView[]
  * Stops the balancer before a rollout and restores it afterwards. It keeps running while the rollout is blocked
  * or waits for a maintenance window or a lock.
  */
-export const planBalancer: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend || scene.desired.sharded === null) return null;
-  const stopped = scene.state.balancer;
-  const { work, first } = isRolling(scene) ? workOf(scene) : NO_WORK;
+export const planBalancer: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend || input.desired.sharded === null) return null;
+  const stopped = input.state.balancer;
+  const { work, first } = isRolling(input) ? workOf(input) : NO_WORK;
   const begins = first !== undefined;
-  const requested = switched(scene);
+  const requested = switched(input);
   // The user's request comes first, and holds the rollout.
   if (requested !== null) return verdict(requested, begins);
   if (stopped === null && !begins) return null;
-  const router = workingRouter(scene.all);
+  const router = workingRouter(input.all);
   const mode = router?.database?.router?.balancer ?? null;
   if (router === null || mode === null) {
     const detail = !work
       ? 'the balancer state will be restored when a router reaches the config servers'
       : 'waiting for a router to stop the balancer before changing members';
     // No restart begins until the stop is confirmed.
-    return verdict([wait('WaitingForRouter', soon(scene), detail)], begins && stopped?.confirmed !== true);
+    return verdict([wait('WaitingForRouter', soon(input), detail)], begins && stopped?.confirmed !== true);
   }
-  return work ? keepStopped(scene, router, mode, first) : restore(scene, router);
+  return work ? keepStopped(input, router, mode, first) : restore(input, router);
 };
 
 /** Whether the rollout is active, and its next step if that disrupts a replica set. */
@@ -113,68 +113,68 @@ interface Work {
 }
 const NO_WORK: Work = { work: false };
 
-function workOf(scene: Scene): Work {
-  const decisions = planRollout(scene)?.decisions ?? [];
+function workOf(input: PlannerInput): Work {
+  const decisions = planRollout(input)?.decisions ?? [];
   const steps = decisions.flatMap((d) => (d.kind === 'act' ? d.steps : []));
-  const first = steps.find((step) => takesSetDown(scene, step));
+  const first = steps.find((step) => takesSetDown(input, step));
   if (first !== undefined) return { work: true, first };
-  const busy = scene.all.some(({ member }) => isBusy(scene, member));
+  const busy = input.all.some(({ member }) => isBusy(input, member));
   const waits = decisions.some((d) => d.kind === 'wait' && d.on !== 'MaintenanceWindow');
   return { work: busy || waits || steps.length > 0 };
 }
 
-function takesSetDown({ all }: Scene, step: Step): step is DisruptiveRolloutStep {
+function takesSetDown({ all }: PlannerInput, step: Step): step is DisruptiveRolloutStep {
   if (step.kind === 'stepDown') return true;
   if (step.kind !== 'reload' && step.kind !== 'upgrade') return false;
   const view = all.find(({ member }) => member.name === step.member);
   return view?.member.role !== 'router' && (view === undefined || !isDown(view));
 }
 
-const isBusy = (scene: Scene, member: MemberState): boolean =>
+const isBusy = (input: PlannerInput, member: MemberState): boolean =>
   member.stage === 'reloading' ||
   member.stage === 'upgrading' ||
-  pendingOf(scene.state, member.name)?.action === 'upgrade';
+  pendingOf(input.state, member.name)?.action === 'upgrade';
 
 /** Enables or disables the balancer for an operation. */
-function switched(scene: Scene): readonly Decision[] | null {
-  const work = scene.state.operation?.work;
+function switched(input: PlannerInput): readonly Decision[] | null {
+  const work = input.state.operation?.work;
   if (work?.kind !== 'SwitchBalancer' || work.told) return null;
-  const router = workingRouter(scene.all);
+  const router = workingRouter(input.all);
   if (router === null)
-    return [wait('WaitingForRouter', soon(scene), 'waiting for a router to change the balancer state')];
+    return [wait('WaitingForRouter', soon(input), 'waiting for a router to change the balancer state')];
   const step = act(
     'BalancerSwitched',
     [{ kind: 'switchBalancer', via: router.member.name, enabled: work.enabled }],
     `turn the balancer ${work.enabled ? 'on' : 'off'} as requested`,
   );
-  return [backingOff(scene, 'switchBalancer', 'balancer') ?? step];
+  return [backingOff(input, 'switchBalancer', 'balancer') ?? step];
 }
 
 function keepStopped(
-  scene: Scene,
+  input: PlannerInput,
   router: MemberView,
   mode: 'full' | 'off',
   before: DisruptiveRolloutStep | undefined,
 ): ReturnType<Planner> {
   const via = router.member.name;
-  const stopped = scene.state.balancer;
-  if (stopped?.confirmed === true && wasRestarted(scene, stopped, mode)) {
+  const stopped = input.state.balancer;
+  if (stopped?.confirmed === true && wasRestarted(input, stopped, mode)) {
     // Starting the balancer also started the AutoMerger; keep its earlier setting.
     const autoMerge = stopped.wasEnabled ? stopped.autoMerge : undefined;
     const text = 'the balancer was started outside Belay; stop it until the rolling change finishes';
-    return stop(scene, { via, wasEnabled: true, autoMerge, before }, text);
+    return stop(input, { via, wasEnabled: true, autoMerge, before }, text);
   }
   if (stopped?.confirmed !== true) {
-    const set = lastKnown(scene);
+    const set = lastKnown(input);
     const wasEnabled = stopped?.wasEnabled ?? set?.on ?? mode === 'full';
     const autoMerge = set?.autoMerge ?? router.database?.router?.autoMerge;
     const text = wasEnabled
       ? 'stop the balancer during the rolling change'
       : 'the balancer is already stopped';
-    return stop(scene, { via, wasEnabled, autoMerge, before }, text);
+    return stop(input, { via, wasEnabled, autoMerge, before }, text);
   }
   if (router.database?.router?.balancing !== true) return null;
-  return verdict([wait('BalancerFinishing', soon(scene), 'a chunk migration is still in progress')], true);
+  return verdict([wait('BalancerFinishing', soon(input), 'a chunk migration is still in progress')], true);
 }
 
 interface Stop {
@@ -184,28 +184,30 @@ interface Stop {
   readonly before: DisruptiveRolloutStep | undefined;
 }
 
-function stop(scene: Scene, stopping: Stop, text: string): ReturnType<Planner> {
+function stop(input: PlannerInput, stopping: Stop, text: string): ReturnType<Planner> {
   const { via, wasEnabled, autoMerge, before } = stopping;
   const known = {
     ...(autoMerge === undefined ? {} : { autoMerge }),
     ...(before === undefined ? {} : { before }),
   };
   const step = act('BalancerRests', [{ kind: 'stopBalancer', via, wasEnabled, ...known }], text);
-  return verdict([backingOff(scene, 'stopBalancer', 'balancer') ?? step], true);
+  return verdict([backingOff(input, 'stopBalancer', 'balancer') ?? step], true);
 }
 
 /** A user has started the balancer. An observation soon after the stop may predate it. */
-const wasRestarted = ({ now }: Scene, { at }: BalancerRest, mode: 'full' | 'off'): boolean =>
-  mode === 'full' && (at === undefined || Math.abs(now - at) >= BALANCER_KNOWN);
+const wasRestarted = ({ now }: PlannerInput, { at }: SavedBalancer, mode: 'full' | 'off'): boolean =>
+  mode === 'full' && (at === undefined || Math.abs(now - at) >= BALANCER_PROPAGATION);
 
 /** A recent change, which the observation may not show yet. */
-function lastKnown({ state, now }: Scene): State['balancerSet'] | null {
+function lastKnown({ state, now }: PlannerInput): State['balancerSet'] | null {
   const { balancerSet } = state;
-  return balancerSet !== undefined && Math.abs(now - balancerSet.at) < BALANCER_KNOWN ? balancerSet : null;
+  return balancerSet !== undefined && Math.abs(now - balancerSet.at) < BALANCER_PROPAGATION
+    ? balancerSet
+    : null;
 }
 
-function restore(scene: Scene, router: MemberView): ReturnType<Planner> {
-  const { wasEnabled: enable = false, autoMerge } = scene.state.balancer ?? {};
+function restore(input: PlannerInput, router: MemberView): ReturnType<Planner> {
+  const { wasEnabled: enable = false, autoMerge } = input.state.balancer ?? {};
   // By default the AutoMerger follows the balancer.
   const apart = autoMerge === undefined || autoMerge === enable ? {} : { autoMerge };
   const step = act(
@@ -213,14 +215,14 @@ function restore(scene: Scene, router: MemberView): ReturnType<Planner> {
     [{ kind: 'startBalancer', via: router.member.name, enable, ...apart }],
     enable ? 'restart the balancer' : 'leave the balancer stopped, as it was before',
   );
-  return verdict([backingOff(scene, 'startBalancer', 'balancer') ?? step], false);
+  return verdict([backingOff(input, 'startBalancer', 'balancer') ?? step], false);
 }
 
 /** A mongod has a change pending or in progress. Routers count once the balancer is stopped. */
-function isRolling(scene: Scene): boolean {
-  const stopped = scene.state.balancer !== null;
-  return scene.all.some(({ member }) => {
+function isRolling(input: PlannerInput): boolean {
+  const stopped = input.state.balancer !== null;
+  return input.all.some(({ member }) => {
     if (member.role === 'router' && !stopped) return false;
-    return isBusy(scene, member) || needOf(scene, member) !== null;
+    return isBusy(input, member) || needOf(input, member) !== null;
   });
 }

@@ -17,7 +17,7 @@ import {
   withWork,
 } from '../stepDefinition.ts';
 import { isRouter } from '../topology.ts';
-import type { BalancerRest } from '../types.ts';
+import type { SavedBalancer } from '../types.ts';
 import type { ShardingStep } from './types.ts';
 
 const BALANCER = {
@@ -83,9 +83,9 @@ export const SHARDING_STEPS: StepTable<ShardingStep> = {
 
 /** Records the settings to restore, so that they survive a crash. */
 function stopSent(
-  earlier: BalancerRest | null,
+  earlier: SavedBalancer | null,
   { wasEnabled, autoMerge }: StepOf<'stopBalancer'>,
-): BalancerRest {
+): SavedBalancer {
   const stop = { wasEnabled, confirmed: false, ...(autoMerge === undefined ? {} : { autoMerge }) };
   if (earlier === null) return stop;
   // If a user started the balancer after a confirmed stop, the user's settings are the ones to restore.
@@ -93,7 +93,7 @@ function stopSent(
 }
 
 /** The reply reports the previous settings more reliably than the last observation did. */
-function stopConfirmed({ waking, ...stop }: BalancerRest, result: StepResult, now: Millis): BalancerRest {
+function stopConfirmed({ waking, ...stop }: SavedBalancer, result: StepResult, now: Millis): SavedBalancer {
   const confirmed = { ...stop, confirmed: true, at: now };
   // Ignore a setting that Belay's own earlier stop or start may have caused.
   if (stop.again && (result.balancerWas !== true || (waking && stop.wasEnabled))) return confirmed;

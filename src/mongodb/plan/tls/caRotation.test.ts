@@ -4,19 +4,19 @@ import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { DAY } from '../../../base/units.ts';
 import type { Step } from '../decisions.ts';
-import type { Authority, State } from '../types.ts';
-import { type AuthorityPhase, holdersOf, lackingIn, trustOf } from './caRotation.ts';
+import type { CaInfo, State } from '../types.ts';
+import { type CaRotationPhase, holdersOf, outdatedHolders, trustOf } from './caRotation.ts';
 
-const BUNDLES: Readonly<Record<AuthorityPhase, Authority>> = {
+const BUNDLES: Readonly<Record<CaRotationPhase, CaInfo>> = {
   stable: { trust: trustOf(['b']), issuer: 'b', notAfter: 3650 * DAY, rotating: false },
   introduced: { trust: trustOf(['a', 'b']), issuer: 'a', notAfter: 3650 * DAY, rotating: true },
   switched: { trust: trustOf(['a', 'b']), issuer: 'b', notAfter: 3650 * DAY, rotating: true },
 };
-const ORDER: readonly AuthorityPhase[] = ['introduced', 'switched', 'stable'];
+const ORDER: readonly CaRotationPhase[] = ['introduced', 'switched', 'stable'];
 
 /** A set, and an installation that goes from phase to phase when nobody lacks anything any more. */
 class Replacement extends Play {
-  phases: AuthorityPhase[] = [];
+  phases: CaRotationPhase[] = [];
   lost: ReadonlySet<number> = new Set();
   undone: ReadonlySet<number> = new Set();
   #count = 0;
@@ -42,7 +42,7 @@ class Replacement extends Play {
   override perform(step: Step): void {
     const number = this.#count++;
     if (this.undone.has(number)) return;
-    const { trust, issuer } = this.authority as Authority;
+    const { trust, issuer } = this.authority as CaInfo;
     if ('member' in step && step.kind !== 'stepDown') this.true.set(step.member, { trust, issuer });
     super.perform(step);
     if (this.lost.has(number)) this.state = this.#before;
@@ -53,7 +53,7 @@ class Replacement extends Play {
     this.#before = this.state;
     const line = super.pass();
     const next = ORDER[this.phases.length];
-    const lacking = lackingIn(this.authority as Authority, holdersOf('', this.state));
+    const lacking = outdatedHolders(this.authority as CaInfo, holdersOf('', this.state));
     if (lacking.length > 0 || next === undefined) return line;
     this.phases.push(next);
     this.authority = BUNDLES[next];
@@ -103,8 +103,8 @@ test('S12 who is not known lacks everything; who presents nothing lacks nothing'
   const plain = { ...first, activated: { ...first.activated, tlsMode: 'disabled' as const } };
   const unknown = { ...first, activated: { ...first.activated, certificate: null } };
   const at = (member: typeof first, stage = member.stage): readonly string[] =>
-    lackingIn(
-      set.authority as Authority,
+    outdatedHolders(
+      set.authority as CaInfo,
       holdersOf('default/', { members: [{ ...member, stage }, ...others] }),
     );
   expect([at(first), at(plain), at(unknown), at(first, 'reloading')]).toEqual([

@@ -2,13 +2,13 @@
  * Tracks a CA rotation: the new CA is added to every trust bundle, then issues all certificates, and then the old CA is
  * removed. Each phase starts when all members and agents have completed the previous one.
  */
-import type { Authority, State } from '../types.ts';
+import type { CaInfo, State } from '../types.ts';
 
 /** `stable`: one CA. `introduced`: both are trusted and the old one issues. `switched`: the new one issues. */
-export type AuthorityPhase = 'stable' | 'introduced' | 'switched';
+export type CaRotationPhase = 'stable' | 'introduced' | 'switched';
 
 /** A member or agent with a certificate. Null means unknown, which never counts as up to date. */
-export interface AuthorityHolder {
+export interface CertificateHolder {
   /** `default/orders-1`, `host db3`. */
   readonly name: string;
   readonly trust: string | null;
@@ -21,7 +21,7 @@ export interface AuthorityHolder {
 export const trustOf = (fingerprints: readonly string[]): string => [...fingerprints].sort().join(' ');
 
 /** The members that use TLS. One that is restarting may not have loaded its certificate yet. */
-export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly AuthorityHolder[] {
+export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly CertificateHolder[] {
   return state.members
     .filter((m) => m.activated !== null && m.activated.tlsMode !== 'disabled')
     .map(({ name, stage, activated }) => {
@@ -38,7 +38,10 @@ export function holdersOf(cluster: string, state: Pick<State, 'members'>): reado
 }
 
 /** The holders that have not completed this phase. */
-export const lackingIn = (authority: Authority, holders: readonly AuthorityHolder[]): readonly string[] =>
+export const outdatedHolders = (
+  authority: CaInfo,
+  holders: readonly CertificateHolder[],
+): readonly string[] =>
   holders
     .filter(({ untold }) => untold !== true || authority.rotating)
     .filter(({ trust, issuer }) => trust !== authority.trust || issuer !== authority.issuer)

@@ -7,7 +7,7 @@ import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { certificateNeed } from './certificates.ts';
 
-interface Scene {
+interface CertificateStatusInput {
   readonly observed: Observed;
   readonly desired: Desired;
   readonly state: State;
@@ -24,14 +24,14 @@ const draft = (status: Draft['status'], reason: string, message: string): Draft 
   message,
 });
 
-export function certificateCondition(scene: Scene, all: readonly MemberView[]): Draft {
-  const { desired, observed, now } = scene;
+export function certificateCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+  const { desired, observed, now } = input;
   if (desired.tlsMode === 'disabled')
     return draft('True', 'TLSDisabled', 'spec.security.tls.mode is disabled');
   const ends = endings(all);
   if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
-  const work = underWay(scene, all);
+  const work = underWay(input, all);
   const rotate = `belay rotate ca ${desired.name}${desired.namespace === 'default' ? '' : ` -n ${desired.namespace}`}`;
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= CERTIFICATE_RENEWAL && authority - leaf.at < DAY) {
@@ -64,7 +64,10 @@ function ending(what: string, at: Millis, now: Millis, more: string | null): Dra
 }
 
 /** Null if all certificates are current. */
-function underWay({ state, observed, plan, now }: Scene, all: readonly MemberView[]): string | null {
+function underWay(
+  { state, observed, plan, now }: CertificateStatusInput,
+  all: readonly MemberView[],
+): string | null {
   const lacking = all
     .map((v) => v.member)
     .filter((member) => certificateNeed(state, observed, member, now) !== null)

@@ -3,7 +3,7 @@ import { DAY, type Millis } from '../../../base/units.ts';
 import type { MemberView } from '../interpret.ts';
 import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import { retryOf } from '../state.ts';
-import type { GivenCertificate, MemberState, Observed, State } from '../types.ts';
+import type { AssignedCertificate, MemberState, Observed, State } from '../types.ts';
 
 /** `rotation`: requested. `issuer`: the CA changed. `trust`: the CA bundle changed. `renewal`: it expires soon. */
 export type CertificateNeed = 'rotation' | 'issuer' | 'trust' | 'renewal';
@@ -43,7 +43,7 @@ export function isAskedFor({ operation }: Pick<State, 'operation'>, member: Memb
 const NOT_ONLINE: ReadonlySet<string> = new Set(['CertificateNotTaken', 'ProtocolError']);
 
 /** The server supports `rotateCertificates` (5.0 and later) and has not rejected it. */
-export function takesOnline(state: State, view: MemberView): boolean {
+export function supportsOnlineRotation(state: State, view: MemberView): boolean {
   const { member, database } = view;
   const major = Number(database?.binaryVersion.split('.')[0] ?? 0);
   const refused = retryOf(state, 'rotateCertificate', member.name)?.code;
@@ -76,7 +76,7 @@ export function modelCertificate(
   name: string,
   fingerprint: string,
   now: Millis,
-): GivenCertificate | null {
+): AssignedCertificate | null {
   const member = state.members.find((m) => m.name === name);
   const has = member?.activated?.certificate ?? null;
   if (member === undefined) return null;

@@ -1,6 +1,6 @@
 /** Which authentication mechanisms the servers offer to MongoDBUsers. */
 import { enforcedMechanisms } from '../../../model/mechanisms.ts';
-import { lacksSnapshot } from '../rollout/rollout.ts';
+import { needsConfig } from '../rollout/rollout.ts';
 import type { Desired, State } from '../types.ts';
 
 /** Null if the servers run with their default, which is every mechanism. */
@@ -11,9 +11,9 @@ export const enablesMechanism = (desired: Desired, mechanism: string): boolean |
  * MongoDB stores credentials only for the mechanisms that are enabled when a password is set. Recording that
  * SCRAM-SHA-1 has reached every member makes the planner set the passwords again.
  */
-export function learnScramSha1(state: State, desired: Desired): State {
+export function updateScramSha1(state: State, desired: Desired): State {
   const enabled = enablesMechanism(desired, 'SCRAM-SHA-1') === true;
   if (enabled === (state.scramSha1 === true)) return state;
-  const rolling = state.members.some((m) => m.stage === 'reloading' || lacksSnapshot(state, m));
+  const rolling = state.members.some((m) => m.stage === 'reloading' || needsConfig(state, m));
   return enabled && rolling ? state : { ...state, scramSha1: enabled };
 }

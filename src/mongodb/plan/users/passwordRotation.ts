@@ -1,15 +1,15 @@
 import { noPrimary } from '../bootstrap/bootstrap.ts';
 import type { Decision, Step } from '../decisions.ts';
-import { primaryOf, runsItsSnapshot } from '../interpret.ts';
-import { loginsNow, rotationUnderWay } from '../operations/rotateUsers.ts';
+import { primaryOf, runsAssignedConfig } from '../interpret.ts';
+import { agentCredentialPhase, rotationUnderWay } from '../operations/rotateUsers.ts';
 import {
   act,
   backingOff,
   blocked,
+  failureText,
   isDue,
   type Planner,
-  type Scene,
-  saidOf,
+  type PlannerInput,
   soon,
   verdict,
   wait,
@@ -23,38 +23,38 @@ import type { MemberState, ReplicaSetState } from '../types.ts';
  * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each
  * replica set, commit them, send agents only the new ones.
  */
-export const planLogins: Planner = (scene) => {
-  const { desired, state } = scene;
+export const planPasswordRotation: Planner = (input) => {
+  const { desired, state } = input;
   const work = rotationUnderWay(state);
   if (work === null || desired.deleting !== null || desired.suspend) return null;
   const { users } = work;
-  if (!work.staged) return clusterStep(scene, { kind: 'stageLogins', users }, 'generate new passwords');
-  const given = updateNextAgent(scene);
+  if (!work.staged) return clusterStep(input, { kind: 'stageLogins', users }, 'generate new passwords');
+  const given = updateNextAgent(input);
   if (given !== null) return verdict([given], false);
   const set = state.replicaSets.find((r) => !work.sets.includes(r.name));
-  if (set !== undefined) return verdict([change(scene, set, users)], false);
+  if (set !== undefined) return verdict([change(input, set, users)], false);
   if (!work.kept)
-    return clusterStep(scene, { kind: 'keepLogins', users }, 'store the new passwords as current');
+    return clusterStep(input, { kind: 'keepLogins', users }, 'store the new passwords as current');
   return null;
 };
 
-const clusterStep = (scene: Scene, step: Step, detail: string): ReturnType<Planner> =>
-  verdict([backingOff(scene, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
+const clusterStep = (input: PlannerInput, step: Step, detail: string): ReturnType<Planner> =>
+  verdict([backingOff(input, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
 
 /** Updates one agent at a time, after the previous one has acknowledged. */
-function updateNextAgent(scene: Scene): Decision | null {
-  const logins = loginsNow(scene.state);
+function updateNextAgent(input: PlannerInput): Decision | null {
+  const logins = agentCredentialPhase(input.state);
   if (logins === null) return null;
-  const running = scene.all.filter((v) => v.member.activated !== null);
+  const running = input.all.filter((v) => v.member.activated !== null);
   const has = (v: (typeof running)[number]): boolean => v.member.activated?.loginToken === logins.token;
   // A stopped member loads them from disk when it starts.
   const isDown = (v: (typeof running)[number]): boolean => v.facts?.process.kind === 'exited';
-  const silent = running.find((v) => has(v) && !runsItsSnapshot(v) && !isDown(v));
+  const silent = running.find((v) => has(v) && !runsAssignedConfig(v) && !isDown(v));
   if (silent !== undefined) {
     const { name } = silent.member;
     return wait(
       'SnapshotNotAcknowledged',
-      soon(scene),
+      soon(input),
       `${name} has not acknowledged the updated credentials`,
       name,
     );
@@ -62,55 +62,55 @@ function updateNextAgent(scene: Scene): Decision | null {
   const lacking = running.filter((v) => !has(v));
   // A member with a pending restart gets them through the rollout.
   const isFree = ({ member }: (typeof running)[number]): boolean =>
-    pendingOf(scene.state, member.name) === null && !NEEDS_RESTART.has(needOf(scene, member));
+    pendingOf(input.state, member.name) === null && !NEEDS_RESTART.has(needOf(input, member));
   const next = lacking.find(isFree);
   if (next === undefined) {
     const who = lacking.map((v) => v.member.name).join(', ');
     return lacking.length === 0
       ? null
-      : wait('WaitingForMembers', soon(scene), `${who} has another change pending`);
+      : wait('WaitingForMembers', soon(input), `${who} has another change pending`);
   }
   const { name } = next.member;
   if (next.facts === null)
     return wait(
       'AgentNotConnected',
-      soon(scene),
+      soon(input),
       `waiting for ${name} to report before updating its credentials`,
       name,
     );
   const step: Step = {
     kind: 'giveLogins',
     member: name,
-    configVersion: nextVersion(scene.state, next.member),
+    configVersion: nextVersion(input.state, next.member),
   };
   const what = logins.both ? 'both the old and the new password' : 'only the new password';
-  const held = awaitPropagation(scene, next.member) ?? backingOff(scene, 'giveLogins', name);
+  const held = awaitPropagation(input, next.member) ?? backingOff(input, 'giveLogins', name);
   return held ?? act('PasswordRotation', [step], `send ${what} to ${name}`);
 }
 
-function awaitPropagation({ state, now }: Scene, { name, role }: MemberState): Decision | null {
+function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberState): Decision | null {
   const retry = retryOf(state, 'giveLogins', name);
   if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
   const why = role === 'router' ? 'routers cache users' : 'it has not replicated yet';
-  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${saidOf(retry)}`;
+  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${failureText(retry)}`;
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
 const NEEDS_RESTART: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload']);
 
-function change(scene: Scene, set: ReplicaSetState, users: readonly string[]): Decision {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+function change(input: PlannerInput, set: ReplicaSetState, users: readonly string[]): Decision {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
   const primary = primaryOf(members);
-  const retry = retryOf(scene.state, 'rotateUsers', set.name);
-  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, scene.now))
+  const retry = retryOf(input.state, 'rotateUsers', set.name);
+  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now))
     return blocked(
       'CredentialRepairRequired',
       'person',
       retry.message,
       `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
     );
-  if (primary === null) return noPrimary(scene, set, members);
+  if (primary === null) return noPrimary(input, set, members);
   const step: Step = { kind: 'rotateUsers', replicaSet: set.name, via: primary.member.name, users };
-  const held = backingOff(scene, 'rotateUsers', set.name);
+  const held = backingOff(input, 'rotateUsers', set.name);
   return (
     held ?? act('PasswordRotation', [step], `change the passwords of ${set.name} on ${primary.member.name}`)
   );

@@ -1,13 +1,23 @@
 import { formatCount } from '../../../base/units.ts';
 import { noPrimary } from '../bootstrap/bootstrap.ts';
+import { stable } from '../configInputs.ts';
 import type { Decision, Plan, Step } from '../decisions.ts';
 import { primaryOf } from '../interpret.ts';
 import { UNCONFIRMED } from '../limits.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
-import { act, blocked, isDue, type Planner, type Scene, soon, together, verdict, wait } from '../planner.ts';
+import {
+  act,
+  blocked,
+  isDue,
+  mergeActions,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
 import { awaitsClone } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
-import { stable } from '../snapshotInputs.ts';
 import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
 import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
@@ -22,34 +32,34 @@ export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desir
 const byNumbers = new Intl.Collator('en', { numeric: true });
 
 /** A fingerprint of the system users' roles and the custom roles. */
-export const systemUsersHash = (scene: Pick<Scene, 'desired' | 'state'>): string =>
+export const systemUsersHash = (input: Pick<PlannerInput, 'desired' | 'state'>): string =>
   JSON.stringify({
     schema: 1,
-    series: oldestVersion(scene.state, scene.desired).split('.')[0],
-    roles: scene.desired.roles,
+    series: oldestVersion(input.state, input.desired).split('.')[0],
+    roles: input.desired.roles,
   });
 
 /** Creates the system users, and repairs them when an agent cannot authenticate. */
-export const planSystemUsers: Planner = (scene) => {
-  if (scene.desired.deleting !== null || scene.desired.suspend) return null;
+export const planSystemUsers: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
   // Reconciling during a rotation would restore the old passwords.
-  if (rotationUnderWay(scene.state)?.begun === true && !rotationUnderWay(scene.state)?.kept) return null;
-  const decisions = together(
-    scene.state.replicaSets.filter((r) => r.stage !== 'bootstrap').map((set) => systemUsers(scene, set)),
+  if (rotationUnderWay(input.state)?.begun === true && !rotationUnderWay(input.state)?.kept) return null;
+  const decisions = mergeActions(
+    input.state.replicaSets.filter((r) => r.stage !== 'bootstrap').map((set) => systemUsers(input, set)),
   );
-  const first = scene.state.replicaSets.some((r) => r.stage === 'users');
+  const first = input.state.replicaSets.some((r) => r.stage === 'users');
   return verdict(decisions, first && decisions.some((d) => d !== null));
 };
 
-function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
-  const members = scene.all.filter((v) => v.member.replicaSet === set.name);
+function systemUsers(input: PlannerInput, set: ReplicaSetState): Decision | null {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
   const primary = primaryOf(members);
-  const retry = retryOf(scene.state, 'reconcileSystemUsers', set.name);
+  const retry = retryOf(input.state, 'reconcileSystemUsers', set.name);
   const drift = primary?.database?.authenticated === false;
-  const due = set.stage === 'users' || set.usersHash !== systemUsersHash(scene) || drift || retry !== null;
+  const due = set.stage === 'users' || set.usersHash !== systemUsersHash(input) || drift || retry !== null;
   if (!due) return null;
-  if (primary === null) return noPrimary(scene, set, members);
-  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, scene.now)) {
+  if (primary === null) return noPrimary(input, set, members);
+  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now)) {
     return blocked(
       'CredentialRepairRequired',
       'person',
@@ -57,9 +67,9 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
       `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
     );
   }
-  if (retry?.code === 'RoleRejected' && !isDue(retry, scene.now))
+  if (retry?.code === 'RoleRejected' && !isDue(retry, input.now))
     return blocked('Refused', 'spec', retry.message, 'correct the role in spec.security.roles');
-  if (retry !== null && !isDue(retry, scene.now))
+  if (retry !== null && !isDue(retry, input.now))
     return wait('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
   const step: Step = { kind: 'reconcileSystemUsers', replicaSet: set.name, via: primary.member.name };
   return act(
@@ -70,7 +80,7 @@ function systemUsers(scene: Scene, set: ReplicaSetState): Decision | null {
 }
 
 /** A fingerprint of the user. It includes the connection string, so that connection secrets stay current. */
-export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desired'>): string =>
+export const userHash = (user: DesiredUser, cluster: Pick<PlannerInput, 'state' | 'desired'>): string =>
   JSON.stringify([
     user.username,
     user.db,
@@ -89,27 +99,27 @@ export const userHash = (user: DesiredUser, cluster: Pick<Scene, 'state' | 'desi
   ]);
 
 /** Applies and drops MongoDBUsers; undeclared users are not touched. A failure shows only in that user's status. */
-export const planUsers: Planner = (scene) => {
+export const planUsers: Planner = (input) => {
   // Writes to a clone would be lost until its restore has succeeded.
-  if (awaitsClone(scene.state) && scene.state.restore?.active?.outcome?.state !== 'Succeeded') return null;
+  if (awaitsClone(input.state) && input.state.restore?.active?.outcome?.state !== 'Succeeded') return null;
   if (
-    scene.desired.deleting !== null ||
-    scene.desired.suspend ||
-    scene.state.replicaSets.some((r) => r.stage !== 'ready')
+    input.desired.deleting !== null ||
+    input.desired.suspend ||
+    input.state.replicaSets.some((r) => r.stage !== 'ready')
   )
     return null;
   const mayTry = (action: string, target: string): boolean => {
-    const retry = retryOf(scene.state, action, target);
-    return retry === null || isDue(retry, scene.now);
+    const retry = retryOf(input.state, action, target);
+    return retry === null || isDue(retry, input.now);
   };
-  const changed = scene.observed.users.filter((u) => needsApply(scene, u) && mayTry('applyUser', u.uid));
-  const removed = drops(scene).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
+  const changed = input.observed.users.filter((u) => needsApply(input, u) && mayTry('applyUser', u.uid));
+  const removed = drops(input).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
   if (changed.length + removed.length === 0) return null;
-  const endpoint = scene.desired.sharded === null ? primaryOf(scene.all) : workingRouter(scene.all);
-  if (endpoint === null) return verdict([noEndpoint(scene)], false);
+  const endpoint = input.desired.sharded === null ? primaryOf(input.all) : workingRouter(input.all);
+  if (endpoint === null) return verdict([noEndpoint(input)], false);
   const via = endpoint.member.name;
   const steps = [
-    ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, scene) })),
+    ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, input) })),
     ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
   ];
   const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
@@ -118,7 +128,7 @@ export const planUsers: Planner = (scene) => {
 
 /** The plan's fields about MongoDBUsers. */
 export function userWork(
-  { state, now }: Scene,
+  { state, now }: PlannerInput,
   decisions: readonly Decision[],
 ): Pick<Plan, 'usersOnly' | 'retryAt'> {
   const times = state.retries.filter((r) => isUserAction(r.action) && !isDue(r, now)).map((r) => r.nextTryAt);
@@ -131,31 +141,31 @@ export function userWork(
   };
 }
 
-const noEndpoint = (scene: Scene): Decision =>
-  scene.desired.sharded === null
-    ? noPrimary(scene, scene.state.replicaSets[0]!, scene.all)
-    : wait('WaitingForRouter', soon(scene), 'users will be updated when a router reaches the config servers');
+const noEndpoint = (input: PlannerInput): Decision =>
+  input.desired.sharded === null
+    ? noPrimary(input, input.state.replicaSets[0]!, input.all)
+    : wait('WaitingForRouter', soon(input), 'users will be updated when a router reaches the config servers');
 
-function needsApply(scene: Scene, user: DesiredUser): boolean {
+function needsApply(input: PlannerInput, user: DesiredUser): boolean {
   if (user.deleting || user.skipped === true) return false;
   if (user.passwordFingerprint === null && user.db !== '$external') return false;
   // A failed attempt may have changed the user, even if the document has been reverted since.
-  if (retryOf(scene.state, 'applyUser', user.uid) !== null) return true;
-  const applied = scene.state.users.find(
+  if (retryOf(input.state, 'applyUser', user.uid) !== null) return true;
+  const applied = input.state.users.find(
     (u) => u.uid === user.uid && u.username === user.username && u.db === user.db,
   );
-  return applied?.hash !== userHash(user, scene);
+  return applied?.hash !== userHash(user, input);
 }
 
-function drops(scene: Scene): State['users'] {
-  return scene.state.users.filter((applied) => {
-    const wanted = scene.observed.users.find((u) => u.uid === applied.uid);
+function drops(input: PlannerInput): State['users'] {
+  return input.state.users.filter((applied) => {
+    const wanted = input.observed.users.find((u) => u.uid === applied.uid);
     if (wanted === undefined || wanted.deleting) return true;
     const renamed = wanted.username !== applied.username || wanted.db !== applied.db;
     // The new name comes first, so that the application is never without a login.
     return (
       renamed &&
-      scene.state.users.some(
+      input.state.users.some(
         (u) =>
           u.uid === wanted.uid &&
           u.username === wanted.username &&

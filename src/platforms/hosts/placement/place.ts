@@ -1,11 +1,11 @@
 import { err, ok, type Result } from '../../../base/result.ts';
 import { byDomainLoad } from '../../../mongodb/plan/failureDomains.ts';
 import { FIRST_PORT, LAST_PORT } from '../../../mongodb/plan/limits.ts';
-import { taskText } from '../../../mongodb/plan/maintained.ts';
-import { isOurs } from '../../../mongodb/plan/provisioning/ownership.ts';
+import { taskText } from '../../../mongodb/plan/maintenanceLocks.ts';
+import { isOwned } from '../../../mongodb/plan/provisioning/ownership.ts';
 import type { Placement, PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
 import { retryOf } from '../../../mongodb/plan/state.ts';
-import { isRouter, untouched } from '../../../mongodb/plan/topology.ts';
+import { isBeforeInitiate, isRouter } from '../../../mongodb/plan/topology.ts';
 import type { MemberState, Replacement } from '../../../mongodb/plan/types.ts';
 import { firstVersion } from '../../../mongodb/plan/versions.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
@@ -56,13 +56,13 @@ export function placeAll(
 
 /** The host of a volume left by an interrupted creation. */
 const volumeHost = (input: PlacementInput, member: MemberState): string | null =>
-  input.observed.services?.find((s) => s.kind === 'volume' && isOurs(input, member, s.owner))?.host ?? null;
+  input.observed.services?.find((s) => s.kind === 'volume' && isOwned(input, member, s.owner))?.host ?? null;
 
 /** The port is taken and no replica set configuration refers to it. */
 function needsNewPort({ state, desired }: PlacementInput, { name, replicaSet }: MemberState): boolean {
   if (desired.port !== null || retryOf(state, 'import', name)?.code !== 'PortTaken') return false;
   const set = state.replicaSets.find((r) => r.name === replicaSet);
-  return set === undefined || untouched(set);
+  return set === undefined || isBeforeInitiate(set);
 }
 
 function connectedHost(input: PlacementInput, name: string): Result<Machine, PlacementError> {

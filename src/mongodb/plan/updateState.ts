@@ -2,29 +2,29 @@
 
 import type { Millis } from '../../base/units.ts';
 import { updateBackups } from './backup/update.ts';
+import { goalOf } from './configInputs.ts';
 import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
+  hasUnacknowledgedConfig,
   initiated,
   isAboutToRestart,
   isHealthy,
-  isOut,
-  isUnanswered,
+  isOutsideSet,
   type MemberView,
   primaryOf,
   replicaSetIds,
-  runsItsSnapshot,
+  runsAssignedConfig,
   views,
 } from './interpret.ts';
-import { learnReplacements } from './membership/replacements.ts';
-import { holdsMembership, learnOperations } from './operations/index.ts';
-import { learnRefusals } from './refusals.ts';
+import { updateReplacements } from './membership/replacements.ts';
+import { holdsMembership, updateOperations } from './operations/index.ts';
+import { updateRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
 import { trackRestores } from './restore/progress.ts';
 import { exclusiveRestore } from './restore/state.ts';
 import { adoptRunningConfigs } from './restoredState.ts';
 import { trackResume } from './resume.ts';
-import { goalOf } from './snapshotInputs.ts';
 import {
   everyMember,
   forgetMembers,
@@ -43,15 +43,15 @@ import {
   componentOf,
   type Group,
   groupsOf,
+  isBeforeInitiate,
   isBeingReplaced,
+  isReplacement,
   isRouter,
-  isSubstitute,
-  placeOf,
-  untouched,
+  positionOf,
   wantedMember,
 } from './topology.ts';
 import type { Desired, Goal, MemberState, Observed, PendingOperation, State } from './types.ts';
-import { learnScramSha1 } from './users/mechanisms.ts';
+import { updateScramSha1 } from './users/mechanisms.ts';
 import { newestRunOf } from './versions.ts';
 
 /** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
@@ -77,14 +77,14 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = clearLostRuntimes(next, observed);
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
-  next = learnReplacements(next, observed);
+  next = updateReplacements(next, observed);
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
-  next = learnScramSha1(next, desired);
+  next = updateScramSha1(next, desired);
   next = updatePhase(next, desired, observed);
   next = trackRestores(next, desired, observed, now);
-  next = learnOperations(next, desired, observed, now);
-  next = learnRefusals(next, desired, observed);
+  next = updateOperations(next, desired, observed, now);
+  next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }
@@ -153,7 +153,7 @@ function updateStages(state: State, desired: Desired, observed: Observed, now: M
     const ran = newestRunOf(view);
     if (ran !== null && ran !== view.member.newestRun)
       next = withMember(next, view.member.name, { newestRun: ran });
-    if (stage === 'deployed' && runsItsSnapshot(view))
+    if (stage === 'deployed' && runsAssignedConfig(view))
       next = withMember(next, view.member.name, {
         stage: 'healthy',
         ...(view.member.lostPorts === undefined ? {} : { lostPorts: [] }),
@@ -165,14 +165,14 @@ function updateStages(state: State, desired: Desired, observed: Observed, now: M
       next = updateJoining(next, desired, view, all, now);
     // Removed by hand or by a late-cancelled replacement: the member rejoins like a new one.
     const settled = stage === 'active' || stage === 'reloading' || stage === 'upgrading';
-    if (settled && set?.stage === 'ready' && wasLeftOut(state, view, all)) {
+    if (settled && set?.stage === 'ready' && wasRemovedFromSet(state, view, all)) {
       next = withMember(next, view.member.name, { stage: 'healthy', caughtUpSince: null });
       continue;
     }
     if ((stage === 'reloading' || stage === 'upgrading') && hasRecovered(view, all)) {
       // A replacement member continues to join; it may already vote.
       const onItsWay = isRouter(view.member) ? 'healthy' : 'syncing';
-      const back = isSubstitute(state, view.member) ? onItsWay : 'active';
+      const back = isReplacement(state, view.member) ? onItsWay : 'active';
       next = withMember(next, view.member.name, { stage: back, unanswered: [], unproven: false });
     }
   }
@@ -180,9 +180,9 @@ function updateStages(state: State, desired: Desired, observed: Observed, now: M
 }
 
 /** The member and the primary must agree, because either report may predate the join. */
-const wasLeftOut = (state: State, view: MemberView, all: readonly MemberView[]): boolean =>
+const wasRemovedFromSet = (state: State, view: MemberView, all: readonly MemberView[]): boolean =>
   (view.database?.state === 'REMOVED' || view.database?.initiated === false) &&
-  isOut({ all, state }, view.member) &&
+  isOutsideSet({ all, state }, view.member) &&
   !isBeingReplaced(state, view.member);
 
 /** A member in the configuration is `syncing` until it has the spec's votes, then `active`. */
@@ -198,7 +198,7 @@ function updateJoining(
   if (row === null) return state;
   const { name, stage, caughtUpSince } = view.member;
   // A surplus member counts as active until it can be removed.
-  if (wanted === null || (row.votes === wanted.votes && !isSubstitute(state, view.member)))
+  if (wanted === null || (row.votes === wanted.votes && !isReplacement(state, view.member)))
     return withMember(state, name, { stage: 'active', caughtUpSince: null, voteSent: false });
   const since = isHealthy(view, all) ? (caughtUpSince ?? now) : null;
   const sent = view.member.voteSent === true && row.votes === 1 ? { voteSent: false } : {};
@@ -236,7 +236,7 @@ function dropRevertedShards(state: State, desired: Desired): State {
   const wanted = new Set(groupsOf(desired).map(({ name }) => name));
   const isGoing = (m: MemberState): boolean => m.stage === 'removing' || isUnprovisioned(m);
   const backed = state.replicaSets
-    .filter((set) => !wanted.has(set.name) && untouched(set) && !set.registered)
+    .filter((set) => !wanted.has(set.name) && isBeforeInitiate(set) && !set.registered)
     .map(({ name }) => ({ name, members: everyMember(state).filter((m) => m.replicaSet === name) }))
     .filter(({ name, members }) => !holdsMembership(state, desired, name) && members.every(isGoing));
   const going = backed.flatMap(({ members }) => members.filter((m) => m.stage !== 'removing'));
@@ -253,12 +253,12 @@ const isUnprovisioned = ({ stage, host, serviceId, volumeId }: MemberState): boo
 function deferRemovals(state: State, observed: Observed): State {
   const all = views(state, observed);
   const stays = (m: MemberState): boolean =>
-    m.stage === 'removing' && m.serviceId !== null && !isOut({ all, state }, m);
+    m.stage === 'removing' && m.serviceId !== null && !isOutsideSet({ all, state }, m);
   if (!state.members.some(stays)) return state;
   // A member whose position is taken is the first to be removed after resuming.
   const isTaken = (m: MemberState): boolean =>
     state.members.some(
-      (o) => o.stage !== 'removing' && o.replicaSet === m.replicaSet && placeOf(o) === placeOf(m),
+      (o) => o.stage !== 'removing' && o.replicaSet === m.replicaSet && positionOf(o) === positionOf(m),
     );
   const staying = ({ replacement: _, ...member }: MemberState): MemberState => ({
     ...member,
@@ -278,7 +278,8 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   const isThere = (m: MemberState): boolean =>
     m.activated !== null && pendingOf(state, m.name)?.action !== 'deleteRuntime';
   const runs = state.phase === 'running' && staying.every(isThere);
-  if (!runs && set !== undefined && !untouched(set)) return withoutUnprovisioned(state, staying, -missing);
+  if (!runs && set !== undefined && !isBeforeInitiate(set))
+    return withoutUnprovisioned(state, staying, -missing);
   // Let a restart finish first, or a second member could be stopped during it.
   const all = views(state, observed);
   const busy = new Set(
@@ -286,7 +287,7 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   );
   const surplus = new Set(
     [...staying]
-      .sort((a, b) => placeOf(b) - placeOf(a))
+      .sort((a, b) => positionOf(b) - positionOf(a))
       .slice(0, -missing || 0)
       .map((m) => m.name)
       .filter((name) => !busy.has(name)),
@@ -302,7 +303,7 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
 function withoutUnprovisioned(state: State, staying: readonly MemberState[], surplus: number): State {
   const unmade = staying
     .filter((m) => isUnprovisioned(m) && pendingOf(state, m.name) === null)
-    .sort((a, b) => placeOf(b) - placeOf(a))
+    .sort((a, b) => positionOf(b) - positionOf(a))
     .slice(0, surplus);
   return unmade.reduce((next, { name }) => withMember(next, name, { stage: 'removing' }), state);
 }
@@ -355,8 +356,8 @@ function hasRecovered(view: MemberView, all: readonly MemberView[]): boolean {
     view.member.deployedVersion === null || view.database?.binaryVersion === view.member.deployedVersion;
   return (
     binary &&
-    !isUnanswered(view.member) &&
-    runsItsSnapshot(view) &&
+    !hasUnacknowledgedConfig(view.member) &&
+    runsAssignedConfig(view) &&
     presentsItsCertificate(view) &&
     isHealthy(view, members)
   );
@@ -370,7 +371,8 @@ function updateGoal(state: State, desired: Desired, observed: Observed): State {
   const stuck = all.some((v) => v.member.stage === 'reloading' && isDown(v));
   // Peers connect to a member as soon as it is in the configuration, so it must run its config first.
   const settling = all.some(
-    (v) => v.member.activated !== null && configRowOf(v, all) !== null && !runsItsSnapshot(v) && !isDown(v),
+    (v) =>
+      v.member.activated !== null && configRowOf(v, all) !== null && !runsAssignedConfig(v) && !isDown(v),
   );
   const goal = goalOf(state, desired, stuck, settling);
   if (state.goal?.hash === goal.hash && sameRoles(state.goal, goal)) return state;

@@ -47,7 +47,7 @@ export interface Switched {
 const EMPTY_HEAD: Head = { schema: 1, decisions: 0, holds: [], disabled: false, ...EMPTY_BOOK };
 
 /** Identifies a task's stored object. */
-export interface TaskPlace {
+export interface StoredTaskRef {
   readonly key: ObjectKey;
   readonly uid: string;
   readonly generation: number;
@@ -58,7 +58,7 @@ export interface Loaded {
   readonly disabled: boolean;
   readonly switched: Switched | undefined;
   readonly version: number;
-  readonly places: ReadonlyMap<string, TaskPlace>;
+  readonly places: ReadonlyMap<string, StoredTaskRef>;
   /** Documents that have not been evaluated. */
   readonly undecided: readonly StoredObject[];
   /** Finished tasks whose objects have yet to be deleted. */
@@ -67,7 +67,7 @@ export interface Loaded {
 
 export const taskKey = (name: string): ObjectKey => ({ kind: TASK_KIND, namespace: DEFAULT_NAMESPACE, name });
 
-export class Ledger {
+export class TaskStore {
   readonly #store: Store;
   #head: Head = EMPTY_HEAD;
   #version = -1;
@@ -87,7 +87,7 @@ export class Ledger {
     const state = await this.#store.loadState(HEAD);
     this.#version = state?.version ?? 0;
     this.#head = (state?.value as Head | undefined) ?? EMPTY_HEAD;
-    const places = new Map<string, TaskPlace>();
+    const places = new Map<string, StoredTaskRef>();
     const entries: Entry[] = [];
     const undecided: StoredObject[] = [];
     const ended: ObjectKey[] = [];
@@ -101,7 +101,7 @@ export class Ledger {
       if (entry === null && isEnded(object)) ended.push(taskKey(object.metadata.name));
       if (entry === null) continue;
       entries.push(entry);
-      places.set(entry.id, placeOf(object));
+      places.set(entry.id, taskRefOf(object));
     }
     entries.push(...this.#head.holds);
     entries.sort((a, b) => a.createdAt - b.createdAt || numberOf(a.id) - numberOf(b.id));
@@ -140,7 +140,7 @@ export class Ledger {
   async commit(
     book: Book,
     holds: readonly Entry[],
-    changed: readonly { readonly place: TaskPlace; readonly entry: Entry | null }[],
+    changed: readonly { readonly place: StoredTaskRef; readonly entry: Entry | null }[],
     events: readonly NewEvent[],
     disabled: boolean,
     switched: Switched | undefined,
@@ -173,8 +173,8 @@ export class Ledger {
   }
 
   /** Creates a task's object. Throws `AlreadyExists`. */
-  async place(name: string, spec: TaskDocument): Promise<TaskPlace> {
-    return placeOf(await this.#store.create({ ...taskKey(name), spec }));
+  async place(name: string, spec: TaskDocument): Promise<StoredTaskRef> {
+    return taskRefOf(await this.#store.create({ ...taskKey(name), spec }));
   }
 
   /** Deletes a task's object, if it exists. */
@@ -208,7 +208,7 @@ const ENDED = { phase: 'Ready', message: 'no actions remain', conditions: [], wa
 const isEnded = ({ status }: StoredObject): boolean =>
   status !== null && (status as TaskState).phase !== 'Failed';
 
-export const placeOf = ({ metadata }: StoredObject): TaskPlace => ({
+export const taskRefOf = ({ metadata }: StoredObject): StoredTaskRef => ({
   key: taskKey(metadata.name),
   uid: metadata.uid,
   generation: metadata.generation,

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { SECOND } from '../../base/units.ts';
-import { Returning } from './returning.ts';
+import { ReconnectGrace } from './reconnectGrace.ts';
 
 test('agents are expected for ten seconds after a start, and longer while new ones keep coming', async () => {
   const clock = new ManualClock();
   const start = clock.now();
-  const returning = new Returning(clock);
+  const returning = new ReconnectGrace(clock);
   const left = (): number => (returning.until - start) / SECOND;
   expect(left()).toBe(10);
   await clock.advance(9 * SECOND);
@@ -25,7 +25,7 @@ test('agents are expected for ten seconds after a start, and longer while new on
 test('it ends after two minutes, however many come', async () => {
   const clock = new ManualClock();
   const start = clock.now();
-  const returning = new Returning(clock);
+  const returning = new ReconnectGrace(clock);
   for (let i = 0; i < 200; i++) {
     returning.heard(`host-${i}`);
     await clock.advance(1 * SECOND);

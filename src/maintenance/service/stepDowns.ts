@@ -2,7 +2,7 @@
 import type { Millis } from '../../base/units.ts';
 import { type Desk, ENGINE_OWNER, type Entry, type Refusal } from '../availability/index.ts';
 
-export const waitsForHandOver = (entry: Entry): boolean =>
+export const waitsForStepDown = (entry: Entry): boolean =>
   entry.stepDown === true &&
   entry.stale !== true &&
   entry.pending.some((p) => p.refusal?.reason === 'PrimaryStepsDown');
@@ -11,19 +11,19 @@ export const waitsForHandOver = (entry: Entry): boolean =>
  * Grants the task right after the step-down, before the member can be re-elected. Until then its stored reasons stay
  * unchanged.
  */
-export function goOn(desk: Desk, entry: Entry, now: Millis): void {
+export function recheckAfterStepDown(desk: Desk, entry: Entry, now: Millis): void {
   const tried = desk.check(entry.id, now, { dry: true });
   const waits = tried.pending.some(
-    ({ refusal }) => refusal?.reason === 'PrimaryStepsDown' || isOurs(refusal),
+    ({ refusal }) => refusal?.reason === 'PrimaryStepsDown' || isEngineLock(refusal),
   );
   if (tried.granted.length > 0 || !waits) desk.check(entry.id, now);
 }
 
 /** The task is blocked by Belay's own lock, as is expected during the step-down that it requested. */
-export const isHandingOver = (desk: Desk, entry: Entry, now: Millis): boolean => {
+export const isSteppingDown = (desk: Desk, entry: Entry, now: Millis): boolean => {
   const tried = desk.check(entry.id, now, { dry: true });
-  return tried.granted.length === 0 && tried.pending.some(({ refusal }) => isOurs(refusal));
+  return tried.granted.length === 0 && tried.pending.some(({ refusal }) => isEngineLock(refusal));
 };
 
-const isOurs = (refusal: Refusal | null): boolean =>
+const isEngineLock = (refusal: Refusal | null): boolean =>
   refusal?.by.some((b) => b.kind === 'lock' && b.owner === ENGINE_OWNER) === true;

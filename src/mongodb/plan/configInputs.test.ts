@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired, placed, running } from '../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../base/units.ts';
 import type { TlsMode } from '../../model/index.ts';
-import { cacheGb, configFingerprint, goalOf, snapshotInputs } from './snapshotInputs.ts';
+import { cacheGb, configFingerprint, configInputs, goalOf } from './configInputs.ts';
 import { withMember } from './state.ts';
 import type { State } from './types.ts';
 
@@ -65,7 +65,7 @@ test('a member on localhost listens on loopback only, any other on all addresses
   const d = desired();
   const bound = (address: string): readonly string[] => {
     const state = withMember(placed(d), 'orders-0', { address });
-    return snapshotInputs(state, d, state.members[0]!, 1).bindIp;
+    return configInputs(state, d, state.members[0]!, 1).bindIp;
   };
   expect([bound('localhost'), bound('db1.example.org')]).toEqual([[], ['*']]);
 });
@@ -73,7 +73,7 @@ test('a member on localhost listens on loopback only, any other on all addresses
 test('A8.1 a snapshot names the binary its member has, not the one it is to get', () => {
   const d = desired({ version: '8.0.32-14' });
   const state = withMember(placed(d), 'orders-0', { deployedVersion: '7.0.43-23' });
-  expect(snapshotInputs(state, d, state.members[0]!, 3)).toMatchObject({
+  expect(configInputs(state, d, state.members[0]!, 3)).toMatchObject({
     version: '7.0.43-23',
     configVersion: 3,
     member: 'orders-0',

@@ -13,7 +13,7 @@ const GAP: Millis = 3 * SECOND;
 /** The maximum grace period. */
 const LONGEST: Millis = 2 * MINUTE;
 
-export class Returning {
+export class ReconnectGrace {
   readonly #clock: Clock;
   readonly #startedAt: Millis;
   readonly #hosts = new Set<string>();

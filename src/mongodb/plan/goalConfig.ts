@@ -18,7 +18,7 @@ export interface Login {
 }
 
 /** The complete config of one member. Equal `configVersion` means equal content. */
-export interface MemberSnapshot {
+export interface MemberGoalConfig {
   readonly configVersion: number;
   readonly clusterUid: string;
   /** `namespace/name`, for display. */

@@ -2,35 +2,38 @@
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { EndedOperation, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 
-type Told = NonNullable<MongoDBStatus['operations']>[number];
+type OperationSummary = NonNullable<MongoDBStatus['operations']>[number];
 
 /**
  * The running and the just-finished operations. A finished one appears in at least one status, because its document is
  * updated in the same transaction.
  */
-export function operationsTold(
+export function operationSummaries(
   { operation, ended }: State,
   { requests }: Observed,
   before: MongoDBStatus | null,
 ): Pick<MongoDBStatus, 'operation' | 'operations'> {
   const operations = [
-    ...ended.flatMap((over) => endedTold(over, requests, before) ?? []),
-    ...(operation === null ? [] : [runningTold(operation, requests)]),
+    ...ended.flatMap((over) => endedSummary(over, requests, before) ?? []),
+    ...(operation === null ? [] : [runningSummary(operation, requests)]),
   ];
   if (operations.length === 0) return {};
   return { operations, ...(operation === null ? {} : { operation: operation.name }) };
 }
 
-function runningTold({ uid, name, type }: RunningOperation, requests: readonly OperationRequest[]): Told {
+function runningSummary(
+  { uid, name, type }: RunningOperation,
+  requests: readonly OperationRequest[],
+): OperationSummary {
   return { uid, name, type, state: 'Running', ...askedBy(requests.find((r) => r.uid === uid)) };
 }
 
 /** Null if the document is deleted and the previous status does not list it. */
-function endedTold(
+function endedSummary(
   { uid, state, message }: EndedOperation,
   requests: readonly OperationRequest[],
   before: MongoDBStatus | null,
-): Told | null {
+): OperationSummary | null {
   const how = { state, ...(message === '' ? {} : { message }) };
   const request = requests.find((r) => r.uid === uid);
   if (request !== undefined)
@@ -39,5 +42,5 @@ function endedTold(
   return known === undefined ? null : { ...known, ...how };
 }
 
-const askedBy = (request: OperationRequest | undefined): Pick<Told, 'requestedBy'> =>
+const askedBy = (request: OperationRequest | undefined): Pick<OperationSummary, 'requestedBy'> =>
   request?.requestedBy === undefined ? {} : { requestedBy: request.requestedBy };

@@ -2,12 +2,12 @@
 
 import type { Precondition } from '../../../channel/agents.ts';
 import {
-  activatedSnapshot,
+  agentCredentialPhase,
+  assignedConfig,
   type CommandOutcome,
   certificateNeed,
-  loginsNow,
-  type MemberSnapshot,
-  snapshotInputs,
+  configInputs,
+  type MemberGoalConfig,
 } from '../../plan/index.ts';
 import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
@@ -16,7 +16,7 @@ import { done, member, notPlaced, ref, type Work } from './work.ts';
 
 interface PublishOptions {
   readonly certificatesOnline?: boolean;
-  readonly run?: MemberSnapshot['run'];
+  readonly run?: MemberGoalConfig['run'];
   readonly proviso?: Precondition;
 }
 
@@ -34,8 +34,8 @@ export async function publish(
     credentials.keyFile(state.uid),
     agentLogins(work),
   ]);
-  const snapshot: MemberSnapshot = {
-    ...snapshotInputs(state, desired, target, configVersion),
+  const snapshot: MemberGoalConfig = {
+    ...configInputs(state, desired, target, configVersion),
     certificatesOnline,
     run,
     caPem: certificate.caPem,
@@ -45,16 +45,16 @@ export async function publish(
   };
   await agents.publish(ref(target), snapshot, work.fence, proviso);
   await credentials.promote(state.uid, name, certificate);
-  return done({ snapshot: activatedSnapshot(state, desired, name, configVersion, certificate.given) });
+  return done({ snapshot: assignedConfig(state, desired, name, configVersion, certificate.given) });
 }
 
 /** The agent's credentials for the current phase of a rotation. */
 async function agentLogins({
   state,
   credentials,
-}: Work): Promise<Pick<MemberSnapshot, 'monitor' | 'nextMonitor'>> {
+}: Work): Promise<Pick<MemberGoalConfig, 'monitor' | 'nextMonitor'>> {
   const monitor = await credentials.login(state.uid, MONITOR);
-  const both = loginsNow(state)?.both === true;
+  const both = agentCredentialPhase(state)?.both === true;
   return { monitor, nextMonitor: both ? await credentials.stagedLogin(state.uid, MONITOR) : null };
 }
 const MONITOR: SystemUsername = 'clusterMonitor';
@@ -69,8 +69,8 @@ export async function giveLogins(work: Work, name: string, configVersion: number
     credentials.keyFile(state.uid),
     agentLogins(work),
   ]);
-  const snapshot: MemberSnapshot = {
-    ...snapshotInputs(state, desired, target, configVersion),
+  const snapshot: MemberGoalConfig = {
+    ...configInputs(state, desired, target, configVersion),
     certificatesOnline: true,
     caPem: certificate.caPem,
     certificatePem: certificate.pem,
@@ -88,10 +88,10 @@ export async function giveLogins(work: Work, name: string, configVersion: number
   const certificateChanged =
     tlsMode !== 'disabled' && (given.fingerprint !== known?.fingerprint || given.trust !== known.trust);
   if (!certificateChanged)
-    return done({ snapshot: activatedSnapshot(state, desired, name, configVersion, known) });
+    return done({ snapshot: assignedConfig(state, desired, name, configVersion, known) });
   const taken = await takeCertificate(work, name, configVersion);
   return taken.kind === 'done'
-    ? done({ snapshot: activatedSnapshot(state, desired, name, configVersion, given) })
+    ? done({ snapshot: assignedConfig(state, desired, name, configVersion, given) })
     : { outcome: outcomeOf(taken, {}) };
 }
 

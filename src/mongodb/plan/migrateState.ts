@@ -1,5 +1,5 @@
 /** Migrates cluster state written by older versions. */
-import type { ActivatedSnapshot, MemberState, ReplicaSetState, State } from './types.ts';
+import type { AssignedConfig, MemberState, ReplicaSetState, State } from './types.ts';
 
 /** The format before operations, sharded clusters and recorded certificates. */
 interface OlderState {
@@ -14,7 +14,7 @@ type Older<T> = Partial<T> & Pick<T, 'name' & keyof T>;
  * Returns the same object if it is current. A migration must not restart a member, so an unrecorded certificate counts
  * as current.
  */
-export function recordOf(value: unknown): State {
+export function migrateState(value: unknown): State {
   const stored = value as OlderState;
   if (stored['operation'] !== undefined && typeof stored.nextMemberIndex !== 'number') return value as State;
   const { nextMemberIndex: next } = stored;
@@ -37,7 +37,7 @@ const memberOf = (member: Older<MemberState>): MemberState =>
     activated: member.activated == null ? null : activatedOf(member.activated),
   }) as MemberState;
 
-function activatedOf(snapshot: ActivatedSnapshot & { certificateFingerprint?: unknown }): ActivatedSnapshot {
+function activatedOf(snapshot: AssignedConfig & { certificateFingerprint?: unknown }): AssignedConfig {
   const { certificateFingerprint: _, ...rest } = snapshot;
   return {
     ...rest,

@@ -3,14 +3,14 @@ import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { DatabaseFacts } from './facts.ts';
-import { advance } from './learn.ts';
 import { memberOf, withMember, withReplicaSet } from './state.ts';
-import type { ActivatedSnapshot, Desired, MemberState, Observed, PendingOperation, State } from './types.ts';
+import type { AssignedConfig, Desired, MemberState, Observed, PendingOperation, State } from './types.ts';
+import { advance } from './updateState.ts';
 
 const d = desired();
 const HEALTHY = ['PRIMARY', 'SECONDARY', 'SECONDARY'] as const;
-const given = (configVersion: number): ActivatedSnapshot => ({
-  ...(running(d).members[2]?.activated as ActivatedSnapshot),
+const given = (configVersion: number): AssignedConfig => ({
+  ...(running(d).members[2]?.activated as AssignedConfig),
   configVersion,
 });
 const pending = (action: PendingOperation['action']): PendingOperation => ({

@@ -1,13 +1,13 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 import { type Bytes, GIB } from '../../base/units.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
-import { loginsNow } from './operations/rotateUsers.ts';
-import type { MemberSnapshot } from './snapshot.ts';
-import { componentOf, memberHost, serviceHostname, stayingMembers, untouched } from './topology.ts';
+import type { MemberGoalConfig } from './goalConfig.ts';
+import { agentCredentialPhase } from './operations/rotateUsers.ts';
+import { componentOf, isBeforeInitiate, memberHost, serviceHostname, stayingMembers } from './topology.ts';
 import type {
-  ActivatedSnapshot,
+  AssignedCertificate,
+  AssignedConfig,
   Desired,
-  GivenCertificate,
   Goal,
   MemberRole,
   MemberState,
@@ -76,7 +76,7 @@ export function goalOf(
   stuck = false,
   settling = false,
 ): Goal {
-  const initiated = !state.replicaSets.every(untouched);
+  const initiated = !state.replicaSets.every(isBeforeInitiate);
   const current = initiated
     ? state.members.flatMap((m) => (m.activated === null ? [] : [m.activated.tlsMode]))
     : [];
@@ -141,13 +141,13 @@ export function configServerList(state: Pick<State, 'members'>): string | null {
 }
 
 /** The summary of an accepted config that is persisted in the state. */
-export function activatedSnapshot(
+export function assignedConfig(
   state: State,
   desired: Desired,
   member: string,
   configVersion: number,
-  certificate: GivenCertificate | null,
-): ActivatedSnapshot {
+  certificate: AssignedCertificate | null,
+): AssignedConfig {
   const goal = state.goal ?? goalOf(state, desired);
   const record = state.members.find((m) => m.name === member) ?? null;
   return {
@@ -157,7 +157,7 @@ export function activatedSnapshot(
     cacheGb: cacheGb(componentOf(desired, record?.role ?? 'replicaSet') ?? desired),
     certificate,
     restartToken: restartToken(state, record),
-    loginToken: loginsNow(state)?.token ?? record?.activated?.loginToken ?? null,
+    loginToken: agentCredentialPhase(state)?.token ?? record?.activated?.loginToken ?? null,
   };
 }
 
@@ -169,18 +169,18 @@ export function restartToken(state: Pick<State, 'operation'>, member: MemberStat
   return member?.activated?.restartToken ?? null;
 }
 
-export type SnapshotInputs = Omit<
-  MemberSnapshot,
+export type ConfigInputs = Omit<
+  MemberGoalConfig,
   'caPem' | 'certificatePem' | 'keyFile' | 'monitor' | 'nextMonitor'
 >;
 
 /** A member's config without secrets. The member must have been placed. */
-export function snapshotInputs(
+export function configInputs(
   state: State,
   desired: Desired,
   member: MemberState,
   configVersion: number,
-): SnapshotInputs {
+): ConfigInputs {
   const goal = state.goal ?? goalOf(state, desired);
   const component = componentOf(desired, member.role) ?? desired;
   const servers = member.role === 'router' ? configServerList(state) : null;
