@@ -1,62 +1,8 @@
-/** Test helpers: arbitrary BSON values and documents, and a store with a running clock. */
-import {
-  Binary,
-  BSONRegExp,
-  BSONSymbol,
-  Decimal128,
-  type Document,
-  Double,
-  Int32,
-  Long,
-  MaxKey,
-  MinKey,
-  ObjectId,
-  Timestamp,
-} from 'bson';
+/** Test helpers: arbitrary documents, and a store with a running clock. */
+import { type Document, Long, Timestamp } from 'bson';
 import fc from 'fast-check';
 import { type DataStore, type OpTime, ServerError, type WriteContext } from '../contracts.ts';
 import { plain } from './bson.ts';
-
-const numbers: fc.Arbitrary<unknown> = fc.oneof(
-  fc.integer({ min: -3, max: 3 }).map((value) => new Int32(value)),
-  fc.integer().map((value) => new Int32(value)),
-  fc.integer({ min: -3, max: 3 }).map((value) => Long.fromNumber(value)),
-  fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((value) => Long.fromBigInt(value)),
-  fc
-    .constantFrom(0.5, 1, -1, 0, -0, 2 ** 53, 1e300, Number.NaN, Infinity, -Infinity)
-    .map((value) => new Double(value)),
-  fc.double().map((value) => new Double(value)),
-  fc
-    .constantFrom('0.5', '1', '1.0', '0', '-0', '9007199254740993', '1E+6000', 'NaN', 'Infinity', '0.1')
-    .map((value) => Decimal128.fromString(value)),
-);
-
-const scalars: fc.Arbitrary<unknown> = fc.oneof(
-  { arbitrary: numbers, weight: 4 },
-  fc.string({ maxLength: 4 }),
-  fc.constantFrom('a', 'ä', 'A', '\ue000', '\u{1f600}'),
-  fc.constant(null),
-  fc.boolean(),
-  fc.constant(new BSONSymbol('a')),
-  fc.integer({ min: 0, max: 3 }).map((value) => new Date(value)),
-  fc.constantFrom('000000000000000000000001', '00000000000000000000000f').map((hex) => new ObjectId(hex)),
-  fc.uint8Array({ maxLength: 3 }).map((bytes) => new Binary(bytes, bytes[0] === 0 ? 5 : 0)),
-  fc.integer({ min: 0, max: 2 }).map((i) => new Timestamp({ t: 1, i })),
-  fc.constantFrom('a', 'b').map((pattern) => new BSONRegExp(pattern, '')),
-  fc.constantFrom(new MinKey(), new MaxKey()),
-);
-
-const names = fc.constantFrom('a', 'b', 'c', 'd');
-
-/** Any canonical BSON value, a few levels deep. */
-export const values: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
-  value: fc.oneof(
-    { maxDepth: 2 },
-    { arbitrary: scalars, weight: 5 },
-    fc.array(tie('value'), { maxLength: 3 }),
-    fc.dictionary(names, tie('value'), { maxKeys: 3 }).map((fields) => ({ ...fields })),
-  ),
-})).value;
 
 /** A write context whose clock moves by one with every write. */
 export function contextWithClock(term = 1, start = 0): WriteContext & { last(): OpTime } {
