@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MemberItem, makeSigningRequest } from '../src/channel/index.ts';
 import type { Store, StoredObject } from '../src/engine/store.ts';
-import { type MongoDBSpec, validate } from '../src/model/index.ts';
+import { DEFAULT_VERSION, type MongoDBSpec, validate } from '../src/model/index.ts';
 import { Credentials } from '../src/mongodb/effects/credentials.ts';
 import { singleCa } from '../src/mongodb/effects/databaseCas.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/mongodb/effects/names.ts';
@@ -105,7 +105,7 @@ export const desiredOf = (uid: string, index: number, spec: unknown): Desired =>
     spec: spec as MongoDBSpec,
   });
 
-export const clusterSpec = (): unknown => admitted(replicaSet('c'));
+export const clusterSpec = (): unknown => admitted(replicaSet('c', { version: DEFAULT_VERSION }));
 
 // ── the store ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
