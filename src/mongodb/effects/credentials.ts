@@ -19,6 +19,7 @@ import {
   type OwnerMarker,
   serviceHostname,
 } from '../plan/index.ts';
+import { requiredNames } from '../plan/tls/names.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
   clusterSecrets,
@@ -271,7 +272,7 @@ export function certificateNames(desired: Desired, member: MemberState): readonl
   const hostname = serviceHostname(desired, member.name);
   const all = [
     hostname,
-    ...(member.address === null ? [] : [member.address]),
+    ...requiredNames(desired, member),
     'localhost',
     '127.0.0.1',
     '::1',
