@@ -1,0 +1,25 @@
+/** Organisations, projects and keys are stored as objects of internal kinds, which the REST API does not serve. */
+import { createHash, randomBytes } from 'node:crypto';
+import { BelayError } from '../../base/error.ts';
+import type { ListQuery, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
+
+export const recordKey = (kind: string, name: string): ObjectKey => ({ kind, namespace: 'default', name });
+
+/** Ops Manager's ids have the form of an ObjectId. */
+export const isId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text);
+export const randomId = (): string => randomBytes(12).toString('hex');
+export const derivedId = (...parts: readonly unknown[]): string =>
+  createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 24);
+
+export const hasCode = (error: unknown, code: string): error is BelayError =>
+  error instanceof BelayError && error.code === code;
+
+export async function listObjects(store: Store, query: ListQuery): Promise<readonly StoredObject[]> {
+  let page = await store.list({ ...query, limit: 500 });
+  const items = [...page.items];
+  while (page.continue !== null) {
+    page = await store.list({ ...query, limit: 500, continue: page.continue });
+    items.push(...page.items);
+  }
+  return items;
+}
