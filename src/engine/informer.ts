@@ -20,6 +20,7 @@ export interface InformerOptions {
 export class Informer {
   readonly #options: InformerOptions;
   readonly #byUid = new Map<string, StoredObject>();
+  readonly #byKind = new Map<string, Map<string, StoredObject>>();
   readonly #uids = new Map<string, string>();
   readonly #listeners = new Set<(change: ObjectChanged) => void>();
   readonly #abort = new AbortController();
@@ -48,7 +49,7 @@ export class Informer {
   }
 
   all(kind: string): readonly StoredObject[] {
-    return [...this.#byUid.values()].filter((o) => o.kind === kind);
+    return [...(this.#byKind.get(kind)?.values() ?? [])];
   }
 
   /** Also reports changes found by relisting after a watch failure. */
@@ -134,6 +135,7 @@ export class Informer {
     const before = this.#byUid.get(uid) ?? null;
     if (before !== null && BigInt(before.metadata.resourceVersion) >= BigInt(resourceVersion)) return;
     this.#byUid.set(uid, object);
+    this.#byKind.set(object.kind, (this.#byKind.get(object.kind) ?? new Map()).set(uid, object));
     this.#uids.set(keyText(keyOf(object)), uid);
     this.#notify({ before, after: object });
   }
@@ -143,6 +145,7 @@ export class Informer {
     const before = this.#byUid.get(uid);
     if (before === undefined) return;
     this.#byUid.delete(uid);
+    this.#byKind.get(before.kind)?.delete(uid);
     const text = keyText(keyOf(object));
     if (this.#uids.get(text) === uid) this.#uids.delete(text);
     this.#notify({ before, after: null });

@@ -35,7 +35,7 @@ export class LeaseKeeper {
   renewals = 0;
   readonly #options: LeaseOptions;
   readonly #names: readonly string[];
-  #ensureFinalizer = new Map<number, Held>();
+  #leases = new Map<number, Held>();
   #cancel: () => void = () => {};
   #stopped = false;
   #closed = false;
@@ -63,14 +63,14 @@ export class LeaseKeeper {
 
   /** Null unless the object's lease is held. Check before every effect. */
   fence(uid: string): Fence | null {
-    const held = this.#ensureFinalizer.get(this.partitionOf(uid));
+    const held = this.#leases.get(this.partitionOf(uid));
     const good = held !== undefined && !this.#stopped && this.#monotonic() < held.until;
     return good ? held.fence : null;
   }
 
   /** Partitions held now. */
   get held(): number {
-    return [...this.#ensureFinalizer.values()].filter((h) => this.#monotonic() < h.until).length;
+    return [...this.#leases.values()].filter((h) => this.#monotonic() < h.until).length;
   }
 
   /** Releases the leases for immediate failover. Call after effects have ended. */
@@ -78,7 +78,7 @@ export class LeaseKeeper {
     this.#closed = true;
     this.#cancel();
     await this.#renewing;
-    this.#ensureFinalizer.clear();
+    this.#leases.clear();
     await this.#options.store.releaseLeases(this.#options.holder).catch(() => undefined);
   }
 
@@ -106,14 +106,14 @@ export class LeaseKeeper {
   }
 
   #take(leases: readonly Lease[], until: Millis): void {
-    const before = this.#ensureFinalizer;
+    const before = this.#leases;
     const after = new Map<number, Held>();
     for (const lease of leases) {
       if (lease.holder !== this.#options.holder) continue;
       const partition = this.#names.indexOf(lease.name);
       if (partition >= 0) after.set(partition, { fence: { lease: lease.name, epoch: lease.epoch }, until });
     }
-    this.#ensureFinalizer = after;
+    this.#leases = after;
     const now = this.#monotonic();
     const same = (p: number): boolean => before.get(p)?.fence.epoch === after.get(p)?.fence.epoch;
     const lapsed = (p: number): boolean => (before.get(p)?.until ?? 0) <= now;
@@ -130,10 +130,8 @@ export class LeaseKeeper {
   /** Drops expired leases after a failed renewal. */
   #expire(): void {
     const now = this.#monotonic();
-    const lost = [...this.#ensureFinalizer]
-      .filter(([, held]) => held.until <= now)
-      .map(([partition]) => partition);
-    for (const partition of lost) this.#ensureFinalizer.delete(partition);
+    const lost = [...this.#leases].filter(([, held]) => held.until <= now).map(([partition]) => partition);
+    for (const partition of lost) this.#leases.delete(partition);
     this.#announce(lost, this.#options.onLost);
   }
 

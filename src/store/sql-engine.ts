@@ -15,6 +15,7 @@ import type {
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, leaseLost, notFound, stateConflict } from './errors.ts';
 import { encodeJson } from './json.ts';
+import { rowByKey } from './lookup.ts';
 import {
   applyRelease,
   applyStatus,
@@ -29,6 +30,9 @@ import type { EventsTable, JournalTable } from './schema.ts';
 import { readObject, settle } from './sql-objects.ts';
 import { deleteSealedRows } from './sql-security.ts';
 import { chunks, type Write } from './write.ts';
+
+const leaseRow = rowByKey('leases', 'name');
+const stateRow = rowByKey('states', 'uid');
 
 /** Everything of a batch, or nothing. `LeaseLost`, `StateConflict`, `AlreadyExists`, `NotFound` (never). */
 export async function applyBatch(write: Write, batch: Batch): Promise<number | null> {
@@ -63,7 +67,7 @@ async function change(
 // ── leases ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 async function checkFence({ tx }: Write, fence: Fence): Promise<void> {
-  const row = await tx.selectFrom('leases').selectAll().where('name', '=', fence.lease).executeTakeFirst();
+  const row = await leaseRow(tx, fence.lease);
   const broken = fenceBroken(row === undefined ? undefined : decodeLease(row), fence.epoch);
   if (broken !== null) throw leaseLost(fence.lease, fence.epoch, broken);
 }
@@ -125,7 +129,7 @@ export async function readState(
   db: Db | Tx,
   uid: string,
 ): Promise<{ version: number; value: unknown } | null> {
-  const row = await db.selectFrom('states').selectAll().where('uid', '=', uid).executeTakeFirst();
+  const row = await stateRow(db, uid);
   return row === undefined ? null : { version: row.version, value: JSON.parse(row.value) };
 }
 

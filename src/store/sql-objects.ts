@@ -12,6 +12,7 @@ import type {
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
 import { encodeJson } from './json.ts';
+import { rowByKey } from './lookup.ts';
 import { decodePosition, encodePosition } from './paging.ts';
 import { applyChange, type Draft, draftOf, numbered, type Outcome } from './rules.ts';
 import type { ObjectsTable } from './schema.ts';
@@ -19,15 +20,11 @@ import { type Matcher, parseSelector } from './selector.ts';
 import type { ChangeFilter, ChangeSlice } from './watch.ts';
 import type { Write } from './write.ts';
 
+const objectRow = rowByKey('objects', 'kind', 'namespace', 'name');
+
 /** Reads one object. */
 export async function readObject(db: Db | Tx, key: ObjectKey): Promise<StoredObject | null> {
-  const row = await db
-    .selectFrom('objects')
-    .selectAll()
-    .where('kind', '=', key.kind)
-    .where('namespace', '=', key.namespace)
-    .where('name', '=', key.name)
-    .executeTakeFirst();
+  const row = await objectRow(db, key.kind, key.namespace, key.name);
   return row === undefined ? null : decodeObject(row);
 }
 
@@ -128,7 +125,14 @@ async function save(write: Write, type: ObjectEvent['type'], draft: Draft): Prom
   if (type === 'ADDED') await write.tx.insertInto('objects').values(encodeObject(object, version)).execute();
   else {
     const at = { kind, namespace, name };
-    const row = encodeObject(object, version);
+    // Setting a key column makes SQLite rewrite its index entries, even if the value is unchanged.
+    const row = {
+      ...encodeObject(object, version),
+      kind: undefined,
+      namespace: undefined,
+      name: undefined,
+      uid: undefined,
+    };
     const { tx } = write;
     if (type === 'DELETED')
       await tx

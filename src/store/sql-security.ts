@@ -5,12 +5,15 @@ import { sql } from 'kysely';
 import type { SealedRow, TokenRow } from '../engine/store.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict } from './errors.ts';
+import { rowByKey } from './lookup.ts';
 import { afterPrefix, NONCE, sealedMark } from './rules.ts';
 import type { TokensTable } from './schema.ts';
 import type { Write } from './write.ts';
 
+const sealedRow = rowByKey('sealed', 'name');
+
 export async function readSealed(db: Db | Tx, name: string): Promise<SealedRow | null> {
-  const row = await db.selectFrom('sealed').selectAll().where('name', '=', name).executeTakeFirst();
+  const row = await sealedRow(db, name);
   return row ?? null;
 }
 

@@ -86,6 +86,10 @@ async function openDatabase(path: string, options: SqliteOptions): Promise<Datab
     // An acknowledged write must survive a power cut, too: the log is synced at every commit.
     database.pragma('synchronous = FULL');
     database.pragma('trusted_schema = OFF');
+    // Group commit uses a savepoint per writer, and savepoint journals would otherwise spill to temporary files.
+    database.pragma('temp_store = MEMORY');
+    // With the default of 1,000 pages, nearly every large group commit also runs a checkpoint.
+    database.pragma('wal_autocheckpoint = 8000');
     if (options.maxPages !== undefined) database.pragma(`max_page_count = ${options.maxPages}`);
     return database;
   } catch (failure) {

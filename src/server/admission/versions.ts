@@ -138,11 +138,17 @@ interface ResolverDeps extends Deps {
 export function resolveStoredVersions(deps: ResolverDeps): () => void {
   const unresolved = new Map<string, StoredObject>();
   let cancel: (() => void) | null = null;
+  let running = Promise.resolve();
+  const resolveAll = async (): Promise<void> => {
+    cancel = null;
+    const choices = new Map<string, BuildChoice>();
+    for (const object of [...unresolved.values()])
+      if (!(await record(deps, object, choices))) schedule(5 * SECOND);
+  };
   const schedule = (delay: Millis): void => {
     if (unresolved.size === 0) return;
-    cancel ??= deps.clock.at(deps.clock.now() + delay, async () => {
-      cancel = null;
-      for (const object of [...unresolved.values()]) if (!(await record(deps, object))) schedule(5 * SECOND);
+    cancel ??= deps.clock.at(deps.clock.now() + delay, () => {
+      running = running.then(resolveAll);
     });
   };
   const stopObjects = deps.informer.onChange(({ before, after }) => {
@@ -162,11 +168,18 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
 }
 
 /** False when the store failed. After a conflict, the informer delivers the newer object. */
-async function record({ agents, store, log }: ResolverDeps, object: StoredObject): Promise<boolean> {
+async function record(
+  { agents, store, log }: ResolverDeps,
+  object: StoredObject,
+  choices: Map<string, BuildChoice>,
+): Promise<boolean> {
   const { name, annotations, resourceVersion } = object.metadata;
   const spec = mapAt(object, 'spec');
   const request = { series: String(spec['version']), preferred: annotations[REQUESTED_VERSION] };
-  const choice = chooseBuild(request, hostBuilds(agents, spec, object));
+  // A choice scans every host, so databases with the same constraints share one. These have no members yet.
+  const constraints = JSON.stringify([request, spec['type'], spec['platform'], spec['placement']]);
+  const choice = choices.get(constraints) ?? chooseBuild(request, hostBuilds(agents, spec, object));
+  choices.set(constraints, choice);
   if (choice.kind !== 'chosen') return true;
   try {
     await store.update(keyOf(object), { spec: { ...spec, version: choice.version } }, resourceVersion);

@@ -156,13 +156,20 @@ const hasKey = (host: StoredObject, key: AgentKey): boolean =>
 const subjectField = (certificate: X509Certificate, field: 'CN' | 'OU'): string =>
   new RegExp(`^${field}=(.+)$`, 'm').exec(certificate.subject)?.[1] ?? '';
 
-const keyOf = ({ publicKey, validFromDate, validToDate }: X509Certificate): AgentKey => ({
-  sha256: createHash('sha256')
-    .update(publicKey.export({ type: 'spki', format: 'der' }))
-    .digest('hex'),
-  issuedAt: new Date(validFromDate.getTime() + BACKDATE).toISOString(),
-  notAfter: validToDate.toISOString(),
-});
+/** Exporting a public key is slow, and a connection is authenticated again whenever its Host changes. */
+const knownKeys = new WeakMap<X509Certificate, AgentKey>();
+
+function keyOf(certificate: X509Certificate): AgentKey {
+  const key = knownKeys.get(certificate) ?? {
+    sha256: createHash('sha256')
+      .update(certificate.publicKey.export({ type: 'spki', format: 'der' }))
+      .digest('hex'),
+    issuedAt: new Date(certificate.validFromDate.getTime() + BACKDATE).toISOString(),
+    notAfter: certificate.validToDate.toISOString(),
+  };
+  knownKeys.set(certificate, key);
+  return key;
+}
 
 const revoked = (name: string): BelayError =>
   new BelayError('Refused', `host ${name} was deleted or has joined with another key`, {
