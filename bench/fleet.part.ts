@@ -32,7 +32,7 @@ const AT_ONCE = 128;
 
 /** What the player needs to be the agents of all hosts. */
 export interface FleetFile {
-  readonly url: string;
+  readonly urls: readonly string[];
   readonly size: FleetSize;
   readonly version: string;
   readonly caPem: string;
@@ -113,8 +113,13 @@ export const clusterSpec = (): unknown => admitted(replicaSet('c', { version: DE
  * Puts the fleet into the store of a control plane that is stopped: objects, records, and the secrets that a change of a
  * user needs. Identities of the agents are signed by its authority.
  */
-export async function fillStore(dataDir: string, size: FleetSize, url: string): Promise<FleetFile> {
-  const store = await openStore(storeUrlOf(dataDir), { clock: systemClock });
+export async function fillStore(
+  dataDir: string,
+  size: FleetSize,
+  urls: readonly string[],
+  storeUrl = storeUrlOf(dataDir),
+): Promise<FleetFile> {
+  const store = await openStore(storeUrl, { clock: systemClock });
   try {
     const secrets = await openSecrets(store, await readKeyFile(masterKeyFile(dataDir)));
     const ca = await openCertificateAuthority(secrets, systemClock, { organization: 'Belay' });
@@ -137,7 +142,7 @@ export async function fillStore(dataDir: string, size: FleetSize, url: string): 
       return (await ca.sign(csrPem, { ...subject, usages: ['client'] })).certificatePem;
     });
     const version = (spec as { version: string }).version;
-    return { url, size, version, caPem: ca.caPem, keyPem, certificates, uids };
+    return { urls, size, version, caPem: ca.caPem, keyPem, certificates, uids };
   } finally {
     await store.close();
   }

@@ -6,7 +6,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
 import { statusOf } from '../src/cli/rows.ts';
-import { Stack } from '../test/support/stack.ts';
+import { type Server, Stack } from '../test/support/stack.ts';
 import {
   clusterName,
   type FleetFile,
@@ -46,27 +46,37 @@ export interface FleetOptions {
   /** Each steady state. */
   readonly seconds: number;
   readonly changes: number;
+  /** With a PostgreSQL store a second control plane stands by, and the first is killed instead of restarted. */
+  readonly storeUrl?: string;
 }
 
-export const run = (): Promise<readonly BenchResult[]> =>
-  playFleet({
-    scale: Number(process.env['BELAY_BENCH_SCALE'] ?? 1),
-    seconds: Number(process.env['BELAY_BENCH_SECONDS'] ?? 60),
-    changes: Number(process.env['BELAY_BENCH_CHANGES'] ?? 300),
-  });
+export const FLEET_OPTIONS: FleetOptions = {
+  scale: Number(process.env['BELAY_BENCH_SCALE'] ?? 1),
+  seconds: Number(process.env['BELAY_BENCH_SECONDS'] ?? 60),
+  changes: Number(process.env['BELAY_BENCH_CHANGES'] ?? 300),
+};
 
-/** See the head of this file. */
-export async function playFleet({ scale, seconds, changes }: FleetOptions): Promise<readonly BenchResult[]> {
+export const run = (): Promise<readonly BenchResult[]> => playFleet(FLEET_OPTIONS);
+
+export async function playFleet({
+  scale,
+  seconds,
+  changes,
+  storeUrl,
+}: FleetOptions): Promise<readonly BenchResult[]> {
   const size = {
     hosts: Math.max(MEMBERS, Math.round(2_000 * scale)),
     clusters: Math.max(1, Math.round(10_000 * scale)),
   };
-  const stack = await Stack.start({ agents: [] });
+  const stack = await Stack.start({ agents: [], ...(storeUrl === undefined ? {} : { storeUrl }) });
   let player: Player | null = null;
   try {
-    const fleet = await fill(stack, size);
+    const fleet = await fill(stack, size, storeUrl);
     const first = await startServer(stack);
-    player = new Player(writeFleet(stack.dir, fleet));
+    const args = ['--master-key-file', path.join(stack.dir, 'server', 'master.key')];
+    const standby = storeUrl === undefined ? null : await stack.startServer('standby', { args });
+    const urls = standby === null ? fleet.urls : [...fleet.urls, standby.agentUrl];
+    player = new Player(writeFleet(stack.dir, { ...fleet, urls }));
     const begun = await converged(stack, size, first);
     say(`converged after ${begun.millis} ms`);
     await atRest(stack);
@@ -76,7 +86,7 @@ export async function playFleet({ scale, seconds, changes }: FleetOptions): Prom
     const ways = await change(stack, player, size, changes);
     await settled(stack, size, ways.clusters);
     player.report(0);
-    const again = await restart(stack, size);
+    const again = standby === null ? await restart(stack, size) : await takeOver(stack, size, standby);
     const context = { ...size, members: size.clusters * MEMBERS, users: size.clusters, scale, load: load() };
     return [
       measured('fleet: CPU of the control plane, all quiet', still.cpu, '% of a core', {
@@ -108,9 +118,14 @@ export async function playFleet({ scale, seconds, changes }: FleetOptions): Prom
         below: 1_000,
         detail: { changes, most: round(Math.max(...ways.millis)), ...context },
       }),
-      measured('fleet: all converged after a new start of the control plane', again.millis / 1_000, 's', {
-        detail: { ...again, firstStartSeconds: round(begun.millis / 1_000), ...context },
-      }),
+      measured(
+        `fleet: all converged after a ${standby === null ? 'new start of the control plane' : 'takeover'}`,
+        again.millis / 1_000,
+        's',
+        {
+          detail: { ...again, firstStartSeconds: round(begun.millis / 1_000), ...context },
+        },
+      ),
     ];
   } finally {
     player?.stop();
@@ -121,10 +136,10 @@ export async function playFleet({ scale, seconds, changes }: FleetOptions): Prom
 // ── the control plane ──────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Its first start made folder, key and authority; the fleet is put in while it is down. */
-async function fill(stack: Stack, size: FleetSize): Promise<FleetFile> {
+async function fill(stack: Stack, size: FleetSize, storeUrl?: string): Promise<FleetFile> {
   await stopServer(stack);
   const started = performance.now();
-  const fleet = await fillStore(path.join(stack.dir, 'server'), size, stack.server.agentUrl);
+  const fleet = await fillStore(path.join(stack.dir, 'server'), size, [stack.server.agentUrl], storeUrl);
   say(
     `${size.hosts} hosts, ${size.clusters} clusters stored in ${Math.round(performance.now() - started)} ms`,
   );
@@ -230,6 +245,26 @@ async function watch(stack: Stack, seconds: number): Promise<Watched> {
 async function restart(stack: Stack, size: FleetSize): Promise<Convergence> {
   await stopServer(stack);
   return converged(stack, size, await startServer(stack));
+}
+
+/** Kills the active control plane. `firstReconcileMillis` ends when the standby has a lease and uses it. */
+async function takeOver(
+  stack: Stack,
+  size: FleetSize,
+  standby: Server,
+): Promise<Convergence & { readonly firstReconcileMillis: number }> {
+  await until(
+    'agents connected to the standby',
+    async () => (await metricsOf(standby)).connected === size.hosts,
+    PATIENCE,
+    500,
+  );
+  const killed = performance.now();
+  stack.server.process.kill('SIGKILL');
+  stack.server = standby;
+  await until('the standby reconciles', async () => (await numbers(stack)).converged > 0, PATIENCE, 100);
+  const firstReconcileMillis = Math.round(performance.now() - killed);
+  return { ...(await converged(stack, size, killed)), firstReconcileMillis };
 }
 
 // ── changes ────────────────────────────────────────────────────────────────────────────────────────────────────────

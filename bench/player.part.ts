@@ -64,10 +64,10 @@ function connect(
   members: ReadonlyMap<string, MemberItem>,
   onConnected: () => void,
 ): AgentConnection {
-  const { url, caPem, keyPem } = fleet;
+  const { urls, caPem, keyPem } = fleet;
   const certificatePem = fleet.certificates[host] as string;
   return connectAgent({
-    urls: [url],
+    urls,
     identity: () => ({ host: hostName(host), keyPem, certificatePem, caPem }),
     handlers: {
       publish: async () => {},

@@ -1,0 +1,15 @@
+/** The fleet benchmark with two control planes on PostgreSQL. It ends by killing the active one. */
+import { startPostgres } from '../test/support/store/postgres.ts';
+import { FLEET_OPTIONS, playFleet } from './fleet.ts';
+import type { BenchResult } from './lib.ts';
+
+export const name = 'takeover';
+
+export async function run(): Promise<readonly BenchResult[]> {
+  const postgres = await startPostgres();
+  try {
+    return await playFleet({ ...FLEET_OPTIONS, storeUrl: postgres.url });
+  } finally {
+    await postgres.stop();
+  }
+}
