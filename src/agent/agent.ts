@@ -25,6 +25,7 @@ import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { takeLock } from './lock.ts';
 import { Member } from './member.ts';
+import { answerMonitor } from './monitor/answer.ts';
 import { openJournal } from './operationJournal.ts';
 import { Operations } from './operations.ts';
 import { Preflights } from './preflight.ts';
@@ -216,6 +217,8 @@ class Agent implements RunningAgent {
       startOperation: async (operation) => this.#operations.start(operation),
       operation: (id) => this.#operations.facts(id),
       observe: async (serviceId) => this.#member(serviceId).observe(),
+      monitor: (query) =>
+        answerMonitor(query, this.#layout, this.#members.values(), (id) => this.#member(id)),
       services: () => this.#inventory.facts(),
       renewIdentity: async () => this.#identity?.renew(),
     };

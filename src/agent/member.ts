@@ -40,6 +40,7 @@ import { COUNT_EVERY, USED_STEP } from './limits.ts';
 import { localProcess } from './localProcess.ts';
 import { rotateLog } from './logRotation.ts';
 import { ClientPool } from './mongo.ts';
+import { Sampler } from './monitor/sampler.ts';
 import { Observer } from './observer.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
@@ -67,6 +68,7 @@ export interface MemberOptions {
 }
 
 export class Member {
+  readonly sampler: Sampler;
   readonly #options: MemberOptions;
   readonly #supervisor: Supervisor;
   readonly #observer: Observer;
@@ -111,6 +113,13 @@ export class Member {
       changed: () => this.#report(),
       released: () => this.reload(true),
       log,
+    });
+    this.sampler = new Sampler({
+      serviceId,
+      clock,
+      client: () => this.#observer.client,
+      database: () => this.#observer.facts,
+      space: () => this.#record && readSpace(options.inventory.dataPath(this.#record.volumeId)),
     });
     this.#observer = new Observer({
       clock,
@@ -315,6 +324,11 @@ export class Member {
     const { paths } = this.#options;
     derivedWriteIfChanged(paths.ca, caPem);
     derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
+  }
+
+  /** Masks the credentials of the member and of its PBM agent. */
+  redact(text: string): string {
+    return this.#pbm.redact(this.#redact(text));
   }
 
   #redact(message: string): string {
@@ -533,6 +547,7 @@ export class Member {
 
   /** Lets go; the process runs on. */
   close(): void {
+    this.sampler.close();
     this.#pbm.close();
     this.#supervisor.close();
     this.#observer.stop();

@@ -114,6 +114,11 @@ export class Observer {
     });
   }
 
+  /** The clusterMonitor connection; null until it is authenticated. */
+  get client(): MongoClient | null {
+    return this.#loggedIn ? (this.#watched?.client ?? null) : null;
+  }
+
   get facts(): DatabaseFacts | null {
     return this.#facts;
   }

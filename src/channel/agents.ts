@@ -9,6 +9,7 @@ import type {
   MemberGoalConfig,
   ServiceSpec,
 } from '../mongodb/plan/goalConfig.ts';
+import type { MonitorQuery } from './monitor.ts';
 
 export interface MemberRef {
   readonly host: string;
@@ -59,6 +60,8 @@ export interface Agents {
     command: StorageCommand,
     options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
   ): Promise<StorageResult>;
+  /** Reads samples or logs. Validate the result with `monitorResults`. */
+  monitor?(host: string, query: MonitorQuery): Promise<unknown>;
   /** Something about a host, a member or an operation changed. */
   onChange(listener: (change: AgentChange) => void): () => void;
 }

@@ -229,6 +229,8 @@ export class ControlPlaneLink {
       }
       case 'observe':
         return handlers.observe(ask.serviceId);
+      case 'monitor':
+        return handlers.monitor?.(ask.query);
       case 'services':
         return handlers.services();
       case 'renewIdentity':

@@ -10,6 +10,7 @@ import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../mongodb
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
+import type { MonitorQuery, MonitorResults } from './monitor.ts';
 
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
@@ -28,6 +29,7 @@ export interface AgentHandlers {
   /** Renews and stores the certificate and trust bundle. */
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;
+  monitor?(query: MonitorQuery): MonitorResults[keyof MonitorResults];
   services(): readonly ServiceFacts[];
 }
 

@@ -16,6 +16,7 @@ import type { ConfigMember, HostFacts, OperationFacts } from '../mongodb/plan/fa
 import type { MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
+import { type MonitorQuery, monitorQuery } from './monitor.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
 import {
   decode,
@@ -100,6 +101,7 @@ export type AgentAsk =
     }
   | { readonly method: 'observe'; readonly serviceId: string }
   | { readonly method: 'services' }
+  | { readonly method: 'monitor'; readonly query: MonitorQuery }
   /** CA rotation: the agent must call `renew` for a new certificate and trust bundle. */
   | { readonly method: 'renewIdentity' };
 
@@ -255,6 +257,7 @@ const ask = union<AgentAsk, 'method'>('method', {
   storage: object({ command: storageCommand, timeoutMillis: number, fence: fence.exactOptional() }),
   observe: object({ serviceId: text }),
   services: object({}),
+  monitor: object({ query: monitorQuery }),
   renewIdentity: object({}),
 });
 

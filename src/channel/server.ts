@@ -35,6 +35,7 @@ import {
   PING_INTERVAL,
   RESPONSE_GRACE,
 } from './limits.ts';
+import type { MonitorQuery } from './monitor.ts';
 import { storageResult } from './pbm.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
@@ -203,6 +204,10 @@ class ChannelServer implements AgentServer {
 
   async services(host: string): Promise<readonly ServiceFacts[]> {
     return readServices(await this.#look(host, { method: 'services' }));
+  }
+
+  monitor(host: string, query: MonitorQuery): Promise<unknown> {
+    return this.#look(host, { method: 'monitor', query });
   }
 
   async renewIdentity(host: string): Promise<void> {

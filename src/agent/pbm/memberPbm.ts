@@ -52,6 +52,10 @@ export class MemberPbm {
     return this.#sidecar === null ? {} : { pbm: this.#sidecar.facts };
   }
 
+  redact(text: string): string {
+    return this.#sidecar?.redact(text) ?? text;
+  }
+
   get ownsMongod(): boolean {
     return this.#goal?.physicalRestore === true;
   }

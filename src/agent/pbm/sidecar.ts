@@ -85,6 +85,10 @@ export class Sidecar {
     };
   }
 
+  redact(text: string): string {
+    return this.#redactor.text(text);
+  }
+
   setGoal(goal: PbmGoal): void {
     this.#goal = goal;
     this.#redactor.add(goal);

@@ -1,0 +1,46 @@
+/** Reads a member's statistics as the clusterMonitor user. */
+import type { MongoClient, Timestamp } from 'mongodb';
+import type { MemberStatistics } from '../../channel/monitor.ts';
+import { OBSERVE_TIMEOUT } from '../limits.ts';
+
+export interface Activity extends Pick<MemberStatistics, 'operations' | 'connections'> {
+  readonly pid: number;
+  readonly uptimeMillis: number;
+  /** `host:port` in the replica set; null for a router. */
+  readonly self: string | null;
+}
+
+export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
+
+const OPERATIONS = ['insert', 'query', 'update', 'delete', 'getmore', 'command'];
+/** These sections are most of the reply. */
+const EXCLUDED = { wiredTiger: 0, metrics: 0, tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+
+const finite = (value: number): number | null => (Number.isFinite(value) ? value : null);
+
+export async function readActivity(client: MongoClient): Promise<Activity> {
+  const status = await client.db('admin').command({ serverStatus: 1, ...EXCLUDED });
+  return {
+    pid: Number(status['pid']),
+    uptimeMillis: Number(status['uptimeMillis']),
+    self: status['repl']?.me ?? null,
+    operations: finite(OPERATIONS.reduce((sum, name) => sum + Number(status['opcounters']?.[name]), 0)),
+    connections: finite(Number(status['connections']?.current)),
+  };
+}
+
+export async function readOplog(client: MongoClient): Promise<Oplog> {
+  const oplog = client.db('local').collection<{ ts: Timestamp }>('oplog.rs');
+  const limit = { maxTimeMS: OBSERVE_TIMEOUT };
+  const edge = async ($natural: 1 | -1): Promise<number> =>
+    Number((await oplog.findOne({}, { sort: { $natural }, projection: { ts: 1 }, ...limit }))?.ts.t);
+  const [first, last] = [await edge(1), await edge(-1)];
+  const $project = { size: '$storageStats.size', max: '$storageStats.maxSize' };
+  const [stats] = await oplog
+    .aggregate([{ $collStats: { storageStats: {} } }, { $project }], limit)
+    .toArray();
+  return {
+    oplogSeconds: finite(last - first),
+    oplogUsedRatio: finite(Math.round((1000 * stats?.['size']) / stats?.['max']) / 1000),
+  };
+}

@@ -1,0 +1,105 @@
+/** Keeps the last hour of a member's samples in memory. */
+import type { MongoClient } from 'mongodb';
+import type { Clock } from '../../base/clock.ts';
+import { hash } from '../../base/rng.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../channel/monitor.ts';
+import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
+import { bounded } from '../clock.ts';
+import type { Space } from '../space.ts';
+import { type Activity, type Oplog, readActivity, readOplog } from './measure.ts';
+
+const OPLOG_INTERVAL: Millis = MINUTE;
+
+interface SamplerOptions {
+  readonly serviceId: string;
+  readonly clock: Clock;
+  /** The observer's client; null unless it is authenticated. */
+  readonly client: () => MongoClient | null;
+  readonly database: () => DatabaseFacts | null;
+  readonly space: () => Space | null;
+}
+
+export class Sampler {
+  readonly #options: SamplerOptions;
+  readonly #samples: Sample[] = [];
+  /** Clients with an unanswered read. A second read would take the observer's connection. */
+  readonly #busy = new WeakSet<MongoClient>();
+  #activity: Activity | null = null;
+  #oplog: Oplog | null = null;
+  #oplogAt: Millis = 0;
+  #cancel: () => void = () => {};
+
+  constructor(options: SamplerOptions) {
+    this.#options = options;
+    // Spreads the members of a host over the interval.
+    this.#schedule(hash(options.serviceId) % SAMPLE_INTERVAL);
+  }
+
+  /** Null if the last measurement failed. */
+  get latest(): MemberStatistics | null {
+    if (this.#activity === null) return null;
+    const { serviceId } = this.#options;
+    const { operations, connections } = this.#activity;
+    return { serviceId, operations, connections, oplogSeconds: null, oplogUsedRatio: null, ...this.#oplog };
+  }
+
+  since(time: Millis): readonly Sample[] {
+    return this.#samples.filter(({ at }) => at > time);
+  }
+
+  close(): void {
+    this.#cancel();
+  }
+
+  #schedule(delay: Millis): void {
+    const { clock } = this.#options;
+    this.#cancel = clock.at(clock.now() + delay, () => {
+      this.#schedule(SAMPLE_INTERVAL);
+      void this.#sample(clock.now());
+    });
+  }
+
+  async #sample(at: Millis): Promise<void> {
+    const activity = await this.#read(readActivity);
+    const space = this.#options.space();
+    this.#samples.push({
+      at,
+      operationsPerSecond: rate(this.#activity, activity),
+      connections: activity?.connections ?? null,
+      lagSeconds: lagSeconds(this.#options.database(), activity),
+      diskFreeBytes: space?.freeBytes ?? null,
+      diskTotalBytes: space?.totalBytes ?? null,
+    });
+    if (this.#samples.length > SAMPLES_KEPT) this.#samples.shift();
+    this.#activity = activity;
+    if (activity?.self == null) this.#oplog = null;
+    else if (this.#oplog === null || Math.abs(at - this.#oplogAt) >= OPLOG_INTERVAL) {
+      this.#oplog = await this.#read(readOplog);
+      this.#oplogAt = at;
+    }
+  }
+
+  /** A failure is a gap in the samples. The observer reports its cause. */
+  async #read<T>(read: (client: MongoClient) => Promise<T>): Promise<T | null> {
+    const client = this.#options.client();
+    if (client === null || this.#busy.has(client)) return null;
+    this.#busy.add(client);
+    const reply = read(client).finally(() => this.#busy.delete(client));
+    return bounded(this.#options.clock, reply).catch(() => null);
+  }
+}
+
+/** Null across a restart, which resets the counters. */
+function rate(before: Activity | null, after: Activity | null): number | null {
+  if (before?.operations == null || after?.operations == null || before.pid !== after.pid) return null;
+  const count = after.operations - before.operations;
+  const seconds = (after.uptimeMillis - before.uptimeMillis) / SECOND;
+  return count >= 0 && seconds > 0 ? Math.round((10 * count) / seconds) / 10 : null;
+}
+
+function lagSeconds(database: DatabaseFacts | null, activity: Activity | null): number | null {
+  if (database?.kind !== 'reachable') return null;
+  const lag = database.peers.find(({ host }) => host === activity?.self)?.lagMillis;
+  return lag == null ? null : lag / SECOND;
+}
