@@ -8,6 +8,7 @@ import { documentJsonSchema, referenceMarkdown } from '../src/model/index.ts';
 import type { ApiDeps } from '../src/server/deps.ts';
 import { apiRoutes } from '../src/server/rest/api.ts';
 import { openApiDocument } from '../src/server/rest/openapi.ts';
+import { chartFiles } from './chart.ts';
 import { MODULES } from './layers.ts';
 
 const BEGIN = '<!-- generated: modules -->';
@@ -64,6 +65,7 @@ const FILES: Readonly<Record<string, () => string>> = {
       ),
     ),
   'ARCHITECTURE.md': architecture,
+  ...chartFiles(json),
 };
 
 const checkOnly = process.argv.includes('--check');

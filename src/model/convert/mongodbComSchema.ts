@@ -34,25 +34,30 @@ export const USER_EXTENSIONS = {
 } as const;
 
 const persistenceVolume = open({
-  storage: z.string({ error: 'must be a quoted string such as "10Gi"' }).optional(),
-  storageClass: z.string().optional(),
-  labelSelector: anyMap.optional(),
+  storage: z
+    .string({ error: 'must be a quoted string such as "10Gi"' })
+    .optional()
+    .describe('Size of the volume. It can grow but not shrink.'),
+  storageClass: z.string().optional().describe('StorageClass of the claim.'),
+  labelSelector: anyMap.optional().describe('Selects the PersistentVolumes that the claim may bind.'),
 });
 
 /** Pod settings: only resources and the data volume are converted. */
 export const podSpecSchema = open({
   persistence: open({
-    single: persistenceVolume.optional(),
+    single: persistenceVolume.optional().describe('One volume for data, journal and logs.'),
     multiple: open({
       data: persistenceVolume.optional(),
       journal: persistenceVolume.optional(),
       logs: persistenceVolume.optional(),
     }).optional(),
-  }).optional(),
+  })
+    .optional()
+    .describe('Volume claims of each pod.'),
   // Older operator versions have these outside the template.
   cpu: z.unknown().optional(),
   memory: z.unknown().optional(),
-  podTemplate: anyMap.optional(),
+  podTemplate: anyMap.optional().describe('A pod template that is merged into the generated one.'),
 });
 
 const statefulSet = open({ spec: anyMap.optional(), metadata: anyMap.optional() });
@@ -68,13 +73,13 @@ const memberConfig = open({
 
 const agent = open({
   startupOptions: textMap.optional(),
-  logLevel: z.string().optional(),
+  logLevel: z.string().optional().describe("Log level of Ops Manager's agent."),
   maxLogFileDurationHours: z.int().optional(),
 });
 
 const component = open({
   additionalMongodConfig: anyMap.optional(),
-  agent: agent.optional(),
+  agent: agent.optional().describe("Settings of Ops Manager's agent."),
   clusterSpecList: z.array(z.unknown()).optional(),
 });
 
@@ -115,16 +120,22 @@ const authentication = open({
 });
 
 const security = open({
-  certsSecretPrefix: z.string().optional(),
+  certsSecretPrefix: z
+    .string()
+    .optional()
+    .describe('Enables TLS with the certificates in the Secrets PREFIX-NAME-cert.'),
   tls: open({
     enabled: z.boolean().optional(),
     mode: extension,
-    ca: z.string().optional(),
+    ca: z.string().optional().describe('ConfigMap whose key ca-pem holds the CA certificates.'),
     additionalCertificateDomains: z.array(z.string()).optional(),
   }).optional(),
-  authentication: authentication.optional(),
+  authentication: authentication.optional().describe('How clients and members authenticate.'),
   roles: z.array(role).optional(),
-  roleRefs: z.array(open({ name: z.string(), kind: z.enum(['ClusterMongoDBRole']) })).optional(),
+  roleRefs: z
+    .array(open({ name: z.string(), kind: z.enum(['ClusterMongoDBRole']) }))
+    .optional()
+    .describe('ClusterMongoDBRoles to create in this database.'),
 });
 
 const project = open({ configMapRef: open({ name: z.string().optional() }).optional() });
@@ -132,34 +143,49 @@ const project = open({ configMapRef: open({ name: z.string().optional() }).optio
 /** Spec of a `mongodb.com/v1` MongoDB. */
 export const operatorMongodbSpec = open({
   type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']),
-  version: quotedText('8.0.12'),
+  version: quotedText('8.0.12').describe('MongoDB version, such as "8.0.23".'),
   members: wholeNumber(0, 50).optional(),
   memberConfig: z.array(memberConfig).optional(),
   shardCount: count().optional(),
   mongodsPerShardCount: count().optional(),
   configServerCount: count().optional(),
   mongosCount: count().optional(),
-  opsManager: project.optional(),
-  cloudManager: project.optional(),
-  credentials: z.string().optional(),
-  featureCompatibilityVersion: quotedText('7.0').optional(),
-  clusterDomain: z.string().optional(),
-  logLevel: z.enum(['DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL']).optional(),
-  persistent: z.boolean().optional(),
-  service: z.string().optional(),
-  podSpec: podSpecSchema.optional(),
-  configSrvPodSpec: podSpecSchema.optional(),
-  mongosPodSpec: podSpecSchema.optional(),
-  shardPodSpec: podSpecSchema.optional(),
-  shardSpecificPodSpec: z.array(podSpecSchema).optional(),
-  shardOverrides: z.array(open({ shardNames: z.array(z.string()).min(1) })).optional(),
-  statefulSet: statefulSet.optional(),
+  opsManager: project.optional().describe('The project ConfigMap, with baseUrl and orgId.'),
+  cloudManager: project.optional().describe('Another name for opsManager.'),
+  credentials: z.string().optional().describe('Secret with the publicKey and privateKey of an API key.'),
+  featureCompatibilityVersion: quotedText('7.0')
+    .optional()
+    .describe('Feature compatibility version, such as "7.0".'),
+  clusterDomain: z.string().optional().describe('DNS domain of the Kubernetes cluster.'),
+  logLevel: z
+    .enum(['DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL'])
+    .optional()
+    .describe("Log level of Ops Manager's agent."),
+  persistent: z.boolean().optional().describe('Whether data is kept on PersistentVolumes. Defaults to true.'),
+  service: z.string().optional().describe('Name of the headless Service. Defaults to NAME-svc.'),
+  podSpec: podSpecSchema.optional().describe('Pods and volumes of a replica set or standalone.'),
+  configSrvPodSpec: podSpecSchema.optional().describe('Pods and volumes of the config servers.'),
+  mongosPodSpec: podSpecSchema.optional().describe('Pods of the routers.'),
+  shardPodSpec: podSpecSchema.optional().describe('Pods and volumes of the shards.'),
+  shardSpecificPodSpec: z
+    .array(podSpecSchema)
+    .optional()
+    .describe('Pods and volumes of each shard, in order.'),
+  shardOverrides: z
+    .array(open({ shardNames: z.array(z.string()).min(1) }))
+    .optional()
+    .describe('Settings for individual shards.'),
+  statefulSet: statefulSet.optional().describe('Merged into the generated StatefulSet.'),
   additionalMongodConfig: anyMap.optional(),
   shard: component.optional(),
   configSrv: component.optional(),
   mongos: component.optional(),
-  connectivity: open({ replicaSetHorizons: z.array(textMap).optional() }).optional(),
-  externalAccess: open({ externalDomain: z.string().optional() }).optional(),
+  connectivity: open({ replicaSetHorizons: z.array(textMap).optional() })
+    .optional()
+    .describe('Names of the members for clients in other networks.'),
+  externalAccess: open({ externalDomain: z.string().optional() })
+    .optional()
+    .describe('Access from outside the Kubernetes cluster.'),
   prometheus: open({
     port: z.int().optional(),
     username: z.string(),
@@ -168,15 +194,17 @@ export const operatorMongodbSpec = open({
       .string()
       .regex(/^\/[a-z0-9]+$/, { error: 'must be a path such as "/metrics"' })
       .optional(),
-  }).optional(),
-  agent: agent.optional(),
+  })
+    .optional()
+    .describe("Metrics endpoint of Ops Manager's agent."),
+  agent: agent.optional().describe("Settings of Ops Manager's agent."),
   backup: open({
     mode: z.enum(['enabled', 'disabled', 'terminated']).optional(),
     ...Object.fromEntries(Object.keys(backupSchema.shape).map((key) => [key, extension])),
   }).optional(),
   security: security.optional(),
-  topology: z.enum(['SingleCluster', 'MultiCluster']).optional(),
-  duplicateServiceObjects: z.boolean().optional(),
+  topology: z.enum(['SingleCluster', 'MultiCluster']).optional().describe('Only SingleCluster is supported.'),
+  duplicateServiceObjects: z.boolean().optional().describe('Has no effect in a single cluster.'),
   ...SPEC_EXTENSIONS,
 });
 
@@ -185,8 +213,13 @@ export const operatorUserSpec = open({
   username: someText(),
   db: z.string().optional(),
   mongodbResourceRef: open({ name: z.string(), namespace: z.string().optional() }),
-  passwordSecretKeyRef: open({ name: z.string(), key: z.string().optional() }).optional(),
+  passwordSecretKeyRef: open({ name: z.string(), key: z.string().optional() })
+    .optional()
+    .describe('Secret that holds the password.'),
   roles: z.array(open({ name: z.string(), db: z.string() })).optional(),
-  connectionStringSecretName: z.string().optional(),
+  connectionStringSecretName: z
+    .string()
+    .optional()
+    .describe('Name of the Secret to create. Defaults to MONGODB-USER-DB.'),
   ...USER_EXTENSIONS,
 });

@@ -1,0 +1,40 @@
+{{/* Takes (list ROOT CA). It is rendered from secrets.yaml, where the CA is generated. */}}
+{{- define "belay.webhooks" }}
+{{- $root := first . -}}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: {{ include "belay.globalName" $root }}
+webhooks:
+  - {{- include "belay.webhook" (append . "validate") | nindent 4 }}
+    sideEffects: None
+    # The operator validates again when it reconciles.
+    failurePolicy: Ignore
+    rules: {{ $root.Files.Get "webhook-rules.yaml" | fromYamlArray | toJson }}
+  - {{- include "belay.webhook" (append . "evict") | nindent 4 }}
+    sideEffects: NoneOnDryRun
+    failurePolicy: {{ $root.Values.webhook.evictionFailurePolicy }}
+    rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}]
+    # An Eviction has the name of its pod but not its labels.
+    matchConditions:
+      - name: statefulset-pod
+        expression: request.name.matches('-[0-9]{1,4}$')
+      - name: not-the-control-plane
+        expression: >-
+          request.namespace != '{{ $root.Release.Namespace }}' ||
+          !request.name.matches('^{{ $root.Release.Name }}-server-[0-9]+$')
+{{- end }}
+
+{{- define "belay.webhook" }}
+{{- $root := first . -}}
+name: {{ last . }}.belay.dev
+admissionReviewVersions: [v1]
+timeoutSeconds: 15
+clientConfig:
+  caBundle: {{ index . 1 | b64enc }}
+  service: {name: {{ $root.Release.Name }}-webhook, namespace: {{ quote $root.Release.Namespace }}, path: /{{ last . }}}
+{{- if not (has "*" $root.Values.watchNamespaces) }}
+namespaceSelector:
+  matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]
+{{- end }}
+{{- end }}

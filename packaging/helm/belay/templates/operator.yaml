@@ -1,0 +1,93 @@
+{{- $name := print .Release.Name "-operator" }}
+{{- $operator := .Values.operator }}
+{{- $labels := include "belay.labels" (list . "operator") }}
+{{- /* An image that no operator has ever run, as after a typing error, is not worth keeping. */}}
+{{- $hasRun := lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace $name }}
+{{- $previous := and $hasRun (lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "databaseImage" "") }}
+{{- $databaseImage := coalesce .Values.database.image $previous .Values.image }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  annotations: {helm.sh/resource-policy: keep}
+data:
+  databaseImage: {{ quote $databaseImage }}
+  pod-template.yaml: {{ toYaml .Values.database.podTemplate | quote }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-webhook
+  labels: {{ $labels }}
+spec:
+  selector: {{ $labels }}
+  ports: [{name: webhook, port: 443, targetPort: webhook}, {name: metrics, port: 8080}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{ $labels }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  replicas: {{ $operator.replicas }}
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      annotations:
+        belay.dev/pod-template: {{ toYaml .Values.database.podTemplate | sha256sum | quote }}
+    spec:
+      {{- include "belay.pod" (list . "operator") | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      containers:
+        - name: operator
+          {{- include "belay.container" (list . "operator") | nindent 10 }}
+          args:
+            - operator
+            - --image={{ $databaseImage }}
+            - --image-pull-policy={{ .Values.imagePullPolicy }}
+            - --cluster-domain={{ .Values.clusterDomain }}
+            - --lease-name={{ $name }}
+            - --pod-template=/etc/belay/pod-template.yaml
+            - --webhook-cert-dir=/etc/belay
+            {{- range .Values.imagePullSecrets }}
+            - --image-pull-secret={{ . }}
+            {{- end }}
+            {{- range without (include "belay.watched" . | fromJsonArray) "*" }}
+            - --watch-namespace={{ . }}
+            {{- end }}
+            {{- if not $operator.clusterRoles }}
+            - --no-cluster-roles
+            {{- end }}
+            {{- include "belay.items" $operator.extraArgs | nindent 12 }}
+          env: {{ toJson $operator.env }}
+          ports: [{name: metrics, containerPort: 8080}, {name: webhook, containerPort: 9443}]
+          startupProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 1, failureThreshold: 600}
+          readinessProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 5, timeoutSeconds: 10}
+          livenessProbe: {httpGet: {port: metrics, path: /healthz}, periodSeconds: 30, timeoutSeconds: 20}
+          # Answers webhook calls until the Service has dropped this pod.
+          lifecycle: {preStop: {sleep: {seconds: 3}}}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: config, mountPath: /etc/belay, readOnly: true}
+            {{- include "belay.items" $operator.volumeMounts | nindent 12 }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: config
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: {{ include "belay.tlsSecret" . }}}
+              - configMap: {name: {{ $name }}}
+        {{- include "belay.items" $operator.volumes | nindent 8 }}

@@ -1,0 +1,113 @@
+{{- $name := .Release.Name }}
+{{- $server := .Values.server }}
+{{- $labels := include "belay.labels" (list . "server") }}
+{{- if and (gt (int $server.replicas) 1) (not $server.postgresqlSecret) }}
+{{- fail "server.replicas above 1 needs server.postgresqlSecret: control planes cannot share SQLite" }}
+{{- end }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  selector: {{ $labels }}
+  ports: [{name: api, port: 7717}]
+---
+# Agents connect to every control plane, so each needs a DNS name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-server
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ $labels }}
+  ports: [{name: agents, port: 7718}]
+---
+# Lets `kubectl exec` run the CLI as an administrator.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-profile
+data:
+  profile.json: {{ dict "server" (include "belay.url" .) "tokenFile" "/data/server/admin.token" "caFile" "/etc/belay/mms-ca.crt" | toJson | quote }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}-server
+  labels: {{ $labels }}
+spec:
+  serviceName: {{ $name }}-server
+  replicas: {{ $server.replicas }}
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+    spec:
+      {{- include "belay.pod" (list . "server") | nindent 6 }}
+      automountServiceAccountToken: false
+      containers:
+        - name: server
+          {{- include "belay.container" (list . "server") | nindent 10 }}
+          args:
+            - server
+            - --data=/data/server
+            - --listen=0.0.0.0:7717
+            - --agent-listen=0.0.0.0:7718
+            - --tls-cert-file=/etc/belay/tls.crt
+            - --tls-key-file=/etc/belay/tls.key
+            - --ops-manager-bootstrap=/etc/belay
+            {{- range until (int $server.replicas) }}
+            - --public-url=https://{{ $name }}-server-{{ . }}.{{ $name }}-server.{{ include "belay.domain" $ }}:7718
+            {{- end }}
+            {{- include "belay.items" $server.extraArgs | nindent 12 }}
+          env:
+            - {name: CREDENTIALS_DIRECTORY, value: /etc/belay}
+            - {name: XDG_CONFIG_HOME, value: /etc}
+            - {name: BELAY_NAMESPACE, value: {{ quote .Release.Namespace }}}
+            {{- with $server.postgresqlSecret }}
+            - name: BELAY_STORE
+              valueFrom:
+                secretKeyRef: {name: {{ quote . }}, key: url}
+            {{- end }}
+            {{- include "belay.items" $server.env | nindent 12 }}
+          ports: [{name: api, containerPort: 7717}, {name: agents, containerPort: 7718}]
+          startupProbe: {tcpSocket: {port: api}, periodSeconds: 1, failureThreshold: 600}
+          readinessProbe: {httpGet: {scheme: HTTPS, port: api, path: /readyz}, periodSeconds: 5, timeoutSeconds: 10}
+          livenessProbe: {httpGet: {scheme: HTTPS, port: api, path: /healthz}, periodSeconds: 30, timeoutSeconds: 20}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            - {name: config, mountPath: /etc/belay, readOnly: true}
+            {{- include "belay.items" $server.volumeMounts | nindent 12 }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: config
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret:
+                  name: {{ include "belay.masterKeySecret" . }}
+                  items: [{key: belay-master-key, path: belay-master-key}]
+              - secret: {name: {{ include "belay.credentialsSecret" . }}}
+              - secret: {name: {{ include "belay.tlsSecret" . }}}
+              - configMap: {name: {{ $name }}-project, items: [{key: orgId, path: orgId}]}
+              - configMap: {name: {{ $name }}-ca}
+              - configMap: {name: {{ $name }}-profile}
+        {{- include "belay.items" $server.volumes | nindent 8 }}
+  {{- if $server.postgresqlSecret }}
+        - {name: data, emptyDir: {}}
+  {{- else }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: {{ $server.storage }}}
+        {{- with $server.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  {{- end }}

@@ -1,0 +1,61 @@
+# Required: the image built from Belay's Dockerfile, such as registry.example.com/belay:0.2.0.
+image: ""
+imagePullPolicy: IfNotPresent
+# Names of Secrets. They must exist in the release's namespace and in each watched one.
+imagePullSecrets: []
+clusterDomain: cluster.local
+
+# Namespaces whose resources the operator manages. Empty: the release's namespace. ["*"]: all.
+watchNamespaces: []
+# Namespaces that get the project ConfigMap and the API key, besides the release's.
+# The key can change every database of this release.
+projectNamespaces: []
+
+# Secrets in the release's namespace to use instead of generated ones.
+# Set all of them for tools that run `helm template`, which would generate new values every time.
+existingSecrets:
+  masterKey: "" # key: belay-master-key (64 hexadecimal digits)
+  credentials: "" # keys: publicKey, privateKey. It is not copied to projectNamespaces.
+  tls: "" # keys: tls.crt, tls.key, for RELEASE.NAMESPACE.svc.CLUSTER_DOMAIN and RELEASE-webhook.NAMESPACE.svc
+# The PEM certificate of the CA that signed existingSecrets.tls.
+caCertificate: ""
+
+server:
+  # A Secret whose key `url` holds a postgres:// URL. Without it, the store is SQLite on a volume.
+  postgresqlSecret: ""
+  # More than one needs PostgreSQL.
+  replicas: 1
+  storage: 5Gi
+  storageClass: ""
+  resources: {requests: {cpu: 100m, memory: 256Mi}}
+  extraArgs: []
+  env: []
+  volumes: []
+  volumeMounts: []
+  nodeSelector: {}
+  tolerations: []
+
+operator:
+  # One is the leader. All serve the webhooks, so a drain can evict one and continue.
+  replicas: 2
+  # Whether to read ClusterMongoDBRoles, which needs a ClusterRole.
+  clusterRoles: true
+  resources: {requests: {cpu: 100m, memory: 256Mi}}
+  extraArgs: []
+  env: []
+  volumes: []
+  volumeMounts: []
+  nodeSelector: {}
+  tolerations: []
+
+database:
+  # The image of database pods. Empty: `image` at the first installation, so that an upgrade restarts no member.
+  image: ""
+  # Merged into every database pod. The container's name is mongodb-enterprise-database.
+  podTemplate: {}
+
+webhook:
+  # Without the webhooks, evictions are not checked, and an invalid resource is reported only in its status.
+  enabled: true
+  # While no operator answers, Fail refuses to evict StatefulSet pods in the watched namespaces. Ignore allows it.
+  evictionFailurePolicy: Fail
