@@ -1,0 +1,189 @@
+/** Assembles an image with the layout of the Dockerfile from the packed npm package, and imports it into containerd. */
+import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { findPbm, pbmInstaller } from '../../../src/agent/install/pbm.ts';
+import { setup as installMongodb } from '../installMongodb.ts';
+import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { run, TOOLS } from './tools.ts';
+
+const ROOT = path.resolve(import.meta.dirname, '../../..');
+const OCI = 'application/vnd.oci.image';
+const BUSYBOX = path.join(TOOLS, 'debian/bin/busybox');
+
+interface Descriptor {
+  readonly mediaType: string;
+  readonly digest: string;
+  readonly size: number;
+}
+
+interface Layer {
+  /** A cluster imports the layer of each key once. */
+  readonly key: string;
+  /** Puts files below the empty directory `root` and returns further arguments for tar. */
+  fill(root: string): Promise<readonly string[]>;
+}
+
+const sha256 = (data: string | Buffer): string => createHash('sha256').update(data).digest('hex');
+
+function add(root: string, source: string, target: string = source): void {
+  const file = path.join(root, target);
+  if (fs.existsSync(file)) return;
+  fs.mkdirSync(path.dirname(file), { recursive: true });
+  try {
+    fs.linkSync(fs.realpathSync(source), file);
+  } catch {
+    fs.copyFileSync(source, file);
+  }
+}
+
+const librariesOf = async (program: string): Promise<readonly string[]> =>
+  (await run('ldd', [program])).match(/\/\S+(?= \(0x)/g) ?? [];
+
+const shell: Layer = {
+  key: 'shell',
+  async fill(root) {
+    add(root, BUSYBOX, 'bin/busybox');
+    add(root, path.join(TOOLS, 'debian/usr/bin/tini-static'), 'usr/bin/tini');
+    for (const applet of (await run(BUSYBOX, ['--list'])).trim().split('\n'))
+      if (applet !== 'busybox') fs.symlinkSync('busybox', path.join(root, 'bin', applet));
+    for (const folder of ['etc', 'tmp']) fs.mkdirSync(path.join(root, folder));
+    fs.chmodSync(path.join(root, 'tmp'), 0o1777);
+    fs.writeFileSync(path.join(root, 'etc/passwd'), 'belay:x:2000:2000::/tmp:/bin/sh\n');
+    return [];
+  },
+};
+
+/** PBM is included if it is installed: building it takes minutes, and only backup tests need it. */
+const databases: Layer = {
+  key: 'databases',
+  async fill(root) {
+    await installMongodb();
+    for (const version of [MONGODB_8, MONGODB_7]) {
+      const build = fs.realpathSync(path.join(MONGODB_DIR, version));
+      const programs = ['mongod', 'mongos'].map((name) => path.join(build, 'bin', name));
+      for (const file of [...programs, ...(await Promise.all(programs.map(librariesOf))).flat()])
+        add(root, file, file.replace(build, `/opt/mongodb/${version}`));
+    }
+    const pbm = await findPbm(pbmInstaller({ installSources: 'none' }, process.env), '');
+    if (pbm !== null)
+      for (const name of ['pbm', 'pbm-agent'])
+        add(root, path.join(pbm.directory, name), `usr/local/bin/${name}`);
+    return [];
+  },
+};
+
+/** What `npm ci --omit=dev` installs. */
+function dependencies(): Layer {
+  const lock = JSON.parse(fs.readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'));
+  const packages = Object.entries<{ dev?: boolean }>(lock.packages).filter(
+    ([name, { dev }]) =>
+      !dev && name.lastIndexOf('node_modules/') === 0 && fs.existsSync(path.join(ROOT, name)),
+  );
+  return {
+    key: sha256(JSON.stringify(packages)),
+    async fill(root) {
+      for (const library of await librariesOf(process.execPath)) add(root, library);
+      return [
+        ...['*.d.ts', '*.map', '*.h'].map((unused) => `--exclude=${unused}`),
+        ...['--transform=s,^node_modules,opt/belay/&,', '-C', ROOT, ...packages.map(([name]) => name)],
+      ];
+    },
+  };
+}
+
+async function npmPackage(scratch: string): Promise<Layer> {
+  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: ROOT });
+  const [tarball = ''] = fs.globSync(`${scratch}/*.tgz`);
+  return {
+    key: sha256(fs.readFileSync(tarball)),
+    async fill(root) {
+      const target = path.join(root, 'opt/belay');
+      fs.mkdirSync(target, { recursive: true });
+      await run('tar', ['-xf', tarball, '--strip-components=1', '-C', target]);
+      return [];
+    },
+  };
+}
+
+/** The settings of the Dockerfile's last stage. */
+function runtimeConfig(): object {
+  const stage =
+    fs
+      .readFileSync(path.join(ROOT, 'Dockerfile'), 'utf8')
+      .split(/^FROM /m)
+      .at(-1) ?? '';
+  const values = (instruction: string): readonly string[] =>
+    stage.match(new RegExp(`(?<=^${instruction} ).*`, 'gm')) ?? [];
+  return {
+    User: values('USER')[0],
+    Env: [...values('ENV'), 'BELAY_INSTALL_SOURCES=mirror,conda'],
+    Entrypoint: JSON.parse(values('ENTRYPOINT')[0] ?? ''),
+  };
+}
+
+async function writeLayer(layer: Layer, scratch: string, blobs: string): Promise<Descriptor> {
+  const root = fs.mkdtempSync(path.join(scratch, 'layer-'));
+  const more = await layer.fill(root);
+  const file = `${root}.tar`;
+  await run('tar', ['-cf', file, '--owner=0', '--group=0', '--mode=a+rX', '-C', root, '.', ...more]);
+  const hash = createHash('sha256');
+  await pipeline(fs.createReadStream(file, { highWaterMark: 2 ** 20 }), hash);
+  const [digest, { size }] = [hash.digest('hex'), fs.statSync(file)];
+  fs.renameSync(file, path.join(blobs, digest));
+  return { mediaType: `${OCI}.layer.v1.tar`, digest: `sha256:${digest}`, size };
+}
+
+async function importImage(
+  cluster: string,
+  scratch: string,
+  image: { readonly name: string; readonly layers: readonly Layer[]; readonly config: object },
+): Promise<void> {
+  const layout = fs.mkdtempSync(path.join(scratch, 'image-'));
+  const blobs = path.join(layout, 'blobs/sha256');
+  fs.mkdirSync(blobs, { recursive: true });
+  const record = ({ key }: Layer): string => path.join(cluster, `layer-${key}.json`);
+  const layers: Descriptor[] = await Promise.all(
+    image.layers.map((layer) =>
+      fs.existsSync(record(layer))
+        ? JSON.parse(fs.readFileSync(record(layer), 'utf8'))
+        : writeLayer(layer, scratch, blobs),
+    ),
+  );
+  const blob = (type: string, value: object): Descriptor => {
+    const text = JSON.stringify(value);
+    fs.writeFileSync(path.join(blobs, sha256(text)), text);
+    return { mediaType: `${OCI}.${type}.v1+json`, digest: `sha256:${sha256(text)}`, size: text.length };
+  };
+  const config = blob('config', {
+    os: 'linux',
+    architecture: process.arch === 'x64' ? 'amd64' : process.arch,
+    config: image.config,
+    rootfs: { type: 'layers', diff_ids: layers.map((layer) => layer.digest) },
+  });
+  const manifest = blob('manifest', { schemaVersion: 2, config, layers });
+  const manifests = [{ ...manifest, annotations: { 'io.containerd.image.name': image.name } }];
+  fs.writeFileSync(path.join(layout, 'index.json'), JSON.stringify({ schemaVersion: 2, manifests }));
+  fs.writeFileSync(path.join(layout, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}');
+  const ctr = [path.join(TOOLS, 'debian/usr/bin/ctr'), '--address', path.join(cluster, 'containerd.sock')];
+  await run('sh', ['-c', 'tar -c * | "$@" -n k8s.io images import -', 'sh', ...ctr], { cwd: layout });
+  for (const [index, layer] of image.layers.entries())
+    fs.writeFileSync(record(layer), JSON.stringify(layers[index]));
+}
+
+/** Returns the name of the image of this checkout. */
+export async function loadImage(cluster: string): Promise<string> {
+  const scratch = fs.mkdtempSync(path.join(cluster, 'build-'));
+  try {
+    const pause = { Entrypoint: ['/usr/bin/tini', '--', '/bin/sleep', '3650d'] };
+    await importImage(cluster, scratch, { name: 'localhost/pause:1', layers: [shell], config: pause });
+    const layers = [shell, databases, dependencies(), await npmPackage(scratch)];
+    const config = runtimeConfig();
+    const name = `localhost/belay:test-${sha256(JSON.stringify([layers, config])).slice(0, 12)}`;
+    await importImage(cluster, scratch, { name, layers, config });
+    return name;
+  } finally {
+    fs.rmSync(scratch, { recursive: true });
+  }
+}

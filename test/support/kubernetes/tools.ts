@@ -1,0 +1,62 @@
+/** Installs the programs of the test cluster into the cache, from conda-forge and Debian. */
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { cacheDirectory } from '../../../src/agent/install/settings.ts';
+
+export const TOOLS: string = path.join(cacheDirectory(process.env), 'test-kubernetes');
+
+const CONDA = [
+  ...['server', 'node', 'client'].map((part) => `kubernetes-${part}=1.34.3`),
+  ...['etcd=3.4.16', 'kubernetes-helm=4.2.0', 'coredns=1.8.4'],
+];
+const DEBIAN = ['containerd', 'runc', 'containernetworking-plugins', 'busybox-static', 'tini'];
+
+/** Returns the standard output. The error of a failed command includes its standard error. */
+export function run(
+  command: string,
+  args: readonly string[],
+  { input, cwd }: { readonly input?: string | undefined; readonly cwd?: string } = {},
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const child = execFile(command, args, { cwd, maxBuffer: 2 ** 28 }, (error, stdout) =>
+      error === null ? resolve(stdout) : reject(error),
+    );
+    // The exit code reports a command that ends before it has read its input.
+    child.stdin?.on('error', () => {}).end(input);
+  });
+}
+
+async function installOnce(name: string, install: (directory: string) => Promise<unknown>): Promise<void> {
+  const directory = path.join(TOOLS, name);
+  const marker = path.join(directory, '.complete');
+  if (existsSync(marker)) return;
+  rmSync(directory, { recursive: true, force: true });
+  await install(directory);
+  writeFileSync(marker, '');
+}
+
+export async function installTools(): Promise<void> {
+  mkdirSync(TOOLS, { recursive: true });
+  await Promise.all([
+    installOnce('conda', (prefix) =>
+      run('micromamba', [
+        'create',
+        '-qy',
+        '-p',
+        prefix,
+        '--override-channels',
+        '-c',
+        'conda-forge',
+        ...CONDA,
+      ]),
+    ),
+    // Only unpacked: installing containerd would start it as a service of the machine.
+    installOnce('debian', async (cwd) => {
+      mkdirSync(cwd);
+      await run('apt-get', ['update', '-qq']);
+      await run('apt-get', ['download', ...DEBIAN], { cwd });
+      for (const file of readdirSync(cwd)) await run('dpkg', ['-x', file, '.'], { cwd });
+    }),
+  ]);
+}
