@@ -8,17 +8,17 @@ import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
 import { parseAddress, startServer } from '../server/start.ts';
+import { type TlsFlags, tlsOf } from './access/serverOptions.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './up.ts';
 import { ownVersion } from './version.ts';
 
-export interface ServerVerbOptions extends MaintenanceListen {
+export interface ServerVerbOptions extends MaintenanceListen, TlsFlags {
   readonly data: string;
   readonly listen: string;
   readonly agentListen: string;
   readonly store?: string;
   readonly masterKeyFile?: string;
-  readonly tls?: boolean;
   readonly publicUrl?: readonly string[];
 }
 
@@ -33,7 +33,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
     ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
     ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
     ...maintenanceOf(options),
-    tls: options.tls === true,
+    ...tlsOf(options),
     version: ownVersion(),
     log,
   });

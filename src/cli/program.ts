@@ -444,6 +444,11 @@ function processVerbs(program: Command, io: Io): void {
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
     .option('--tls', 'serve the API over TLS with a certificate from the control-plane CA')
     .option(
+      '--tls-cert-file <file>',
+      'serve the API over TLS with this PEM certificate chain, reloaded when it changes',
+    )
+    .option('--tls-key-file <file>', 'private key for --tls-cert-file')
+    .option(
       '--public-url <url...>',
       'URLs that agents use to reach this control plane (default: the listen address)',
     )

@@ -1,5 +1,7 @@
 /** The storage interface, implemented in src/store. Methods throw BelayError. */
+
 import type { Millis } from '../base/units.ts';
+import type { AuditQuery, AuditRecord, StoredAuditRecord } from './audit.ts';
 
 /** As in Kubernetes. Times are ISO 8601 in UTC; `resourceVersion` is a store-wide decimal counter. */
 export interface ObjectMetadata {
@@ -49,6 +51,8 @@ export interface ObjectChange {
 export interface ListQuery {
   readonly kind: string;
   readonly namespace?: string;
+  /** Restricts the result to these namespaces. */
+  readonly namespaces?: readonly string[] | undefined;
   /** Kubernetes' equality and set syntax: `a=b,c!=d,e in (x,y),!f`. */
   readonly labelSelector?: string;
   readonly limit?: number;
@@ -143,8 +147,10 @@ export interface SealedRow {
 }
 export interface TokenRow {
   readonly id: string;
-  readonly kind: 'api' | 'join';
-  /** `admin`, `operator`, `viewer`; for join tokens the host's name or `*`. */
+  readonly kind: 'api' | 'join' | 'session' | 'link';
+  /** Id of the API token that a session or sign-in link depends on. */
+  readonly parent?: string;
+  /** Encoded grants; for join tokens the host's name or `*`. */
   readonly role: string;
   readonly name: string;
   /** Hash of the secret part. */
@@ -186,6 +192,7 @@ export interface Store {
   journal(query: { readonly clusterUid: string; readonly limit: number }): Promise<readonly JournalEntry[]>;
   events(query: {
     readonly namespace?: string;
+    readonly namespaces?: readonly string[] | undefined;
     readonly uid?: string;
     readonly limit: number;
   }): Promise<readonly StoredEvent[]>;
@@ -203,13 +210,17 @@ export interface Store {
   deleteSealed(prefix: string): Promise<number>;
   putToken(row: TokenRow): Promise<void>;
   getToken(id: string): Promise<TokenRow | null>;
-  listTokens(kind: 'api' | 'join'): Promise<readonly TokenRow[]>;
+  listTokens(kind: TokenRow['kind']): Promise<readonly TokenRow[]>;
   /** True for exactly one caller, ever. */
   useToken(id: string, now: Millis): Promise<boolean>;
   deleteToken(id: string): Promise<void>;
   getSetting(name: string): Promise<string | null>;
   /** The first write wins; returns the stored value. */
   initSetting(name: string, value: string): Promise<string>;
+
+  appendAudit(record: AuditRecord): Promise<void>;
+  /** Newest first. */
+  audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]>;
 
   /** Number of write transactions since open; for the no-change benchmark. */
   readonly writes: number;

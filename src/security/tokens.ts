@@ -4,10 +4,18 @@ import { BelayError } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Store, TokenRow } from '../engine/store.ts';
+import {
+  formatGrants,
+  type Grants,
+  grantsFor,
+  type Identity,
+  parseGrants,
+  type Role,
+  requireRole,
+  strongestRole,
+} from './grants.ts';
 
-/** What a bearer of an API token may do; each role includes those after it. */
-export type Role = 'admin' | 'operator' | 'viewer';
-export const ROLES: readonly Role[] = ['admin', 'operator', 'viewer'];
+export { ROLES, type Role } from './grants.ts';
 
 /** The part of the store that this room needs. */
 export type TokenRows = Pick<Store, 'putToken' | 'getToken' | 'listTokens' | 'useToken' | 'deleteToken'>;
@@ -19,19 +27,30 @@ interface NewToken {
   readonly token: Secret<string>;
   readonly expiresAt: Millis | null;
 }
-/** Who stands behind a token that was accepted. */
-interface TokenIdentity {
-  readonly id: string;
-  readonly name: string;
-  readonly role: Role;
+/** An accepted token, session or sign-in link. */
+export interface Credential {
+  readonly identity: Required<Identity>;
+  /** Id of the API token whose revocation or expiry also ends this credential. */
+  readonly parent: string | undefined;
+  readonly expiresAt: Millis | null;
 }
 
+interface BrowserTokenRequest {
+  readonly kind: 'session' | 'link';
+  readonly name: string;
+  readonly grants: Grants;
+  readonly parent: string | undefined;
+  readonly validFor: Millis;
+}
+
+/** Sessions or links of one API token or OIDC user. A further one replaces the oldest. */
+const MAX_PER_OWNER = 100;
 const ID_BYTES = 8;
 const SECRET_BYTES = 32;
-const FORM = /^belay_(api|join)_([0-9a-f]{16})\.([A-Za-z0-9_-]{43})$/;
+const FORM = /^belay_(api|join|session|link)_([0-9a-f]{16})\.([A-Za-z0-9_-]{43})$/;
 
 /**
- * API tokens and one-time join tokens. Only a SHA-256 of the secret part is stored. A slow password hash
+ * API and join tokens, sessions and sign-in links. Only a SHA-256 of the secret part is stored. A slow password hash
  * (argon2id) would add nothing: it makes guessing of low-entropy secrets costly, while these are 256 random bits;
  * and it would let anybody burn our CPU with wrong tokens.
  */
@@ -39,12 +58,17 @@ export interface Tokens {
   createApiToken(request: {
     readonly name: string;
     readonly role: Role;
+    /** If absent, the role applies to the whole installation. */
+    readonly namespaces?: readonly string[] | undefined;
     readonly validFor: Millis | null;
   }): Promise<NewToken>;
+  createBrowserToken(request: BrowserTokenRequest): Promise<NewToken>;
   /** For a host of this name, or `*` for any. */
   createJoinToken(request: { readonly host: string; readonly validFor: Millis }): Promise<NewToken>;
-  /** `TokenUnknown`, `TokenExpired` (never). */
-  verifyApiToken(token: string): Promise<TokenIdentity>;
+  /** Throws `TokenUnknown`, `TokenExpired` or, since this call uses a link up, `TokenUsed`. */
+  identify(token: string, kind: 'api' | 'session' | 'link'): Promise<Credential>;
+  /** For callers that do not check namespaces: also throws `Forbidden` for a scoped token. */
+  verifyApiToken(token: string): Promise<Omit<Required<Identity>, 'grants'>>;
   /** Uses it up: true success for exactly one caller, ever. `TokenUnknown`, `TokenExpired`, `TokenUsed`, `TokenForOtherHost` (never). */
   useJoinToken(token: string, host: string): Promise<{ readonly id: string }>;
   list(kind: TokenRow['kind']): Promise<readonly TokenRow[]>;
@@ -54,10 +78,17 @@ export interface Tokens {
 /** Tokens over the rows of a store. */
 export function openTokens(store: TokenRows, clock: Clock): Tokens {
   return {
-    createApiToken: ({ name, role, validFor }) => create(store, clock, { kind: 'api', name, role, validFor }),
+    createApiToken: ({ name, role, namespaces, validFor }) =>
+      create(store, clock, { kind: 'api', name, role: formatGrants(grantsFor(role, namespaces)), validFor }),
+    createBrowserToken: (request) => createBrowserToken(store, clock, request),
     createJoinToken: ({ host, validFor }) =>
       create(store, clock, { kind: 'join', name: `join ${host}`, role: host, validFor }),
-    verifyApiToken: (token) => verify(store, clock, token),
+    identify: (token, kind) => identify(store, clock, token, kind),
+    verifyApiToken: async (token) => {
+      const { identity } = await identify(store, clock, token, 'api');
+      requireRole(identity, identity.role, null, 'this request is not limited to a namespace');
+      return { id: identity.id, name: identity.name, role: identity.role };
+    },
     useJoinToken: (token, host) => join(store, clock, token, host),
     list: (kind) => store.listTokens(kind),
     revoke: (id) => store.deleteToken(id),
@@ -67,23 +98,48 @@ export function openTokens(store: TokenRows, clock: Clock): Tokens {
 async function create(
   store: TokenRows,
   clock: Clock,
-  request: Pick<TokenRow, 'kind' | 'name' | 'role'> & { readonly validFor: Millis | null },
+  request: Pick<TokenRow, 'kind' | 'name' | 'role' | 'parent'> & { readonly validFor: Millis | null },
 ): Promise<NewToken> {
-  const { kind, name, role, validFor } = request;
+  const { kind, validFor, ...owner } = request;
   const id = randomBytes(ID_BYTES).toString('hex');
   const part = randomBytes(SECRET_BYTES).toString('base64url');
   const createdAt = clock.now();
   const expiresAt = validFor === null ? null : createdAt + validFor;
-  await store.putToken({ id, kind, role, name, hash: hashOf(part), createdAt, expiresAt, usedAt: null });
+  await store.putToken({ id, kind, ...owner, hash: hashOf(part), createdAt, expiresAt, usedAt: null });
   return { id, token: secret(`belay_${kind}_${id}.${part}`), expiresAt };
 }
 
-async function verify(store: TokenRows, clock: Clock, token: string): Promise<TokenIdentity> {
-  const row = await find(store, token, 'api');
-  if (isExpired(row, clock)) throw expired('api');
-  const role = ROLES.find((known) => known === row.role);
-  if (role === undefined) throw unknown('api');
-  return { id: row.id, name: row.name, role };
+async function createBrowserToken(
+  store: TokenRows,
+  clock: Clock,
+  { grants, parent, ...request }: BrowserTokenRequest,
+): Promise<NewToken> {
+  const rows = await store.listTokens(request.kind);
+  const own = rows.filter((row) => row.name === request.name && row.parent === parent);
+  const stale = new Set([...rows.filter((row) => isExpired(row, clock)), ...own.slice(0, 1 - MAX_PER_OWNER)]);
+  for (const { id } of stale) await store.deleteToken(id);
+  return create(store, clock, {
+    ...request,
+    role: formatGrants(grants),
+    ...(parent === undefined ? {} : { parent }),
+  });
+}
+
+async function identify(
+  store: TokenRows,
+  clock: Clock,
+  token: string,
+  kind: TokenRow['kind'],
+): Promise<Credential> {
+  const row = await find(store, token, kind);
+  const { id, name, parent, expiresAt } = row;
+  const origin = parent === undefined ? row : await store.getToken(parent);
+  const grants = parseGrants(row.role);
+  const role = strongestRole(Object.values(grants));
+  if (origin === null || role === undefined) throw unknown(kind);
+  if (isExpired(row, clock) || isExpired(origin, clock)) throw expired(kind);
+  if (kind === 'link' && !(await store.useToken(id, clock.now()))) throw used(kind);
+  return { identity: { id, name, role, grants }, parent, expiresAt };
 }
 
 async function join(
@@ -93,7 +149,7 @@ async function join(
   host: string,
 ): Promise<{ readonly id: string }> {
   const row = await find(store, token, 'join');
-  if (row.usedAt !== null) throw used();
+  if (row.usedAt !== null) throw used('join');
   if (isExpired(row, clock)) throw expired('join');
   if (row.role !== '*' && row.role !== host) {
     throw new BelayError('TokenForOtherHost', `this join token is for host ${row.role}, not for ${host}`, {
@@ -101,7 +157,7 @@ async function join(
       fix: `Create a token for this host: belay host token ${host}`,
     });
   }
-  if (!(await store.useToken(row.id, clock.now()))) throw used();
+  if (!(await store.useToken(row.id, clock.now()))) throw used('join');
   return { id: row.id };
 }
 
@@ -127,6 +183,8 @@ const isExpired = (row: TokenRow, clock: Clock): boolean =>
 const MAKE_NEW: Readonly<Record<TokenRow['kind'], string>> = {
   api: 'Create a new token on the control plane: belay token create',
   join: 'Create a new token on the control plane: belay host token',
+  session: 'Sign in again.',
+  link: 'Create a new sign-in link: belay console',
 };
 
 const unknown = (kind: TokenRow['kind']): BelayError =>
@@ -138,8 +196,8 @@ const unknown = (kind: TokenRow['kind']): BelayError =>
 const expired = (kind: TokenRow['kind']): BelayError =>
   new BelayError('TokenExpired', 'this token has expired', { retry: 'never', fix: MAKE_NEW[kind] });
 
-const used = (): BelayError =>
-  new BelayError('TokenUsed', 'this single-use join token has already been used', {
+const used = (kind: TokenRow['kind']): BelayError =>
+  new BelayError('TokenUsed', `this single-use ${kind} token has already been used`, {
     retry: 'never',
-    fix: MAKE_NEW.join,
+    fix: MAKE_NEW[kind],
   });

@@ -19,6 +19,7 @@ import type { Secrets } from '../security/types.ts';
 import { openStore } from '../store/open.ts';
 import { resolveStoredVersions } from './admission/versions.ts';
 import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
+import { type AuditLog, openAuditLog } from './auth/auditLog.ts';
 import { CaRotation } from './auth/caRotation.ts';
 import { StoredDatabaseCas } from './auth/databaseCas.ts';
 import { authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
@@ -52,6 +53,7 @@ export interface ControlPlane {
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
+  readonly audit: AuditLog;
   readonly agents: AgentServer;
   readonly engine: Engine;
   readonly provider: RunningProvider;
@@ -166,6 +168,7 @@ async function compose(
   return {
     ...common,
     tokens,
+    audit: openAuditLog(common),
     provider,
     maintenance,
     agentUrls: listener.urls,

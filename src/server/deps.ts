@@ -4,14 +4,13 @@ import type { Agents } from '../channel/agents.ts';
 import type { Store } from '../engine/store.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
+import type { Identity } from '../security/grants.ts';
 import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
+import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 
-export interface Identity {
-  readonly name: string;
-  readonly role: 'admin' | 'operator' | 'viewer';
-}
+export type { Identity };
 
 /** Dependencies of the REST API. */
 export interface ApiDeps {
@@ -26,6 +25,7 @@ export interface ApiDeps {
   /** A one-time join token for a host name or `*`, with the agent's connection settings. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
+  readonly audit: AuditLog;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   /** The PEM bundle that clients of a database must trust. */

@@ -1,4 +1,5 @@
 /** The server process: a control plane and the API in front of it. */
+
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -14,6 +15,7 @@ import { openStore } from '../store/open.ts';
 import { namesOf } from './auth/agentListener.ts';
 import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
+import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { ApiDeps, JoinInvitation } from './deps.ts';
@@ -42,6 +44,8 @@ export interface ServerOptions {
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
   readonly tls: boolean;
+  /** With `tls`, the REST and gRPC listeners serve this certificate instead. */
+  readonly certificate?: CertificateFiles;
   readonly version: string;
   readonly log: Log;
 }
@@ -132,8 +136,10 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
   const leave = controlPlane.ca.onChange(() => void atomicWriteFile(caFile, controlPlane.ca.caPem, 0o644));
   // API clients use the same host names as agents.
   const names = [listen.host, ...namesOf(options.publicUrls ?? [])];
+  const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
   const own = options.tls
-    ? await listenerCertificate(controlPlane, { commonName: 'belay-api', names, clients: false })
+    ? (supplied ??
+      (await listenerCertificate(controlPlane, { commonName: 'belay-api', names, clients: false })))
     : null;
   let stop = (): void => {};
   const factory: ServerFactory | null =
@@ -190,12 +196,17 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
 }
 
 async function maintenanceEndpoint(
-  { maintenance, tls, publicUrls }: ServerOptions,
+  { maintenance, tls, certificate, publicUrls }: ServerOptions,
   controlPlane: ControlPlane,
 ): Promise<Endpoint | null> {
   if (maintenance === undefined) return null;
   const { openMaintenanceEndpoint } = await import('./grpc/maintenanceEndpoint.ts');
-  return openMaintenanceEndpoint(controlPlane, { ...maintenance, tls, names: namesOf(publicUrls ?? []) });
+  return openMaintenanceEndpoint(controlPlane, {
+    ...maintenance,
+    tls,
+    certificate,
+    names: namesOf(publicUrls ?? []),
+  });
 }
 
 function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
@@ -210,6 +221,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     clock,
     log,
     tokens,
+    audit: controlPlane.audit,
     maintenance,
     caRotation,
     databaseCaPem: async (uid) => (await controlPlane.databaseCas.read(uid)).caPem,

@@ -113,6 +113,9 @@ export async function restoreState(
     const createdAt = await openBackup(file, temporary);
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
+      // A session may have been signed out, or a link used, after the backup.
+      for (const kind of ['session', 'link'] as const)
+        for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
       return pauseDatabases(store);
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));

@@ -19,7 +19,10 @@ const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes'>, string>> = {
   sealed: 'name',
   tokens: 'id',
   settings: 'name',
+  audit: 'seq',
 };
+/** The schema version that added a table. */
+const ADDED_IN: Readonly<Record<string, number>> = { audit: 3 };
 const PAGE = 500;
 
 /** Reads one snapshot of the source, without blocking or migrating it, and writes the empty target in one transaction. */
@@ -47,7 +50,7 @@ export async function copyStore(source: Dialect, target: Dialect): Promise<void>
           });
         await tx.deleteFrom('sequence').execute();
         for (const [table, key] of Object.entries(KEYS))
-          await copyTable(snapshot, tx, table as keyof Tables, key);
+          if (version >= (ADDED_IN[table] ?? 1)) await copyTable(snapshot, tx, table as keyof Tables, key);
       });
     } catch (error) {
       throw target.translate(error, false);

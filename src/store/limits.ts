@@ -12,6 +12,8 @@ export interface StoreLimits {
   readonly journalPerCluster: number;
   /** Finished steps kept in all; deleted clusters leave theirs behind and age out here. */
   readonly journal: number;
+  /** Audit records kept per type, so that denials cannot displace changes. */
+  readonly auditPerType: number;
   /** Rows deleted only once a limit is passed by this many: trimming one by one would double the writes. */
   readonly slack: number;
   /** Rows written between two rounds of the limits over whole tables. */
@@ -32,6 +34,7 @@ export const STORE_LIMITS: StoreLimits = {
   events: 50_000,
   journalPerCluster: 500,
   journal: 200_000,
+  auditPerType: 100_000,
   slack: 20,
   rowsPerHousekeeping: 1_000,
   valueBytes: 4 * MIB,

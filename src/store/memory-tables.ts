@@ -1,3 +1,4 @@
+import type { StoredAuditRecord } from '../engine/audit.ts';
 import type {
   JournalEntry,
   Lease,
@@ -27,6 +28,7 @@ export interface MemoryDisk {
   readonly sealed: Map<string, SealedRow>;
   readonly tokens: Map<string, TokenRow>;
   readonly settings: Map<string, string>;
+  readonly audit: Map<string, StoredAuditRecord>;
   readonly wakers: Set<() => void>;
 }
 
@@ -57,6 +59,7 @@ export const memoryDisk = (): MemoryDisk => ({
   sealed: new Map(),
   tokens: new Map(),
   settings: new Map(),
+  audit: new Map(),
   wakers: new Set(),
 });
 

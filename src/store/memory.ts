@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
+import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
 import type {
   Batch,
   Fence,
@@ -21,6 +22,7 @@ import type {
   StoredObject,
   TokenRow,
 } from '../engine/store.ts';
+import { filterAudit, trimMemoryAudit } from './audit.ts';
 import * as errors from './errors.ts';
 import { Feed } from './feed.ts';
 import { encodeJson, plainJson } from './json.ts';
@@ -89,6 +91,7 @@ class MemoryStore implements Store {
     const found = [...objects.values()]
       .filter((object) => object.kind === query.kind && matches(object.metadata.labels))
       .filter(({ metadata }) => query.namespace === undefined || metadata.namespace === query.namespace)
+      .filter(({ metadata }) => query.namespaces?.includes(metadata.namespace) ?? true)
       .filter(({ metadata }) => start === null || comparePlaces(metadata, start) > 0)
       .sort((a, b) => comparePlaces(a.metadata, b.metadata));
     const items = found.slice(0, query.limit ?? found.length);
@@ -176,6 +179,7 @@ class MemoryStore implements Store {
   async events(query: Parameters<Store['events']>[0]): Promise<readonly StoredEvent[]> {
     const found = [...this.#open().events.values()]
       .filter(({ event }) => query.namespace === undefined || event.namespace === query.namespace)
+      .filter(({ event }) => query.namespaces?.includes(event.namespace) ?? true)
       .filter(({ event }) => query.uid === undefined || event.regarding.uid === query.uid)
       .sort((a, b) => a.event.at - b.event.at || a.seq - b.seq)
       .map(({ event }) => event);
@@ -265,6 +269,15 @@ class MemoryStore implements Store {
       if (found === undefined) write.set(write.disk.settings, name, value);
       return found ?? value;
     });
+  }
+
+  async appendAudit(record: AuditRecord): Promise<void> {
+    const seq = ++this.#disk.seq;
+    this.#write((write) => write.set(write.disk.audit, String(seq), frozen({ ...record, seq })));
+  }
+
+  async audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
+    return filterAudit(this.#open().audit.values(), query);
   }
 
   #open(): MemoryDisk {
@@ -459,6 +472,7 @@ function housekeep(disk: MemoryDisk, rows: number, limits: StoreLimits): void {
   disk.rowsSinceHousekeeping += rows;
   if (disk.rowsSinceHousekeeping < limits.rowsPerHousekeeping) return;
   disk.rowsSinceHousekeeping = 0;
+  trimMemoryAudit(disk.audit, limits.auditPerType);
   const floor = disk.version - limits.changes;
   if (floor > disk.kept) {
     disk.changes = disk.changes.slice(floor - disk.kept);

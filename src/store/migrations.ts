@@ -37,6 +37,7 @@ async function versionOf(tx: Tx): Promise<number> {
 export const MIGRATIONS: readonly Migration[] = [
   { version: 1, what: 'objects, engine, secrets and tokens', up: createEverything },
   { version: 2, what: 'how long steps were held back', up: addHeldBack },
+  { version: 3, what: 'sessions and the audit log', up: addAccess },
 ];
 
 async function createEverything(tx: Tx, types: ColumnTypes): Promise<void> {
@@ -96,4 +97,14 @@ async function createSecurity(tx: Tx, { text, bigint, blob }: ColumnTypes): Prom
 
 async function addHeldBack(tx: Tx, { bigint }: ColumnTypes): Promise<void> {
   await sql`alter table journal add column held_back ${bigint}`.execute(tx);
+}
+
+async function addAccess(tx: Tx, { text, bigint, serial }: ColumnTypes): Promise<void> {
+  await sql`alter table tokens add column parent ${text}`.execute(tx);
+  await sql`create table audit (
+    seq ${serial}, at ${bigint} not null, api ${text} not null, type ${text} not null, actor ${text},
+    credential ${text}, address ${text} not null, action ${text} not null, namespace ${text},
+    target ${text} not null, detail ${text} not null)`.execute(tx);
+  await sql`create index audit_type on audit (type, seq)`.execute(tx);
+  await sql`create index audit_namespace on audit (namespace, seq)`.execute(tx);
 }

@@ -1,5 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import type { Generated } from 'kysely';
+import type { AuditRecord } from '../engine/audit.ts';
 
 /**
  * The tables as both databases give them back. JSON is kept as text on both: the reader sees keys in the order the
@@ -16,6 +17,7 @@ export interface Tables {
   leases: { name: string; holder: string; epoch: number; expires_at: number };
   sealed: { name: string; sealed: Buffer; version: number };
   tokens: TokensTable;
+  audit: AuditRecord & { seq: Generated<number> };
   settings: { name: string; value: string };
 }
 
@@ -92,4 +94,5 @@ export interface TokensTable {
   created_at: number;
   expires_at: number | null;
   used_at: number | null;
+  parent: string | null;
 }

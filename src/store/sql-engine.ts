@@ -1,4 +1,5 @@
 /** What the engine remembers, in SQL: states, journal, events, leases, and the batch that joins them. */
+
 import { equalValues } from '../base/equal.ts';
 import type {
   Batch,
@@ -9,6 +10,7 @@ import type {
   Lease,
   NewEvent,
   ObjectKey,
+  Store,
   StoredEvent,
   StoredObject,
 } from '../engine/store.ts';
@@ -334,9 +336,11 @@ async function trimSubject({ tx, limits }: Write, subject: string): Promise<void
 /** The newest events, oldest of them first. */
 export async function readEvents(
   db: Db,
-  query: { readonly namespace?: string; readonly uid?: string; readonly limit: number },
+  query: Parameters<Store['events']>[0],
 ): Promise<readonly StoredEvent[]> {
   let select = db.selectFrom('events').selectAll();
+  if (query.namespaces?.length === 0) return [];
+  if (query.namespaces !== undefined) select = select.where('namespace', 'in', query.namespaces);
   if (query.namespace !== undefined) select = select.where('namespace', '=', query.namespace);
   if (query.uid !== undefined) select = select.where('uid', '=', query.uid);
   const rows = await select.orderBy('at', 'desc').orderBy('seq', 'desc').limit(query.limit).execute();

@@ -69,6 +69,8 @@ async function readChunk(
   chunk: number,
 ): Promise<readonly ObjectsTable[]> {
   let select = db.selectFrom('objects').selectAll().where('kind', '=', query.kind);
+  if (query.namespaces?.length === 0) return [];
+  if (query.namespaces !== undefined) select = select.where('namespace', 'in', query.namespaces);
   if (query.namespace !== undefined) select = select.where('namespace', '=', query.namespace);
   if (after !== null) {
     const { namespace, name } = after;

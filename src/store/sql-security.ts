@@ -96,6 +96,7 @@ export async function putTokenRow(write: Write, row: TokenRow): Promise<void> {
       role: row.role,
       name: row.name,
       hash: row.hash,
+      parent: row.parent ?? null,
       created_at: Math.trunc(row.createdAt),
       expires_at: row.expiresAt === null ? null : Math.trunc(row.expiresAt),
       used_at: row.usedAt === null ? null : Math.trunc(row.usedAt),
@@ -136,6 +137,7 @@ const decodeToken = (row: TokensTable): TokenRow => ({
   createdAt: row.created_at,
   expiresAt: row.expires_at,
   usedAt: row.used_at,
+  ...(row.parent === null ? {} : { parent: row.parent }),
 });
 
 export async function readSetting(db: Db | Tx, name: string): Promise<string | null> {

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
+import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
 import type {
   Batch,
   JournalEntry,
@@ -17,6 +18,7 @@ import type {
   StoredObject,
   TokenRow,
 } from '../engine/store.ts';
+import { readAudit } from './audit.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
 import { storeClosed } from './errors.ts';
 import { Feed } from './feed.ts';
@@ -217,6 +219,17 @@ export class SqlStore implements Store {
       (await this.getSetting(name)) ??
       (await this.#write((write) => security.initSettingRow(write, name, value)))
     );
+  }
+
+  appendAudit(record: AuditRecord): Promise<void> {
+    return this.#write(async (write) => {
+      await write.tx.insertInto('audit').values(record).execute();
+      write.count(1);
+    });
+  }
+
+  audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
+    return this.#read((db) => readAudit(db, query));
   }
 
   // both kinds of access

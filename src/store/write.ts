@@ -1,3 +1,4 @@
+import { trimAudit } from './audit.ts';
 import type { Dialect, Tx } from './dialect.ts';
 import type { StoreLimits } from './limits.ts';
 
@@ -42,6 +43,7 @@ export async function housekeep(write: Write): Promise<void> {
   await trimChanges(write);
   await trimEvents(write);
   await trimJournal(write);
+  await trimAudit(write.tx, write.limits.auditPerType);
 }
 
 async function trimChanges({ tx, limits }: Write): Promise<void> {

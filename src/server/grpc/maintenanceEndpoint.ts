@@ -1,8 +1,10 @@
 /** Opens the gRPC maintenance endpoint. TLS is required off loopback. */
+
 import { Secret } from '../../base/secret.ts';
 import { BETTER, ORIGINAL } from '../../maintenance/availability/index.ts';
 import type { Host } from '../../model/index.ts';
 import { listenerCertificate } from '../auth/listenerCertificate.ts';
+import { type CertificateFiles, suppliedCertificate } from '../auth/suppliedCertificate.ts';
 import type { ControlPlane } from '../controlplane.ts';
 import { type DefaultScope, type Endpoint, serveMaintenance } from './index.ts';
 
@@ -10,6 +12,7 @@ export interface MaintenanceEndpointOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: boolean;
+  readonly certificate?: CertificateFiles | undefined;
   /** Host names for the certificate. */
   readonly names: readonly string[];
   /** Match YDB CMS behaviour. */
@@ -28,12 +31,14 @@ export async function openMaintenanceEndpoint(
 ): Promise<Endpoint> {
   const { maintenance, tokens, engine, log } = controlPlane;
   const { host, port, topology, scopes = [], stepDown = false, tenants = false } = options;
+  const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
   const own = options.tls
-    ? await listenerCertificate(controlPlane, {
+    ? (supplied ??
+      (await listenerCertificate(controlPlane, {
         commonName: 'belay-maintenance',
         names: [host, ...options.names],
         clients: false,
-      })
+      })))
     : null;
   const endpoint = await serveMaintenance({
     host,

@@ -49,6 +49,13 @@ export interface Route {
   readonly summary: string;
   /** Minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
   readonly role: Role | 'anyone';
+  /**
+   * Where the role is needed: in the `{ns}` of the path (the default if there is one), for the whole installation (the default
+   * otherwise), or in any namespace, with the handler checking or filtering by namespace.
+   */
+  readonly scope?: 'namespace' | 'cluster' | 'handler';
+  /** By default a successful request is recorded as a change, unless it is a GET or a dry run. Denials are always recorded. */
+  readonly audit?: 'secret-read' | 'sign-in' | 'none';
   readonly parameters?: readonly Parameter[];
   readonly body?: Body;
   /** Overrides the default limit, in bytes. */

@@ -1,10 +1,12 @@
 /** The REST API over a whole control plane in memory: real engine, provider, secrets and tokens; pretended hosts and time. */
+
 import type { FastifyInstance } from 'fastify';
 import type { Log } from '../../../src/base/log.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
+import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
 import { HostMembers } from '../../../src/server/hostMembers.ts';
 import { buildApi } from '../../../src/server/rest/api.ts';
@@ -84,6 +86,7 @@ export async function makeApi(
       caFingerprint: 'sha256:00',
     }),
     tokens,
+    audit: openAuditLog({ store: rig.store, clock: rig.clock, log }),
     maintenance,
     databaseCaPem: async () => CA_PEM,
     reservedNames: async () => [],

@@ -14,6 +14,7 @@ const LIMITS: Partial<StoreLimits> = {
   eventsPerObject: 5,
   events: 20,
   journalPerCluster: 5,
+  auditPerType: 3,
   slack: 2,
   rowsPerHousekeeping: 10,
   valueBytes: 10_000,

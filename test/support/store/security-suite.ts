@@ -1,8 +1,24 @@
 /** Conformance: sealed rows, tokens, settings. */
+
 import { expect, test } from 'vitest';
+import type { AuditQuery, AuditRecord } from '../../../src/engine/audit.ts';
 import { type Bench, codeOf, token } from './bench.ts';
 
 // ── secrets, tokens, settings ──────────────────────────────────────────────────────────────────────────────────────
+
+export const auditRecord = (fields: Partial<AuditRecord> = {}): AuditRecord => ({
+  at: 0,
+  api: 'rest',
+  type: 'change',
+  actor: 'deploy',
+  credential: 't1',
+  address: '127.0.0.1',
+  action: 'apply',
+  namespace: 'shop',
+  target: 'MongoDB/orders',
+  detail: 'created',
+  ...fields,
+});
 
 export function securityTests(at: Bench): void {
   test('a sealed row is put on its version, read, listed and removed by prefix', async () => {
@@ -66,6 +82,48 @@ export function securityTests(at: Bench): void {
     expect(await at.store.useToken('nobody', 1)).toBe(false);
     await at.store.deleteToken('t1');
     expect(await at.store.getToken('t1')).toBeNull();
+  });
+
+  test('audit records are filtered and paged, newest first', async () => {
+    const first = auditRecord({ at: 10 });
+    await at.store.appendAudit(first);
+    await at.store.appendAudit(auditRecord({ at: 20, type: 'denial', actor: null, namespace: null }));
+    await at.store.appendAudit(auditRecord({ at: 30, actor: 'ci', namespace: 'bank', target: 'Secret/a' }));
+    const times = async (query: Partial<AuditQuery>) =>
+      (await at.store.audit({ limit: 9, ...query })).map((record) => record.at);
+    const all = await at.store.audit({ limit: 9 });
+    expect(all[2]).toEqual({ ...first, seq: expect.any(Number) });
+    expect(await times({ beforeSeq: all[0]?.seq, limit: 1 })).toEqual([20]);
+    expect(await times({ namespaces: ['shop', 'bank'] })).toEqual([30, 10]);
+    expect(await times({ namespaces: [] })).toEqual([]);
+    expect(await times({ type: 'denial' })).toEqual([20]);
+    expect(await times({ actor: 'ci' })).toEqual([30]);
+    expect(await times({ target: 'Secret/a' })).toEqual([30]);
+    expect(await times({ since: 20, until: 30 })).toEqual([20]);
+  });
+
+  test('the audit log is bounded, and denials do not displace changes', async () => {
+    await at.store.appendAudit(auditRecord());
+    for (let time = 1; time < 20; time++)
+      await at.store.appendAudit(auditRecord({ at: time, type: 'denial' }));
+    expect((await at.store.audit({ limit: 99 })).map((record) => record.at)).toEqual([19, 18, 17, 0]);
+  });
+
+  test('objects and events can be restricted to several namespaces', async () => {
+    for (const namespace of ['a', 'b', 'c']) {
+      await at.store.create({ kind: 'MongoDB', namespace, name: 'x', spec: {} });
+      const regarding = { kind: 'MongoDB', name: 'x', uid: namespace };
+      await at.store.recordEvents([
+        { namespace, regarding, type: 'Normal', reason: 'Created', message: '', at: 1 },
+      ]);
+    }
+    for (const namespaces of [['a', 'c'], []]) {
+      const { items } = await at.store.list({ kind: 'MongoDB', namespaces, limit: 2 });
+      expect(items.map(({ metadata }) => metadata.namespace)).toEqual(namespaces);
+      expect((await at.store.events({ namespaces, limit: 2 })).map((event) => event.namespace)).toEqual(
+        namespaces,
+      );
+    }
   });
 
   test('the first writer of a setting wins', async () => {

@@ -1,0 +1,37 @@
+/** The audit log's part of the storage interface. */
+import type { Millis } from '../base/units.ts';
+
+export const AUDIT_TYPES = ['change', 'secret-read', 'sign-in', 'denial'] as const;
+
+export interface AuditRecord {
+  readonly at: Millis;
+  readonly api: 'rest' | 'grpc' | 'ops-manager';
+  readonly type: (typeof AUDIT_TYPES)[number];
+  /** Null if the caller was not authenticated. */
+  readonly actor: string | null;
+  /** Id of the token, key or session. Names are not unique. */
+  readonly credential: string | null;
+  readonly address: string;
+  readonly action: string;
+  readonly namespace: string | null;
+  /** `Kind/name`, or a request path. */
+  readonly target: string;
+  readonly detail: string;
+}
+
+export interface StoredAuditRecord extends AuditRecord {
+  readonly seq: number;
+}
+
+export interface AuditQuery {
+  readonly namespaces?: readonly string[] | undefined;
+  readonly type?: AuditRecord['type'] | undefined;
+  readonly actor?: string | undefined;
+  readonly target?: string | undefined;
+  /** Inclusive. */
+  readonly since?: Millis | undefined;
+  /** Exclusive. */
+  readonly until?: Millis | undefined;
+  readonly beforeSeq?: number | undefined;
+  readonly limit: number;
+}

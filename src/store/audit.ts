@@ -1,0 +1,52 @@
+/** Audit queries and retention, in SQL and in memory. */
+import { AUDIT_TYPES, type AuditQuery, type StoredAuditRecord } from '../engine/audit.ts';
+import type { Db, Tx } from './dialect.ts';
+
+const EQUALITY_FILTERS = ['type', 'actor', 'target'] as const;
+
+export async function readAudit(db: Db, query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
+  if (query.namespaces?.length === 0) return [];
+  let select = db.selectFrom('audit').selectAll();
+  for (const column of EQUALITY_FILTERS) {
+    const value = query[column];
+    if (value !== undefined) select = select.where(column, '=', value);
+  }
+  if (query.namespaces !== undefined) select = select.where('namespace', 'in', query.namespaces);
+  if (query.since !== undefined) select = select.where('at', '>=', query.since);
+  if (query.until !== undefined) select = select.where('at', '<', query.until);
+  if (query.beforeSeq !== undefined) select = select.where('seq', '<', query.beforeSeq);
+  return await select.orderBy('seq', 'desc').limit(query.limit).execute();
+}
+
+export async function trimAudit(tx: Tx, keep: number): Promise<void> {
+  for (const type of AUDIT_TYPES) {
+    const newestDropped = tx
+      .selectFrom('audit')
+      .select('seq')
+      .where('type', '=', type)
+      .orderBy('seq', 'desc')
+      .limit(1)
+      .offset(keep);
+    await tx.deleteFrom('audit').where('type', '=', type).where('seq', '<=', newestDropped).execute();
+  }
+}
+
+export const filterAudit = (
+  records: Iterable<StoredAuditRecord>,
+  query: AuditQuery,
+): readonly StoredAuditRecord[] =>
+  [...records]
+    .filter((record) =>
+      EQUALITY_FILTERS.every((key) => query[key] === undefined || query[key] === record[key]),
+    )
+    .filter(({ namespace }) => query.namespaces?.some((wanted) => wanted === namespace) ?? true)
+    .filter(({ at }) => at >= (query.since ?? -Infinity) && at < (query.until ?? Infinity))
+    .filter(({ seq }) => seq < (query.beforeSeq ?? Infinity))
+    .reverse()
+    .slice(0, query.limit);
+
+export function trimMemoryAudit(records: Map<string, StoredAuditRecord>, keep: number): void {
+  for (const type of AUDIT_TYPES)
+    for (const { seq } of filterAudit(records.values(), { type, limit: Infinity }).slice(keep))
+      records.delete(String(seq));
+}

@@ -1,0 +1,81 @@
+import { join } from 'node:path';
+import { sql } from 'kysely';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { scratch } from '../../test/support/agent/scratch.ts';
+import { token } from '../../test/support/store/bench.ts';
+import { ManualClock } from '../../test/support/store/clock.ts';
+import { postgresMissing, startPostgres, type TestPostgres } from '../../test/support/store/postgres.ts';
+import { auditRecord } from '../../test/support/store/security-suite.ts';
+import { copyStore } from './copy.ts';
+import { MIGRATIONS, migrate } from './migrations.ts';
+import { dialectOf, openStore } from './open.ts';
+
+const clock = new ManualClock();
+const directory = scratch();
+afterAll(() => directory.remove());
+
+async function connect(url: string) {
+  const dialect = await dialectOf(url, clock);
+  onTestFinished(() => dialect.db.destroy());
+  return dialect;
+}
+
+async function open(url: string) {
+  const store = await openStore(url, { clock });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+function migrationTests(urlOf: (name: string) => string): void {
+  test.each([1, 2])(
+    'a store of schema %i is copied and migrated with its data',
+    async (version) => {
+      const [source, before, after] = [
+        urlOf(`source${version}`),
+        urlOf(`before${version}`),
+        urlOf(`after${version}`),
+      ];
+      const old = await connect(source);
+      await migrate(old, MIGRATIONS.slice(0, version));
+      await sql`insert into tokens values ('t1', 'api', 'operator', 'ci', 'ab', 5, null, null)`.execute(
+        old.db,
+      );
+      await sql`insert into states values ('u1', 4, '{"a":1}')`.execute(old.db);
+      await copyStore(old, await connect(before));
+      const session = token('s1', { kind: 'session', role: 'viewer:shop', parent: 't1' });
+      for (const url of [source, before]) {
+        const store = await open(url);
+        expect(await store.getToken('t1')).toEqual(
+          token('t1', {
+            kind: 'api',
+            role: 'operator',
+            name: 'ci',
+            hash: 'ab',
+            createdAt: 5,
+            expiresAt: null,
+          }),
+        );
+        expect(await store.loadState('u1')).toEqual({ version: 4, value: { a: 1 } });
+        await store.putToken(session);
+        await store.appendAudit(auditRecord());
+      }
+      await copyStore(await connect(source), await connect(after));
+      const copy = await open(after);
+      await copy.appendAudit(auditRecord({ at: 1 }));
+      expect(await copy.getToken('s1')).toEqual(session);
+      expect(await copy.audit({ limit: 9 })).toMatchObject([{ at: 1 }, auditRecord()]);
+    },
+    60_000,
+  );
+}
+
+describe('SQLite', () => migrationTests((name) => join(directory.path, name)));
+
+describe.skipIf(postgresMissing())('PostgreSQL', () => {
+  let server: TestPostgres;
+  beforeAll(async () => {
+    server = await startPostgres();
+    return () => server.stop();
+  }, 180_000);
+  migrationTests((name) => `${server.url}?schema=${name}`);
+});
