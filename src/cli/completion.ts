@@ -38,6 +38,7 @@ const KIND_VERBS = new Set(['get', 'describe', 'wait', 'delete', 'events']);
 /** Verbs whose first word is the name of an object of one kind. */
 const NAME_VERBS: Readonly<Record<string, string>> = {
   connect: 'mongodb',
+  logs: 'mongodb',
   restart: 'mongodb',
   replace: 'mongodb',
   move: 'mongodb',
@@ -63,7 +64,7 @@ const NAME_VERBS: Readonly<Record<string, string>> = {
   'restore describe': 'restores',
 };
 /** Of these, verbs whose second word is a member. */
-const MEMBER_VERBS = new Set(['replace', 'move']);
+const MEMBER_VERBS = new Set(['logs', 'replace', 'move']);
 
 /** What may come next, for the last word; empty when nothing is known. */
 export async function candidates(

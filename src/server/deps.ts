@@ -36,6 +36,8 @@ export interface ApiDeps {
   /** The members on a host, as `namespace/name`. */
   readonly membersOn: (host: string) => readonly string[];
   readonly metrics: () => Promise<string>;
+  /** Null selects all namespaces. */
+  readonly databaseMetrics: (namespaces: readonly string[] | null) => AsyncIterable<string>;
   /** Whether the store and engine are ready. */
   readonly ready: () => Promise<boolean>;
   readonly version: string;

@@ -5,7 +5,6 @@ import type { Agents } from '../channel/agents.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Store } from '../engine/store.ts';
 import { PHASES } from '../model/index.ts';
-import { addBackupMetrics } from './backupMetrics.ts';
 import { openStreams } from './rest/stream.ts';
 
 export interface Metrics {
@@ -74,7 +73,6 @@ export function makeMetrics(parts: {
   gauge('belay_hosts', 'Hosts seen since start', () => agents.hosts().length);
   gauge('belay_hosts_connected', 'Connected hosts', () => agents.hosts().filter((h) => h.connected).length);
   gauge('belay_api_streams', 'Open watches', openStreams);
-  addBackupMetrics(registry, engine.informer);
 
   const reconcileTime = histogram('belay_engine_pass_duration_seconds', 'Reconcile duration');
   const stepTime = histogram('belay_engine_step_duration_seconds', 'Step duration', 'step');

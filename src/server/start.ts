@@ -22,6 +22,7 @@ import type { ApiDeps, JoinInvitation } from './deps.ts';
 import type { Endpoint } from './grpc/index.ts';
 import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import { HostMembers } from './hostMembers.ts';
+import { DatabaseMetrics } from './metrics/databases.ts';
 import { makeMetrics } from './metrics.ts';
 import { buildApi, type ServerFactory } from './rest/api.ts';
 
@@ -213,6 +214,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
   const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
     controlPlane;
   const members = new HostMembers(engine.informer);
+  const databaseMetrics = new DatabaseMetrics({ informer: engine.informer, agents, clock });
   const metrics = makeMetrics({ engine, agents, store });
   return {
     store,
@@ -246,6 +248,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     },
     membersOn: (host) => [...new Set([...members.on(host), ...provider.membersOn(host)])],
     metrics: () => metrics.text(),
+    databaseMetrics: (namespaces) => databaseMetrics.scrape(namespaces),
     counted: metrics.counted,
     ready: () => controlPlane.ready(),
     version: options.version,

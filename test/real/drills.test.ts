@@ -68,7 +68,8 @@ test('a drill survives a crash of the control plane, replays the oplog and recor
   expect(description).toMatch(/^Last backup +first, data as of .* ago\)$/m);
   expect(description).toMatch(/^Restorable +\S+Z to \S+Z/m);
   expect(description).toMatch(/^Last proven .* restored first in [1-9]/m);
-  const metrics = await (await fetch(`${stack.server.url}/metrics`)).text();
+  const headers = { authorization: `Bearer ${stack.server.token}` };
+  const metrics = await (await fetch(`${stack.server.url}/api/v1/metrics`, { headers })).text();
   for (const name of [
     'drill_recovery',
     'drill_last_success_timestamp',

@@ -9,6 +9,7 @@ import type { ApiDeps } from '../deps.ts';
 import { accessRoutes } from './accessRoutes.ts';
 import { addBodyParsers } from './bodies.ts';
 import { maintenanceRoutes } from './maintenanceRoutes.ts';
+import { monitorRoutes } from './monitorRoutes.ts';
 import { objectRoutes } from './objectRoutes.ts';
 import { openApiDocument } from './openapi.ts';
 import { sendProblem } from './problem.ts';
@@ -21,7 +22,12 @@ const BODY_LIMIT = MIB;
 export type ServerFactory = (handler: RequestListener) => Server;
 
 export function apiRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
-  const routes: Route[] = [...accessRoutes(deps, caPem), ...maintenanceRoutes(deps), ...objectRoutes(deps)];
+  const routes: Route[] = [
+    ...accessRoutes(deps, caPem),
+    ...maintenanceRoutes(deps),
+    ...monitorRoutes(deps),
+    ...objectRoutes(deps),
+  ];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));
   return routes;
 }

@@ -9,6 +9,7 @@ import { openTokens, type Role, type Tokens } from '../../../src/security/tokens
 import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
 import { HostMembers } from '../../../src/server/hostMembers.ts';
+import { DatabaseMetrics } from '../../../src/server/metrics/databases.ts';
 import { buildApi } from '../../../src/server/rest/api.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
 
@@ -93,6 +94,10 @@ export async function makeApi(
     caRotation: { status: noAuthority, introduce: noAuthority, switchOver: noAuthority },
     membersOn: (host) => members.on(host),
     metrics: async () => 'belay_hosts 3\n',
+    databaseMetrics: (namespaces) =>
+      new DatabaseMetrics({ informer: control.engine.informer, agents: rig.fleet, clock: rig.clock }).scrape(
+        namespaces,
+      ),
     ready: async () => true,
     version: '1.2.3',
   };

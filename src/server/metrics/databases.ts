@@ -1,0 +1,143 @@
+/** Scrapes of the per-database metrics. They read caches and ask each host at most once, and never use the store. */
+import type { Clock } from '../../base/clock.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import type { Agents } from '../../channel/agents.ts';
+import type { MemberStatistics } from '../../channel/monitor.ts';
+import type { Informer } from '../../engine/informer.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { numberAt, textAt } from '../../model/paths.ts';
+import { AgentMonitor } from '../agentMonitor.ts';
+import { batches, labels, render } from './exposition.ts';
+import {
+  BACKUP_FAMILIES,
+  DATABASE_FAMILIES,
+  type DatabaseRow,
+  HOST_FAMILIES,
+  type JobsRow,
+  MEMBER_FAMILIES,
+  type MemberRow,
+  RECOVERY_FAMILIES,
+  RESTORE_FAMILIES,
+} from './families.ts';
+
+/** Scrapes within this time share a host's answer. */
+const CACHE_TIME: Millis = 5 * SECOND;
+/** Members in these stages are not expected to run. */
+const NOT_RUNNING: ReadonlySet<MemberStatus['stage']> = new Set([
+  'planned',
+  'imported',
+  'removing',
+  'suspended',
+] as const);
+
+/** By service id. */
+type HostStatistics = ReadonlyMap<string, MemberStatistics>;
+
+interface Deps {
+  readonly informer: Pick<Informer, 'all'>;
+  readonly agents: Pick<Agents, 'host' | 'member' | 'monitor'>;
+  readonly clock: Clock;
+}
+
+const statusOf = ({ status }: StoredObject): Partial<MongoDBStatus> =>
+  (status ?? {}) as Partial<MongoDBStatus>;
+
+export class DatabaseMetrics {
+  readonly #deps: Deps;
+  readonly #monitor: AgentMonitor;
+  readonly #cache = new Map<string, Promise<HostStatistics>>();
+  #cachedAt: Millis = 0;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#monitor = new AgentMonitor(deps.agents);
+  }
+
+  /** Null selects all namespaces, and the hosts. */
+  async *scrape(namespaces: readonly string[] | null): AsyncGenerator<string> {
+    const { informer, agents } = this.#deps;
+    const visible = (kind: string): readonly StoredObject[] =>
+      informer.all(kind).filter(({ metadata }) => namespaces?.includes(metadata.namespace) ?? true);
+    const objects = visible('MongoDB');
+    const statistics = await this.#statistics(objects);
+    const databases: DatabaseRow[] = [];
+    for await (const batch of batches(objects))
+      databases.push(...batch.map((object) => this.#row(object, statistics)));
+    yield* render(DATABASE_FAMILIES, databases);
+    yield* render(
+      MEMBER_FAMILIES,
+      databases.flatMap(({ members }) => members.filter(({ status }) => !NOT_RUNNING.has(status.stage))),
+    );
+    yield* render(
+      RECOVERY_FAMILIES,
+      databases.filter(({ status }) => status.backup !== undefined),
+    );
+    yield* render(BACKUP_FAMILIES, await countByState(visible('Backup')));
+    yield* render(RESTORE_FAMILIES, await countByState(visible('Restore')));
+    if (namespaces !== null) return;
+    yield* render(
+      HOST_FAMILIES,
+      informer
+        .all('Host')
+        .map(({ metadata: { name } }) => ({ labels: labels({ host: name }), report: agents.host(name) })),
+    );
+  }
+
+  #row(object: StoredObject, byHost: ReadonlyMap<string, HostStatistics>): DatabaseRow {
+    const { agents } = this.#deps;
+    const database = labels({ namespace: object.metadata.namespace, database: object.metadata.name });
+    const members = (statusOf(object).members ?? []).map((status): MemberRow => {
+      const { hostName: host = '', serviceId = '' } = status;
+      const facts = agents.host(host)?.connected ? agents.member({ host, serviceId })?.facts : undefined;
+      const statistics = facts?.database?.kind === 'reachable' ? byHost.get(host)?.get(serviceId) : undefined;
+      return { labels: [database, labels({ member: status.name })].join(','), status, facts, statistics };
+    });
+    return { labels: database, status: statusOf(object), members };
+  }
+
+  /** Asks the hosts in parallel, so that unresponsive ones cost one timeout together. */
+  async #statistics(databases: readonly StoredObject[]): Promise<ReadonlyMap<string, HostStatistics>> {
+    const { agents, clock } = this.#deps;
+    if (Math.abs(clock.now() - this.#cachedAt) >= CACHE_TIME) {
+      this.#cache.clear();
+      this.#cachedAt = clock.now();
+    }
+    const asked = new Map<string, Promise<HostStatistics>>();
+    for await (const batch of batches(databases))
+      for (const { hostName: host = '' } of batch.flatMap((object) => statusOf(object).members ?? []))
+        if (!asked.has(host) && agents.host(host)?.connected) asked.set(host, this.#ask(host));
+    const byHost = new Map<string, HostStatistics>();
+    for (const [host, answer] of asked) byHost.set(host, await answer);
+    return byHost;
+  }
+
+  /** A host that does not answer has no statistics. */
+  #ask(host: string): Promise<HostStatistics> {
+    const answer =
+      this.#cache.get(host) ??
+      this.#monitor.ask<'latest'>(host, { kind: 'latest' }).then(
+        (members) => new Map(members.map((member) => [member.serviceId, member])),
+        () => new Map<string, MemberStatistics>(),
+      );
+    this.#cache.set(host, answer);
+    return answer;
+  }
+}
+
+async function countByState(jobs: readonly StoredObject[]): Promise<readonly JobsRow[]> {
+  const rows = new Map<string, JobsRow>();
+  for await (const batch of batches(jobs))
+    for (const { metadata, spec, status } of batch) {
+      const key = labels({
+        namespace: metadata.namespace,
+        database: textAt(spec, 'mongodbResourceRef', 'name') ?? '',
+        state: textAt(status, 'state') ?? 'Waiting',
+      });
+      const row = rows.get(key) ?? { labels: key, count: 0, bytes: 0 };
+      row.count++;
+      row.bytes += numberAt(status, 'sizeBytes') ?? 0;
+      rows.set(key, row);
+    }
+  return [...rows.values()];
+}
