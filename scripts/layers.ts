@@ -35,7 +35,7 @@ export const MODULES: readonly Module[] = [
     name: 'platforms',
     purpose: 'placement, runtimes and volumes of members',
     imports: CORE,
-    interfaces: ['channel/agents.ts'],
+    interfaces: ['channel/agents.ts', 'channel/dedicatedHosts.ts'],
   },
   {
     name: 'maintenance/service',
@@ -47,7 +47,12 @@ export const MODULES: readonly Module[] = [
     name: 'mongodb/effects',
     purpose: 'observations and effects',
     imports: [...CORE, 'maintenance/service'],
-    interfaces: ['channel/agents.ts', 'platforms/platform.ts', 'security/types.ts'],
+    interfaces: [
+      'channel/agents.ts',
+      'channel/dedicatedHosts.ts',
+      'platforms/platform.ts',
+      'security/types.ts',
+    ],
   },
   {
     name: 'server',

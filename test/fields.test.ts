@@ -213,6 +213,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     'dataAccess',
     'exposure',
     'featureCompatibilityVersion',
+    'kubernetes',
     'placement.hostSelector',
     'placement.spreadLabel',
     'platform',

@@ -1,5 +1,7 @@
 /** Managed databases as a part of the fleet: what their documents want and their statuses say. */
+
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
+import { replicaSetKey } from '../../mongodb/plan/nameClash.ts';
 import { memberKey } from './admit.ts';
 import type { FleetSpec, LimitSetSpec, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
 import { DEFAULT_LIMIT_PERCENT } from './limits.ts';
@@ -88,7 +90,7 @@ function setsOf(database: ManagedDatabase, members: readonly MemberStatus[]): re
     if (known === undefined) bySet.set(set, [member]);
     else known.push(member);
   }
-  const keyOf = (set: string): string => `${namespace}/${set}`;
+  const keyOf = (set: string): string => replicaSetKey(namespace, name, set);
   const config = [...bySet].find(([, of]) => of[0]?.role === 'config')?.[0];
   return [...bySet].map(([set, of]): ReplicaSetSpec => {
     // Who is not in the set's configuration has no vote yet. Where that is not known, whoever ever served counts (C5.3).

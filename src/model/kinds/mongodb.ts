@@ -3,6 +3,7 @@ import { DEFAULT_SERIES } from '../catalog.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
 import { envelope } from '../meta.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { kubernetesSchema } from './kubernetes.ts';
 import {
   backupSchema,
   dataAccessSchema,
@@ -117,6 +118,7 @@ const common = {
     ),
   security: securitySchema.prefault({}).describe('TLS, authentication and roles.'),
   platform: z.enum(PLATFORMS).default('hosts').describe('Platform that runs the members.'),
+  kubernetes: kubernetesSchema.optional().describe('Processes in pods. Set only by the Ops Manager API.'),
   resources: resourcesSchema.prefault({}).describe('CPU and memory per member.'),
   storage: storageSchema.prefault({}).describe('Data volume of each member.'),
   exposure: exposureSchema

@@ -1,10 +1,11 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { compareVersions, majorOf, resolveVersion } from '../catalog.ts';
-import { type Loose, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
 import { parseBytes } from '../quantity.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
 
@@ -21,6 +22,7 @@ export function changeProblems(before: Loose, after: Loose): Found {
   checkTlsWithMembers(old, next, found.problems);
   checkBackupRemoval(old, next, found.warnings);
   checkOptionChanges(before, after, found);
+  found.problems.push(...kubernetesChangeProblems(before, next));
   found.warnings.push(...laterFcvWarnings(before, after));
   return found;
 }
@@ -80,6 +82,11 @@ function madeShards(before: Loose): number | null {
   const placed = (members as Loose[])
     .filter((member) => PLACED.some((field) => member[field] !== undefined))
     .map((member) => member['replicaSet']);
+  const listed = listAt(before, 'spec', 'kubernetes', 'groups').map(
+    (group) => textAt(group, 'replicaSet') ?? '',
+  );
+  if (listed.length > 0)
+    return Math.max(0, ...[...begun, ...placed].map((name) => listed.indexOf(name as string)));
   const prefix = `${textAt(before, 'metadata', 'name')}-s`;
   const indexes = [...begun, ...placed]
     .filter((name): name is string => typeof name === 'string' && name.startsWith(prefix))

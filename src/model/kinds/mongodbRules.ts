@@ -8,6 +8,7 @@ import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '.
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
 import { backupPolicyProblems } from './backupRules.ts';
+import { kubernetesProblems } from './kubernetes.ts';
 import {
   anyMongodbSpecSchema,
   FIELDS_BY_TYPE,
@@ -76,6 +77,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkExposure(spec, found);
   checkWindows(spec, found.problems);
   checkSingles(spec, found);
+  found.problems.push(...kubernetesProblems(document));
   return found;
 }
 

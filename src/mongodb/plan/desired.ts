@@ -48,6 +48,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...(spec.dataSource === undefined ? {} : { clone: true }),
     type: spec.type,
     platform: spec.platform,
+    ...desiredPods(source),
     version: spec.version,
     members: membersOf(spec),
     sharded: shardedOf(spec, configOf),
@@ -76,6 +77,12 @@ export function desiredFrom(source: DesiredSource): Desired {
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec),
   };
+}
+
+function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernetes'> {
+  if (spec.kubernetes === undefined) return {};
+  const retained = spec.suspend && metadata.annotations?.['belay.dev/kept-by-delete'] !== undefined;
+  return { kubernetes: { ...spec.kubernetes, persistent: spec.persistent, retained } };
 }
 
 /** A Standalone is run as a one-member set, to which members can be added later. */
@@ -161,7 +168,12 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
   };
   const isOn = (part: string): boolean => isMap(spec[part]) && booleanAt(spec, part, 'enabled') !== false;
   const platform = PLATFORMS.find((known) => known === textAt(spec, 'platform'));
-  if (platform !== undefined && platform !== 'hosts')
+  if (platform === 'kubernetes' && spec['kubernetes'] === undefined)
+    problems.push({
+      path: 'spec.platform',
+      message: 'the operator creates databases on Kubernetes; apply a mongodb.com/v1 MongoDB with kubectl',
+    });
+  if (platform === 'zerops')
     problems.push({
       path: 'spec.platform',
       message: `platform ${platform} is not supported in this version of Belay; use hosts`,

@@ -128,6 +128,9 @@ const BLOCKING_FAILURES: Readonly<
   },
 };
 
+const LOST_CLAIM_FIX =
+  'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary. To start without the data, delete the MongoDB resource and all its claims, then apply it again';
+
 export const fixOf = (code: 'DiskFull'): string => BLOCKING_FAILURES[code]?.fix ?? '';
 
 /** The block for a failing action that retries alone will not fix. */
@@ -145,6 +148,8 @@ export function blockForFailure(
 ): Decision | null {
   const help = BLOCKING_FAILURES[code];
   if (help === undefined) return null;
+  if (help.by === 'VolumeLost' && input.desired.kubernetes !== undefined)
+    return blocked(help.by, help.needs, detail, LOST_CLAIM_FIX);
   const verb = help.by === 'VolumeLost' ? `: belay replace ${input.desired.name} ${target}` : '';
   return blocked(help.by, help.needs, detail, `${help.fix}${verb}`);
 }

@@ -28,11 +28,11 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { tls, authentication } = spec.security;
   return [
     ...when(
-      !spec.persistent,
+      spec.platform === 'hosts' && !spec.persistent,
       'spec.persistent',
       'has no effect on hosts: data is always stored on a persistent volume',
     ),
-    ...when(spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
+    ...when(spec.platform === 'hosts' && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
     ...when(
       spec.placement.spread === 'none',
       'spec.placement.spread',
@@ -57,8 +57,16 @@ function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { shard, configSrv, storage } = spec;
   const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
   return [
-    ...when(shard.storage.class !== undefined, 'spec.shard.storage.class', NO_CLASSES),
-    ...when(configSrv.storage.class !== undefined, 'spec.configSrv.storage.class', NO_CLASSES),
+    ...when(
+      spec.platform === 'hosts' && shard.storage.class !== undefined,
+      'spec.shard.storage.class',
+      NO_CLASSES,
+    ),
+    ...when(
+      spec.platform === 'hosts' && configSrv.storage.class !== undefined,
+      'spec.configSrv.storage.class',
+      NO_CLASSES,
+    ),
     ...when(
       overridden && storage.size !== DEFAULT_VOLUME_SIZE,
       'spec.storage.size',

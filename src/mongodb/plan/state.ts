@@ -5,7 +5,7 @@
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { REPAIR_CAP, REPAIR_FIRST, RETRY_CAP, RETRY_FIRST } from './limits.ts';
-import { type Group, groupsOf, memberName } from './topology.ts';
+import { type Group, groupsOf, memberName, processOf } from './topology.ts';
 import type {
   Desired,
   InfrastructureAction,
@@ -27,7 +27,9 @@ export function initialState(desired: Desired): State {
     goal: null,
     nextMemberIndex: Object.fromEntries(groups.map((g) => [g.name, g.component.members.length])),
     credentialsReady: false,
-    members: groups.flatMap((g) => g.component.members.map((_, index) => plannedMember(g, index))),
+    members: groups.flatMap((g) =>
+      g.pods ? listedMembers(g, [], 0) : g.component.members.map((_, index) => plannedMember(g, index)),
+    ),
     replicaSets: groups.flatMap((g) => plannedSet(g) ?? []),
     pending: [],
     retries: [],
@@ -71,6 +73,48 @@ export function plannedMember(group: Omit<Group, 'component'>, index: number): M
     deployedVersion: null,
     activated: null,
     caughtUpSince: null,
+  };
+}
+
+/** Members for the processes that have none. Each is named like its pod if possible, so names are reused. */
+function listedMembers(
+  group: Group,
+  existing: readonly MemberState[],
+  firstIndex: number,
+): readonly MemberState[] {
+  const { prefix = group.name, processes = [] } = group.pods ?? {};
+  const taken = new Set(existing.map((member) => processOf(group, member)));
+  const names = new Set(existing.map(({ name }) => name));
+  return processes
+    .filter((process) => !taken.has(process))
+    .map(({ hostname, port }, i) => {
+      let ordinal = Number(/^[^.]*-(\d{1,3})(?:\.|$)/.exec(hostname)?.[1] ?? 0);
+      while (names.has(memberName(prefix, ordinal))) ordinal++;
+      const name = memberName(prefix, ordinal);
+      names.add(name);
+      return {
+        ...plannedMember(group, firstIndex + i),
+        name,
+        process: { hostname, port },
+        address: hostname,
+        port,
+      };
+    });
+}
+
+export const withListedMembers = (state: State, group: Group): State =>
+  withAddedMembers(state, group, listedMembers(group, state.members, state.nextMemberIndex[group.name] ?? 0));
+
+/** The members must have the group's next indexes. */
+export function withAddedMembers(state: State, group: Group, added: readonly MemberState[]): State {
+  if (added.length === 0) return state;
+  const set = state.replicaSets.some((r) => r.name === group.name) ? null : plannedSet(group);
+  const next = (state.nextMemberIndex[group.name] ?? 0) + added.length;
+  return {
+    ...state,
+    members: [...state.members, ...added],
+    replicaSets: set === null ? state.replicaSets : [...state.replicaSets, set],
+    nextMemberIndex: { ...state.nextMemberIndex, [group.name]: next },
   };
 }
 

@@ -1,4 +1,5 @@
 /** Names, order and addresses of a cluster's members. */
+import { type PodProcess, statefulSetNames } from '../../model/kinds/kubernetes.ts';
 import type { ConfigMember, ReplSetConfig } from './facts.ts';
 import type {
   Desired,
@@ -17,6 +18,8 @@ export interface Group {
   readonly role: MemberRole;
   readonly shardIndex: number | null;
   readonly component: DesiredComponent;
+  /** On Kubernetes: the prefix of the member names, and one process per member. */
+  readonly pods?: { readonly prefix: string; readonly processes: readonly PodProcess[] };
 }
 
 /**
@@ -26,7 +29,7 @@ export interface Group {
 export function groupsOf(desired: Desired): readonly Group[] {
   const found = groups.get(desired);
   if (found !== undefined) return found;
-  const made = makeGroups(desired);
+  const made = withPods(makeGroups(desired), desired);
   groups.set(desired, made);
   return made;
 }
@@ -54,6 +57,19 @@ function makeGroups(desired: Desired): readonly Group[] {
     { name: `${name}-mongos`, role: 'router', shardIndex: null, component: sharded.router },
   ];
 }
+
+function withPods(all: readonly Group[], { name, sharded, kubernetes }: Desired): readonly Group[] {
+  if (kubernetes === undefined) return all;
+  const prefixes = sharded === null ? [] : statefulSetNames(name, sharded.shardCount);
+  return all.map((group, i) => {
+    const { replicaSet = group.name, processes = [] } = kubernetes.groups[i] ?? {};
+    return { ...group, name: replicaSet, pods: { prefix: prefixes[i] ?? name, processes } };
+  });
+}
+
+/** The member's entry in its group's list of processes, if it is still listed. */
+export const processOf = ({ pods }: Group, { process }: MemberState): PodProcess | undefined =>
+  pods?.processes.find(({ hostname, port }) => hostname === process?.hostname && port === process.port);
 
 export const componentOf = (desired: Desired, role: MemberRole): DesiredComponent | null =>
   groupsOf(desired).find((g) => g.role === role)?.component ?? null;
@@ -134,6 +150,10 @@ export function wantedMember(
 ): DesiredMember | null {
   if (member.replacement !== undefined && member.stage !== 'removing') return member.replacement.settings;
   const group = groupsOf(desired).find((g) => g.name === member.replicaSet);
+  if (group?.pods !== undefined && member.stage !== 'removing') {
+    const process = processOf(group, member);
+    return (process && group.component.members[group.pods.processes.indexOf(process)]) ?? null;
+  }
   const place = orderOf(state).places.get(member.name);
   return place === undefined ? null : (group?.component.members[place] ?? null);
 }

@@ -3,6 +3,7 @@
 import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
+import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
@@ -44,6 +45,8 @@ export interface Desired {
   readonly generation: number;
   readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
   readonly platform: MongoDBSpec['platform'];
+  /** The processes in pods. `retained`: the resource was deleted and its data kept. */
+  readonly kubernetes?: KubernetesSpec & { readonly persistent: boolean; readonly retained: boolean };
   /** A pinned catalog version, `8.0.32-14`. */
   readonly version: string;
   /** Empty for a sharded cluster. */
@@ -138,6 +141,8 @@ export interface MemberState {
   readonly replicaSet: string;
   readonly shardIndex: number | null;
   readonly stage: MemberStage;
+  /** On Kubernetes, the listed process that runs this member. */
+  readonly process?: Pick<PodProcess, 'hostname' | 'port'>;
   /**
    * Config versions sent without a reply. The member may be about to restart, or may run a config other than
    * `activated`.
@@ -316,6 +321,8 @@ export interface State {
   readonly suspended: boolean;
   /** When the suspension ended; present while the members start and catch up. */
   readonly resumingSince?: Millis;
+  /** The Kubernetes resource was deleted, and no member has run on its data since. */
+  readonly retained?: true;
   readonly secretsDeleted: boolean;
   /** Set while a rollout needs the balancer stopped, even if it was already off. */
   readonly balancer: SavedBalancer | null;
@@ -540,6 +547,8 @@ export interface ObservedHost {
 /** Platform features that planners depend on. */
 export interface Capabilities {
   readonly diskGrowth: boolean;
+  /** Each member has only one possible host, so it is placed without waiting for the others. */
+  readonly fixedPlacement?: boolean;
   /** Volumes are directories, limited by their host's disk. */
   readonly volumesOnHostDisk?: boolean;
 }

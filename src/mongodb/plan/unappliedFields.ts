@@ -32,7 +32,11 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     warnings.push(
       `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run belay restart ${desired.name}`,
     );
-  if ((cpus !== null || memoryBytes !== null) && facts?.enforced?.resourceLimits === false)
+  if (
+    desired.platform === 'hosts' &&
+    (cpus !== null || memoryBytes !== null) &&
+    facts?.enforced?.resourceLimits === false
+  )
     warnings.push(
       'spec.resources: CPU and memory are not limited on hosts without systemd; memory still sizes the cache',
     );

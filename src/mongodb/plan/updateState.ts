@@ -19,6 +19,7 @@ import {
 } from './interpret.ts';
 import { updateReplacements } from './membership/replacements.ts';
 import { holdsMembership, updateOperations } from './operations/index.ts';
+import { scaleListedGroup, updatePods } from './pods/members.ts';
 import { updateRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
 import { trackRestores } from './restore/progress.ts';
@@ -30,7 +31,7 @@ import {
   forgetMembers,
   pendingOf,
   plannedMember,
-  plannedSet,
+  withAddedMembers,
   withFailure,
   withMember,
   withoutPending,
@@ -75,6 +76,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = adoptRunningConfigs(next, observed);
   next = fillVolumeSizes(next, desired);
   next = clearLostRuntimes(next, observed);
+  next = updatePods(next, desired, observed, now);
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
   next = updateReplacements(next, observed);
@@ -270,6 +272,7 @@ function deferRemovals(state: State, observed: Observed): State {
 }
 
 function scaleGroup(state: State, group: Group, observed: Observed): State {
+  if (group.pods !== undefined) return scaleListedGroup(state, group, observed);
   const staying = state.members.filter((m) => m.stage !== 'removing' && m.replicaSet === group.name);
   const missing = group.component.members.length - staying.length;
   if (missing > 0) return withNewMembers(state, group, missing);
@@ -311,13 +314,7 @@ function withoutUnprovisioned(state: State, staying: readonly MemberState[], sur
 function withNewMembers(state: State, group: Group, missing: number): State {
   const first = state.nextMemberIndex[group.name] ?? 0;
   const added = Array.from({ length: missing }, (_, i) => plannedMember(group, first + i));
-  const set = state.replicaSets.some((r) => r.name === group.name) ? null : plannedSet(group);
-  return {
-    ...state,
-    members: [...state.members, ...added],
-    replicaSets: set === null ? state.replicaSets : [...state.replicaSets, set],
-    nextMemberIndex: { ...state.nextMemberIndex, [group.name]: first + missing },
-  };
+  return withAddedMembers(state, group, added);
 }
 
 /** Drops removed members that have no runtime or volume. Services left by a lost reply are recorded for deletion. */

@@ -1,9 +1,11 @@
 /** Combines Host objects, agent reports and service lists. */
+
 import type { Agents, HostReport } from '../../channel/agents.ts';
+import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { HostQuery } from '../platform.ts';
+import type { ServicesByHost } from '../serviceCache.ts';
 import type { Machine } from './placement/machine.ts';
-import type { ServicesByHost } from './serviceCache.ts';
 
 interface HostSpec {
   readonly address?: string;
@@ -21,9 +23,11 @@ export function observeMachines(
   const observe = (report: HostReport): Machine => reported(informer, report, query, services);
   if (query.placing === null) return query.hosts.flatMap((name) => agents.host(name) ?? []).map(observe);
   // Hosts that have not reconnected since startup are unreachable, not gone.
-  const unreported = informer.all('Host').filter(({ metadata }) => agents.host(metadata.name) === null);
+  const unreported = informer
+    .all('Host')
+    .filter(({ metadata }) => agents.host(metadata.name) === null && !isDedicatedHost(metadata.name));
   return [
-    ...agents.hosts().map(observe),
+    ...sharedHosts(agents).map(observe),
     ...unreported.map(({ metadata }) => declared(informer, metadata.name)),
   ];
 }

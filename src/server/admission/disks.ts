@@ -1,6 +1,8 @@
 /** Compares requested volume sizes with host disks. */
+
 import { formatBytes } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
+import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
@@ -18,6 +20,7 @@ export function diskWarnings(
   spec: MongoDBSpec,
   current: StoredObject | null,
 ): readonly Warning[] {
+  if (spec.platform !== 'hosts') return [];
   const metadata = { uid: '', namespace: '', name: '', generation: 0, deletionTimestamp: null };
   const desired = desiredFrom({ metadata, spec });
   const members = knownStatus(current?.status)?.members ?? [];
@@ -29,7 +32,7 @@ export function diskWarnings(
     const carrying = members.flatMap((m) => (m.role === name && m.hostName ? [m.hostName] : []));
     const could = (host: string): boolean =>
       carrying.length > 0 ? carrying.includes(host) : (desired.hosts ?? [host]).includes(host);
-    const disks = agents.hosts().filter((h) => could(h.facts.name) && h.facts.diskTotalBytes > 0);
+    const disks = sharedHosts(agents).filter((h) => could(h.facts.name) && h.facts.diskTotalBytes > 0);
     const small = disks.filter((h) => h.facts.diskTotalBytes < size);
     if (small.length === 0 || (carrying.length === 0 && small.length < disks.length)) continue;
     const who = small.map(({ facts }) => `${facts.name} (${formatBytes(facts.diskTotalBytes)})`).join(', ');

@@ -8,6 +8,7 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
+import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { type Informer, keyOf } from '../../engine/informer.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import {
@@ -22,8 +23,10 @@ import {
   seriesOf,
   type Warning,
 } from '../../model/index.ts';
+import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
+import { podHosts } from '../../platforms/kubernetes/platform.ts';
 
 /** The version of the last `mongodb.com/v1` document. It tells a re-applied document from one with a new version. */
 const REQUESTED_VERSION = 'belay.dev/requested-version';
@@ -70,11 +73,11 @@ export async function withExactVersion(
   };
 }
 
-/** Null when there is nothing to choose. In `mongodb.com/v1`, a Community or Enterprise release is only a preference. */
+/** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
 function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
   const recorded = textAt(stored, 'spec', 'version') ?? DEFAULT_SERIES;
   const current = distributionOf(recorded) === undefined ? undefined : recorded;
-  const isConverted = document['apiVersion'] === MONGODB_COM;
+  const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
   const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
   if (typeof given !== 'string') return null;
   const preferred = isConverted ? preferenceOf(given) : undefined;
@@ -116,10 +119,16 @@ async function choose(
 /** The builds of the hosts that run the database's members or, before it has any, of the hosts that its placement allows. */
 function hostBuilds(agents: Deps['agents'], spec: Loose, stored: StoredObject | null): readonly HostBuilds[] {
   const used = (knownStatus(stored?.status)?.members ?? []).flatMap(({ hostName }) => hostName ?? []);
-  const names: readonly unknown[] = used.length > 0 ? used : listAt(spec, 'placement', 'hosts');
+  const onHosts = (spec['platform'] ?? 'hosts') === 'hosts';
+  const allowed = onHosts
+    ? listAt(spec, 'placement', 'hosts')
+    : podHosts(kubernetesSchema.safeParse(spec['kubernetes']).data);
+  const names = new Set<unknown>(used.length > 0 ? used : allowed);
+  const counts = (name: string): boolean =>
+    names.size > 0 ? names.has(name) : onHosts && !isDedicatedHost(name);
   return agents
     .hosts()
-    .filter(({ connected, facts }) => connected && (names.length === 0 || names.includes(facts.name)))
+    .filter(({ connected, facts }) => connected && counts(facts.name))
     .map(({ facts: { executables, installable = [] } }) => ({
       installed: (executables['mongod'] ?? []).filter(
         (version) => spec['type'] !== 'ShardedCluster' || executables['mongos']?.includes(version),

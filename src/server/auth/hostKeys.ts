@@ -2,10 +2,12 @@
  * Agent authentication. A certificate identifies a host only while its public key is recorded in the Host's status, so
  * deleting the Host or joining again revokes every earlier certificate.
  */
+
 import { createHash, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
-import type { ObjectKey, Store, StoredObject } from '../../engine/store.ts';
+import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
+import type { NewObject, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { BACKDATE } from '../../security/ca.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
 
@@ -63,10 +65,15 @@ function isNewestKey(host: StoredObject, key: AgentKey): boolean {
 }
 
 /** Certifies a joining host's key and makes it the host's only key. Creates the Host if necessary. */
-export async function enrollHost({ store, ca }: Deps, name: string, csrPem: string): Promise<string> {
+export async function enrollHost(
+  { store, ca }: Deps,
+  name: string,
+  csrPem: string,
+  metadata: Pick<NewObject, 'labels' | 'annotations'> = {},
+): Promise<string> {
   const certificatePem = await sign(ca, name, csrPem);
-  const spec = { unschedulable: false, failureDomains: {} };
-  await store.create({ ...hostKey(name), spec }).catch((failure: unknown) => {
+  const spec = { unschedulable: isDedicatedHost(name), failureDomains: {} };
+  await store.create({ ...hostKey(name), ...metadata, spec }).catch((failure: unknown) => {
     if (asBelayError(failure).code !== 'AlreadyExists') throw failure;
   });
   const key = keyOf(new X509Certificate(certificatePem));

@@ -1,7 +1,9 @@
 /** Runs restore drills. The scratch database is an ordinary clone, which the MongoDB reconciler creates and deletes. */
+
 import { randomUUID } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
@@ -89,9 +91,9 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
       status: backupStatusOf(backup),
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
-    hosts: agents
-      .hosts()
-      .flatMap(({ connected, facts }) => (connected && facts.backups === 'supported' ? facts : [])),
+    hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
+      connected && facts.backups === 'supported' ? facts : [],
+    ),
   };
   return { ...deps, drill, source, scratch, input, fence };
 }

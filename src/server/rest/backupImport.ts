@@ -1,10 +1,18 @@
 /** Lists the backups on a storage and creates Backup objects for them, for example after the control plane was lost. */
+
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { API_VERSION } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
 import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
-import { folderOf, Storages, storageSpecOf, succeeded } from '../../mongodb/effects/backup/storages.ts';
+import {
+  dedicatedHostsOf,
+  folderOf,
+  Storages,
+  storageSpecOf,
+  succeeded,
+} from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
 import { storageLocation } from '../../mongodb/plan/backup/pbm.ts';
@@ -59,6 +67,8 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
   const storages = new Storages(store, new UserSecrets(secrets), agents);
   const storage = await storages.resolve(namespace, name, '');
   const hosts = (await backupsOn(store, key)).flatMap((backup) => backupStatusOf(backup).source?.hosts ?? []);
+  const { items } = await store.list({ kind: 'MongoDB', namespace });
+  hosts.push(...dedicatedHostsOf(items.filter((one) => textAt(one, 'spec', 'backup', 'storage') === name)));
   const { found } = succeeded(await storages.run({ kind: 'list', storage }, [...new Set(hosts)], LIST_LIMIT));
   const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
   // Read after the listing, so that a backup that finished meanwhile is known.

@@ -11,7 +11,7 @@ import type { BackupStatus } from '../../plan/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../names.ts';
 import { backupSpecOf, backupStatusOf, databaseKeyOf, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { storageStatusOf, succeeded } from './storages.ts';
+import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
 
 const RETRY: Millis = 15 * SECOND;
 const DELETE_LIMIT: Millis = 5 * MINUTE;
@@ -65,13 +65,14 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObjec
 
 /** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
 async function deleteFiles(
-  { storages }: ReconcilerDeps,
+  { storages, backupIndex }: ReconcilerDeps,
   backup: StoredObject,
   attached: boolean,
 ): Promise<string | null> {
   const { storage: name, prefix, pbmName, source } = backupStatusOf(backup);
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
-  const hosts = source?.hosts ?? [];
+  const users = backupIndex.usersOf({ namespace: backup.metadata.namespace, name });
+  const hosts = [...(source?.hosts ?? []), ...dedicatedHostsOf(users)];
   try {
     const storage = await storages.resolve(backup.metadata.namespace, name, prefix);
     succeeded(await storages.run({ kind: 'deleteBackup', storage, backup: pbmName }, hosts, DELETE_LIMIT));

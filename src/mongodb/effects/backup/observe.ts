@@ -9,6 +9,7 @@ import type { TaskView } from '../../../maintenance/service/ports.ts';
 import { storageLocation } from '../../plan/backup/pbm.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/backup/types.ts';
 import type { Desired, State } from '../../plan/index.ts';
+import { replicaSetKey } from '../../plan/nameClash.ts';
 import { CANCEL_ANNOTATION } from '../names.ts';
 import {
   type BackupIndex,
@@ -75,7 +76,9 @@ export async function observeBackups(
       caPem: [...new Set(cas)].sort().join('\n'),
       unsupportedHosts: hosts.filter((host) => host.backups !== 'supported').map(({ name }) => name),
       waitingTask:
-        deps.gate?.waitingForBackup?.(state.replicaSets.map(({ name }) => `${namespace}/${name}`)) ?? null,
+        deps.gate?.waitingForBackup?.(
+          state.replicaSets.map((set) => replicaSetKey(namespace, desired.name, set.name)),
+        ) ?? null,
     },
   };
 }

@@ -9,7 +9,7 @@ import type { MongoDBStatus } from '../../../model/index.ts';
 import { timeText, wasCompleted } from '../../plan/backup/catalog.ts';
 import { backupStatusOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { storageStatusOf, succeeded } from './storages.ts';
+import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
 
 const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
@@ -96,7 +96,8 @@ export class StorageChecks implements Reconciler {
     backups: readonly StoredObject[],
     now: Millis,
   ): Promise<readonly string[]> {
-    const { storages } = this.#deps;
+    const { storages, backupIndex } = this.#deps;
+    const dedicated = dedicatedHostsOf(backupIndex.usersOf(metadata));
     const listings = new Map<string, Listing>();
     for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
       const inputs = JSON.stringify([
@@ -108,7 +109,7 @@ export class StorageChecks implements Reconciler {
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
         const storage = await storages.resolve(metadata.namespace, metadata.name, folder);
         const { found } = succeeded(
-          await storages.run({ kind: 'list', storage }, hostsOf(expected), LIST_LIMIT),
+          await storages.run({ kind: 'list', storage }, [...hostsOf(expected), ...dedicated], LIST_LIMIT),
         );
         const present = new Set(found.find(({ prefix }) => prefix === '')?.backups.map(({ name }) => name));
         const gone = expected.filter((backup) => !present.has(backupStatusOf(backup).pbmName ?? ''));

@@ -1,11 +1,13 @@
 /** Turns BackupStorage objects into what agents need, and reaches the storage through a host. */
+
 import path from 'node:path';
 import { BelayError } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
+import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
-import type { BackupStorage } from '../../../model/index.ts';
+import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../plan/backup/pbm.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
@@ -57,6 +59,12 @@ export function keySecretsOf(storage: StoredObject): readonly string[] {
         namedSecret(storage.metadata.namespace, keys.name, key),
       );
 }
+
+/** A dedicated host gets a storage's credentials only if its database uses that storage. */
+export const dedicatedHostsOf = (users: readonly StoredObject[]): readonly string[] =>
+  users
+    .flatMap(({ kind, status }) => (kind === 'MongoDB' && (status as MongoDBStatus | null)?.members) || [])
+    .flatMap(({ role, hostName = '' }) => (role !== 'router' && isDedicatedHost(hostName) ? hostName : []));
 
 export class Storages {
   readonly #store: Pick<Store, 'get'>;
@@ -114,7 +122,9 @@ export class Storages {
       .map(({ facts }) => facts.name);
     const host =
       usable.find((name) => preferred.includes(name)) ??
-      (command.storage.type === 'filesystem' && (await this.#anyExists(preferred)) ? undefined : usable[0]);
+      (command.storage.type === 'filesystem' && (await this.#anyExists(preferred))
+        ? undefined
+        : usable.find((name) => !isDedicatedHost(name)));
     if (host === undefined || this.#agents.storage === undefined)
       throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', {
         retry: 'later',

@@ -109,6 +109,11 @@ export function planDrill(input: DrillInput): DrillAction {
 
 function begin(input: DrillInput): DrillAction {
   const { spec, source, ahead, uid, now } = input;
+  if (source?.spec.platform === 'kubernetes')
+    return fail(
+      input,
+      'restore drills are not supported on Kubernetes; create a MongoDB with spec.dataSource instead',
+    );
   if (ahead !== null)
     return report(input, { state: 'Waiting', message: `drill ${ahead} is ahead in the queue` });
   const database = spec.mongodbResourceRef.name;

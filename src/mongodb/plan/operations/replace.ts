@@ -79,6 +79,8 @@ export const REPLACE: OperationRule = replacing((_, { spec }) =>
 
 function refusal(input: PlannerInput, intent: Intent): string | null {
   const { state, desired } = input;
+  if (desired.kubernetes !== undefined)
+    return 'pods have fixed names; to move a member, evict its pod, and to resync it, delete its PersistentVolumeClaim and then evict the pod';
   const member = state.members.find((m) => m.name === intent.member);
   if (member === undefined)
     return memberOf(state, intent.member) === null

@@ -75,7 +75,7 @@ const isLeftBehind = ({ state, observed }: PlannerInput, name: string): boolean 
 export const planProvisioning: Planner = (input) => {
   const todo = free(input, 'planned');
   if (todo.length === 0 || !wantsRuntime(input)) return null;
-  const held = todo.map((m) => backingOff(input, 'import', m.name));
+  const held = todo.map((m) => backingOff(input, 'import', m.name) ?? awaitOwnHost(input, m));
   const ready = todo.filter((_, i) => held[i] === null);
   const help = todo.map((m) => blockForRetry(input, 'import', m.name));
   if (ready.length === 0) return verdict([...held, ...help], false);
@@ -86,6 +86,12 @@ export const planProvisioning: Planner = (input) => {
   );
   return verdict([act(reasonFor(input, ready), steps, names(ready)), ...held, ...help], false);
 };
+
+function awaitOwnHost(input: PlannerInput, member: MemberState): Decision | null {
+  if (!input.observed.capabilities.fixedPlacement) return null;
+  const placed = input.observed.place(input, [member]);
+  return placed.ok ? null : placed.error;
+}
 
 /** The server's exit code for a port that it cannot open. */
 const EXIT_PORT = 48;
@@ -102,7 +108,8 @@ export function hasPortConflict(
   state: State,
   desired: Desired,
 ): boolean {
-  if (desired.port !== null || view.member.serviceId === null) return false;
+  if (desired.port !== null || view.member.process !== undefined || view.member.serviceId === null)
+    return false;
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
   // Clients know a router's port once it has served.
   const known = set === undefined ? view.member.stage === 'active' : !isBeforeInitiate(set);

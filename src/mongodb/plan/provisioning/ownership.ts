@@ -57,7 +57,9 @@ export function conflict(
         'OwnershipConflict',
         'person',
         `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
-        'move it elsewhere or choose another name; Belay does not adopt resources by name',
+        member.process === undefined
+          ? 'move it elsewhere or choose another name; Belay does not adopt resources by name'
+          : `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
       );
     }
   }

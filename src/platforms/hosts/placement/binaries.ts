@@ -5,7 +5,11 @@ import { blocked, wait } from './errors.ts';
 import type { Machine, PlacementInput } from './machine.ts';
 
 /** Vendors are probed only for their best builds, so a host that is offered one may try any release of that series. */
-export function canProvide(host: Machine, product: string, version: string): boolean {
+export function canProvide(
+  host: Pick<Machine, 'executables' | 'installable'>,
+  product: string,
+  version: string,
+): boolean {
   const isSibling = (offered: string): boolean =>
     seriesOf(offered) === seriesOf(version) && distributionOf(offered) === distributionOf(version);
   return (host.executables[product] ?? []).includes(version) || (host.installable ?? []).some(isSibling);

@@ -1,10 +1,10 @@
-import type { Clock } from '../../base/clock.ts';
-import { asBelayError } from '../../base/error.ts';
-import type { Log } from '../../base/log.ts';
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { OBSERVATION_LIMIT, within } from '../../base/within.ts';
-import type { Agents } from '../../channel/agents.ts';
-import type { ServiceFacts } from '../../mongodb/plan/index.ts';
+import type { Clock } from '../base/clock.ts';
+import { asBelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
+import { MINUTE, type Millis, SECOND } from '../base/units.ts';
+import { OBSERVATION_LIMIT, within } from '../base/within.ts';
+import type { Agents } from '../channel/agents.ts';
+import type { ServiceFacts } from '../mongodb/plan/index.ts';
 
 /** Bounds staleness if an invalidation is lost. */
 const TTL: Millis = 5 * MINUTE;

@@ -1,0 +1,104 @@
+import type { Clock } from '../base/clock.ts';
+import { BelayError } from '../base/error.ts';
+import type { Log } from '../base/log.ts';
+import type { Bytes } from '../base/units.ts';
+import type { Agents, HostOperation, Precondition } from '../channel/agents.ts';
+import type { Fence } from '../engine/store.ts';
+import type { MemberSpec, OperationFacts, Placement, ServiceSpec } from '../mongodb/plan/index.ts';
+import type { Attempt, ResourceRef, RuntimeRef, Started } from './platform.ts';
+import { ServiceCache } from './serviceCache.ts';
+
+export interface AgentPlatformDeps {
+  readonly agents: Agents;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Runtimes and volumes that an agent provides. It journals, deduplicates and fences operations; their ids are `host/stepId`. */
+export class AgentPlatform {
+  protected readonly agents: Agents;
+  protected readonly services: ServiceCache;
+
+  constructor({ agents, clock, log }: AgentPlatformDeps) {
+    this.agents = agents;
+    this.services = new ServiceCache(agents, clock, log);
+  }
+
+  async createMember(spec: MemberSpec, placement: Placement | null, { stepId, fence }: Attempt): Started {
+    if (placement === null) throw noHost(spec.hostname);
+    return this.#start(
+      placement.host,
+      { kind: 'import', id: stepId, spec: serviceSpec(spec, placement) },
+      fence,
+    );
+  }
+
+  deploy(
+    { id, host, address, port }: RuntimeRef,
+    member: MemberSpec,
+    { stepId, fence }: Attempt,
+    precondition: Precondition,
+  ): Started {
+    const spec = serviceSpec(member, { host, address, port, portFixed: true });
+    return this.#start(host, { kind: 'deploy', id: stepId, serviceId: id, spec, ...precondition }, fence);
+  }
+
+  deleteRuntime({ id, host, clusterUid }: ResourceRef, { stepId, fence }: Attempt): Started {
+    return this.#start(host, { kind: 'deleteRuntime', id: stepId, serviceId: id, clusterUid }, fence);
+  }
+
+  deleteVolume({ id, host, ...owner }: ResourceRef, { stepId, fence }: Attempt): Started {
+    return this.#start(host, { kind: 'deleteVolume', id: stepId, volumeId: id, ...owner }, fence);
+  }
+
+  growVolume({ id, host, ...owner }: ResourceRef, sizeBytes: Bytes, { stepId, fence }: Attempt): Started {
+    return this.#start(host, { kind: 'growVolume', id: stepId, volumeId: id, ...owner, sizeBytes }, fence);
+  }
+
+  operation(operationId: string): Promise<OperationFacts> {
+    const slash = operationId.indexOf('/');
+    return this.#operation(operationId.slice(0, slash), operationId.slice(slash + 1));
+  }
+
+  async findOperation(host: string | null, { stepId, fence }: Attempt): Promise<OperationFacts> {
+    if (host === null) throw noHost(stepId);
+    return this.#operation(host, stepId, fence);
+  }
+
+  /** Agent events already requeue databases, so this only invalidates the cache. */
+  watch(): () => void {
+    return this.agents.onChange((change) => {
+      if (change.kind !== 'member') this.services.invalidate(change.host);
+    });
+  }
+
+  /** The authenticated host name overrides the one in the result. */
+  async #operation(host: string, id: string, fence?: Fence): Promise<OperationFacts> {
+    const facts = await this.agents.operation(host, id, fence);
+    return facts.kind === 'succeeded' && 'host' in facts.result
+      ? { ...facts, result: { ...facts.result, host } }
+      : facts;
+  }
+
+  async #start(host: string, operation: HostOperation, fence: Fence): Started {
+    await this.agents.startOperation(host, operation, fence);
+    return { operationId: `${host}/${operation.id}` };
+  }
+}
+
+function serviceSpec(spec: MemberSpec, placement: Placement): ServiceSpec {
+  // Agents of Belay 0.1.0 require these fields and `host`, but do not use them.
+  const legacy = {
+    artifact: {},
+    prepare: [],
+    readiness: [],
+    volume: { ...spec.volume, name: 'data', mountPath: '/data' },
+  };
+  return { ...spec, ...placement, ...legacy };
+}
+
+const noHost = (subject: string): BelayError =>
+  new BelayError('NoHost', `${subject} is not scheduled on a host`, {
+    retry: 'never',
+    fix: 'list hosts in spec.placement.hosts, or join an agent',
+  });

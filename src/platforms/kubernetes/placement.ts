@@ -1,0 +1,36 @@
+import { err, ok } from '../../base/result.ts';
+import { podHostName } from '../../channel/dedicatedHosts.ts';
+import { seriesOf } from '../../model/index.ts';
+import type { Observed, ObservedHost, Placement } from '../../mongodb/plan/index.ts';
+import { isRouter } from '../../mongodb/plan/topology.ts';
+import { firstVersion } from '../../mongodb/plan/versions.ts';
+import { canProvide } from '../hosts/placement/binaries.ts';
+import { blocked, wait } from '../hosts/placement/errors.ts';
+import type { Machine } from '../hosts/placement/machine.ts';
+
+export type Pod = ObservedHost & Pick<Machine, 'executables' | 'installable'>;
+
+/** Each member goes to the pod of its process, once that pod's agent is connected and can provide the binary. */
+export const placeInPods: Observed['place'] = ({ observed, desired, state, now }, members) => {
+  const placed = new Map<string, Placement>();
+  for (const member of members) {
+    const { hostname = '', port = 0 } = member.process ?? {};
+    const host = podHostName(desired.kubernetes?.project ?? '', hostname);
+    const pod = (observed.hosts as readonly Pod[]).find(({ name }) => name === host);
+    const waiting = (detail: string) => err(wait('NoHostAvailable', now, detail, member.name));
+    if (!pod?.connected) return waiting(`waiting for the agent of pod ${hostname} to connect`);
+    const product = isRouter(member) ? 'mongos' : 'mongod';
+    const version = firstVersion(desired, state, member);
+    if (!canProvide(pod, product, version)) {
+      const offered = [...new Set([...(pod.executables[product] ?? []), ...(pod.installable ?? [])])];
+      if (pod.installable === null || offered.some((build) => seriesOf(build) === version))
+        return waiting(`choosing a build of MongoDB ${version}`);
+      const detail = `the pods do not have ${product} ${version} and cannot install it (available: ${offered.sort().join(', ') || 'none'})`;
+      const fix =
+        'change spec.version, use an image with that version, or set BELAY_INSTALL_MIRROR in the pods';
+      return err(blocked('NoExecutables', 'person', detail, fix));
+    }
+    placed.set(member.name, { host, address: hostname, port, portFixed: true });
+  }
+  return ok(placed);
+};
