@@ -196,6 +196,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     },
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
     security: {
+      tls: { certsSecretPrefix: 'prod' },
       roles: [
         {
           role: 'reader',
@@ -214,12 +215,8 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     'exposure',
     'featureCompatibilityVersion',
     'kubernetes',
-    'placement.hostSelector',
-    'placement.spreadLabel',
     'platform',
     'security.authentication.enabled',
-    'security.tls.ca',
-    'security.tls.certsSecretPrefix',
     ...refused,
   ],
 });

@@ -4,8 +4,10 @@ import { serviceManager } from './launch.ts';
 
 /** Reads the file that the process was started with, because an adopted process may predate this agent. */
 export function readEnforced(configFile: string): NonNullable<MemberFacts['enforced']> {
+  const config = readText(configFile) ?? '';
   return {
-    authenticationModes: /^ {2}authenticationMechanisms: /m.test(readText(configFile) ?? ''),
+    authenticationModes: /^ {2}authenticationMechanisms: /m.test(config),
+    ...(/^ {4}allowConnectionsWithoutCertificates: false$/m.test(config) ? { clientCertificates: true } : {}),
     resourceLimits: serviceManager() !== null,
   };
 }

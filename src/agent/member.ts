@@ -39,7 +39,7 @@ import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
 import { localProcess } from './localProcess.ts';
 import { rotateLog } from './logRotation.ts';
-import { ClientPool } from './mongo.ts';
+import { ClientPool, clientCertificate } from './mongo.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { Observer } from './observer.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
@@ -376,7 +376,10 @@ export class Member {
 
   /** What is reported is what the process presents; without TLS, what it would. */
   async #lookAtCertificate(snapshot: MemberGoalConfig): Promise<void> {
-    const served = snapshot.tlsMode === 'disabled' ? null : await servedCertificate(snapshot.port);
+    const served =
+      snapshot.tlsMode === 'disabled'
+        ? null
+        : await servedCertificate(snapshot.port, clientCertificate(snapshot).clientPem);
     if (snapshot !== this.#snapshot || !this.#ownsPort(snapshot)) return;
     this.#certificate = served ?? certificateOf(snapshot);
     this.#report();
@@ -490,7 +493,7 @@ export class Member {
     this.#writeCertificates(snapshot);
     const outcome = await run();
     if (outcome.kind !== 'done') return outcome;
-    const served = await servedCertificate(snapshot.port);
+    const served = await servedCertificate(snapshot.port, clientCertificate(snapshot).clientPem);
     if (served === null) return refusedHere('MemberNotRunning', 'the member is not responding', 'transient');
     if (served.fingerprint !== certificateOf(snapshot)?.fingerprint)
       return refusedHere(

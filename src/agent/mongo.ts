@@ -10,20 +10,30 @@ import { type Refusal, refused } from './commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from './limits.ts';
 
 /** Where a member listens; TLS exactly when the snapshot it runs with says so (TLS-08). */
-export interface Endpoint {
+export interface Endpoint extends Tls {
   readonly port: number;
-  readonly caPem: string | null;
 }
+
+interface Tls {
+  readonly caPem: string | null;
+  /** The key and certificate to present. */
+  readonly clientPem?: string;
+  /** Accepts any server certificate. */
+  readonly unverified?: true;
+}
+
+export const clientCertificate = ({ mutualTls, certificatePem }: MemberGoalConfig): Pick<Tls, 'clientPem'> =>
+  mutualTls ? { clientPem: certificatePem.reveal() } : {};
 
 export const endpointOf = (snapshot: MemberGoalConfig): Endpoint => ({
   port: snapshot.port,
   caPem: snapshot.tlsMode === 'disabled' ? null : snapshot.caPem,
+  ...clientCertificate(snapshot),
 });
 
 /** Another member of the replica set, as `host:port`. */
-interface PeerEndpoint {
+interface PeerEndpoint extends Tls {
   readonly peer: string;
-  readonly caPem: string | null;
 }
 
 /** The keyfile credentials with which members authenticate to each other. */
@@ -72,6 +82,7 @@ export function openClient(
       : {
           tls: true,
           ca: endpoint.caPem,
+          ...(endpoint.unverified ? { tlsAllowInvalidCertificates: true } : {}),
           ...('peer' in endpoint ? {} : { checkServerIdentity: () => undefined }),
         }),
     ...(login === null
@@ -80,7 +91,7 @@ export function openClient(
   };
   const address = 'peer' in endpoint ? endpoint.peer : `127.0.0.1:${endpoint.port}`;
   const client = new MongoClient(`mongodb://${address}/`, options);
-  if (endpoint.caPem !== null) shareTls(client, endpoint.caPem);
+  if (endpoint.caPem !== null) shareTls(client, endpoint.caPem, endpoint.clientPem);
   if (stream !== null) {
     client.on('serverHeartbeatSucceeded', (event) => stream.hello(event.reply));
     client.on('serverHeartbeatFailed', (event) => stream.broken(event.failure));
@@ -94,12 +105,13 @@ const contexts = new Map<string, SecureContext>();
  * One TLS context for all members under one authority. The driver passes this option on to Node's TLS but knows no way to
  * set it; without it every connection of every member keeps a parsed copy of the authority.
  */
-function shareTls(client: MongoClient, caPem: string): void {
-  let context = contexts.get(caPem);
+function shareTls(client: MongoClient, caPem: string, clientPem: string | undefined): void {
+  const id = caPem + (clientPem ?? '');
+  let context = contexts.get(id);
   if (!context) {
     if (contexts.size >= CONTEXTS_KEPT) contexts.clear();
-    context = createSecureContext({ ca: caPem });
-    contexts.set(caPem, context);
+    context = createSecureContext({ ca: caPem, key: clientPem, cert: clientPem });
+    contexts.set(id, context);
   }
   (client.options as { secureContext?: SecureContext }).secureContext = context;
 }

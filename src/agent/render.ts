@@ -1,6 +1,7 @@
 /** The server's configuration file, from a snapshot and the paths of its service. Pure. */
 
 import { stringify } from 'yaml';
+import { requiresClientCertificates } from '../model/clientCertificates.ts';
 import { nestConfig } from '../model/managedKeys.ts';
 import { enforcedMechanisms } from '../model/mechanisms.ts';
 import { mapAt } from '../model/paths.ts';
@@ -81,12 +82,13 @@ function bindAddresses(addresses: readonly string[]): string {
 
 /** Without TLS the server refuses TLS files, so only the mode is given. */
 function tls(snapshot: ConfigInputs, paths: ServicePaths): Tree {
-  if (snapshot.tlsMode === 'disabled') return { mode: 'disabled' };
+  if (snapshot.tlsMode === 'disabled')
+    return { mode: 'disabled', allowConnectionsWithoutCertificates: undefined };
   return {
     mode: snapshot.tlsMode,
     certificateKeyFile: paths.certificate,
     CAFile: paths.ca,
-    allowConnectionsWithoutCertificates: true,
+    allowConnectionsWithoutCertificates: !requiresClientCertificates(snapshot.userConfig),
   };
 }
 

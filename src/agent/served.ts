@@ -7,10 +7,17 @@ import type { MemberFacts } from '../mongodb/plan/facts.ts';
 const HANDSHAKE: Millis = 3_000;
 
 /** The certificate presented on a port of this machine; null: nobody answers there in TLS. */
-export function servedCertificate(port: number): Promise<MemberFacts['certificate']> {
+export function servedCertificate(port: number, clientPem?: string): Promise<MemberFacts['certificate']> {
   return new Promise((resolve) => {
     // Whose it is and whether it is trusted is what the caller asks; nothing is said over this connection.
-    const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, timeout: HANDSHAKE });
+    const socket = connect({
+      host: '127.0.0.1',
+      port,
+      key: clientPem,
+      cert: clientPem,
+      rejectUnauthorized: false,
+      timeout: HANDSHAKE,
+    });
     const end = (answer: MemberFacts['certificate']): void => {
       socket.destroy();
       resolve(answer);

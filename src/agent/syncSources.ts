@@ -9,7 +9,7 @@ import { type Millis, SECOND } from '../base/units.ts';
 import type { DatabaseFacts } from '../mongodb/plan/facts.ts';
 import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
 import { bounded } from './clock.ts';
-import { dropClient, internalLogin, openClient } from './mongo.ts';
+import { clientCertificate, dropClient, internalLogin, openClient } from './mongo.ts';
 
 const PRIMARY = 1;
 const SECONDARY = 2;
@@ -48,7 +48,10 @@ export async function redirectSecondaries(
 
   await Promise.allSettled(
     peers.map(async ({ host }) => {
-      const client = openClient({ peer: host, caPem }, internalLogin(snapshot));
+      const client = openClient(
+        { peer: host, caPem, ...clientCertificate(snapshot) },
+        internalLogin(snapshot),
+      );
       await bounded(clock, redirect(host, client.db('admin')), TIMEOUT).finally(() => dropClient(client));
     }),
   );

@@ -99,7 +99,11 @@ const member = object({
     restartToken: text.nullable(),
   }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
-  enforced: object({ authenticationModes: flag, resourceLimits: flag }).exactOptional(),
+  enforced: object({
+    authenticationModes: flag,
+    resourceLimits: flag,
+    clientCertificates: flag.exactOptional(),
+  }).exactOptional(),
 });
 
 const host = object({

@@ -144,6 +144,8 @@ const snapshot = snapshotInputs.extend({
   port,
   caPem: text,
   certificatePem: secretText,
+  certificateName: text.exactOptional(),
+  mutualTls: flag.exactOptional(),
   keyFile: secretText,
   monitor: login,
   nextMonitor: login.nullable().default(null),

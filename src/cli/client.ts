@@ -155,7 +155,8 @@ export class ApiClient {
     const token = this.#token();
     const headers: Record<string, string> = { accept: 'application/json' };
     if (token !== null) headers['authorization'] = `Bearer ${token.reveal()}`;
-    if (options.body !== undefined) headers['content-type'] = 'application/json';
+    if (options.body !== undefined)
+      headers['content-type'] = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     let response: Response;
     try {
       response = await this.#fetch(url, {

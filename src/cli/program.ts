@@ -2,7 +2,9 @@
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
+import { certificateCommand } from './certificateDefinition.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
+import { drainCommand } from './drainDefinition.ts';
 import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
 import { operationVerbs } from './operationVerbs.ts';
@@ -112,7 +114,15 @@ function pointToGroup(group: Command): void {
 const TOP_HINT = 'belay --help lists the commands';
 
 /** Verbs whose answer has no name to print. */
-const NAMELESS: ReadonlySet<string> = new Set(['version', 'doctor', 'connect', 'host token', 'token create']);
+const NAMELESS: ReadonlySet<string> = new Set([
+  'version',
+  'doctor',
+  'connect',
+  'host token',
+  'host drain',
+  'certificate issue',
+  'token create',
+]);
 
 /** A form of output that would be ignored is refused, as every other wish that cannot be met. */
 function refuseNameless(command: Command): void {
@@ -222,10 +232,12 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
         (await import('./commands/connect.ts')).connect(c, name, {
           shellArguments,
           print: flag(o, 'print'),
+          certificate: text(o, 'certificate'),
           user: text(o, 'user'),
         }),
     )
       .option('--print', 'print the connection string only')
+      .option('--certificate <file>', 'PEM file with the client key and certificate')
       .option('--user <name>', 'MongoDBUser or system user; the connection string includes its password'),
     'belay connect orders --user orders-app',
     'belay connect orders --user orders-app --print',
@@ -291,10 +303,12 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 // ── let in ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
-  const host = program.command('host').description('add hosts to the control plane');
+  const host = program.command('host').description('add and drain hosts');
   verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
     (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
   ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
+  drainCommand(host, verb);
+  certificateCommand(program, verb);
   const token = program.command('token').description('manage API tokens');
   verb(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
     (await import('./commands/tokens.ts')).createToken(

@@ -18,7 +18,7 @@ export interface ManagedKeyProblem {
 const rule = (prefix: string, instead: string): ManagedKey => ({ prefix: prefix.toLowerCase(), instead });
 
 const TLS_MODE = 'set spec.security.tls.mode';
-const TLS_FILES = 'remove it: Belay issues the certificates, and supplied ones are not supported';
+const TLS_FILES = 'remove it; to supply certificates, set spec.security.tls.certsSecretPrefix';
 const AUTH = 'remove it: access control is always on, and members authenticate with a key file';
 const BIND =
   'remove it: members listen on all interfaces, or on loopback only if their Host’s address is localhost';
@@ -44,7 +44,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('net.tls.allowInvalidHostnames', "members always verify each other's certificates"),
   rule(
     'net.tls.allowConnectionsWithoutCertificates',
-    'remove it: this version cannot require client certificates',
+    'set spec.security.authentication.requireClientTLSAuthentication',
   ),
   rule('net.tls.clusterAuthX509', AUTH),
   rule('net.ssl', 'use the net.tls names, and remove certificate options'),

@@ -9,6 +9,7 @@ import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
 import { type CaRotationPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
 import type { CaInfo } from '../mongodb/plan/types.ts';
+import type { Subject } from './subject.ts';
 import type { CertificateAuthority, CertificateRequest, IssuedCertificate, Secrets } from './types.ts';
 
 type Key = webcrypto.CryptoKey;
@@ -326,7 +327,9 @@ async function certify(
   if (notAfter - now < Math.min(LEAST_LIFE, request.validForMillis ?? LEAST_LIFE)) throw caEnds(ca);
   return x509.X509CertificateGenerator.create({
     serialNumber: newSerial(),
-    subject: nameOf({ O: request.organization, OU: request.organizationalUnit, CN: request.commonName }),
+    subject: request.subject
+      ? exactName(request.subject)
+      : nameOf({ O: request.organization, OU: request.organizationalUnit, CN: request.commonName }),
     issuer: ca.subjectName,
     notBefore: new Date(Math.max(now - BACKDATE, ca.notBefore.getTime())),
     notAfter: new Date(notAfter),
@@ -380,6 +383,13 @@ function nameOf(parts: Readonly<Record<string, string | undefined>>): x509.Name 
   const given = Object.entries(parts).filter((part): part is [string, string] => part[1] !== undefined);
   return new x509.Name(given.map(([type, value]) => ({ [type]: [value] })));
 }
+
+/** Typed values, because the library would unescape plain strings. */
+const exactName = (subject: Subject): x509.Name =>
+  new x509.Name(
+    subject.map(([type, value]) => ({ [type]: [{ [STRING_TYPES[type] ?? 'utf8String']: value }] })),
+  );
+const STRING_TYPES: Readonly<Record<string, string>> = { C: 'printableString', DC: 'ia5String' };
 
 const newKeys = (): Promise<KeyPair> =>
   webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']) as Promise<KeyPair>;

@@ -1,6 +1,7 @@
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { CaInfo } from '../mongodb/plan/types.ts';
+import type { Subject } from './subject.ts';
 
 /** The sealed secret store. Names are paths: `clusters/<uid>/users/userAdmin`, `installation/ca`. Values are text. */
 export interface Secrets {
@@ -34,6 +35,8 @@ export interface CertificateRequest {
   /** Subject's O and OU: equal on all members of one cluster (server rule for member certificates). */
   readonly organization?: string;
   readonly organizationalUnit?: string;
+  /** Replaces the three attributes above. */
+  readonly subject?: Subject;
   /** DNS names and IP addresses. */
   readonly names: readonly string[];
   readonly usages: readonly ('server' | 'client')[];

@@ -32,7 +32,7 @@ export interface ApiDeps {
   readonly databaseCaPem: (uid: string) => Promise<string>;
   /** The control plane's host names if its CA signs this database's certificates, otherwise none. */
   readonly reservedNames: (uid: string) => Promise<readonly string[]>;
-  readonly caRotation: Pick<CaRotation, 'status' | 'introduce' | 'switchOver'>;
+  readonly caRotation: Pick<CaRotation, 'status' | 'introduce' | 'switchOver' | 'dedicatedCa'>;
   /** The members on a host, as `namespace/name`. */
   readonly membersOn: (host: string) => readonly string[];
   readonly metrics: () => Promise<string>;

@@ -1,5 +1,6 @@
 import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
-import { admin, type CommandContext, done } from './context.ts';
+import { endpointOf } from '../mongo.ts';
+import { type CommandContext, done } from './context.ts';
 
 /**
  * Has the server read its certificate files again (5.0 and later, every kind of process in any state). A bad file is an
@@ -9,6 +10,9 @@ export async function rotateCertificates(
   context: CommandContext,
   { as }: Extract<MemberCommand, { kind: 'rotateCertificates' }>,
 ): Promise<CommandOutcome> {
-  await admin(context, as).command({ rotateCertificates: 1 });
+  context.signal.throwIfAborted();
+  // The current certificate may have expired. The port belongs to the member's process, and SCRAM proves both sides.
+  const client = context.clients.get({ ...endpointOf(context.snapshot), unverified: true }, as);
+  await client.db('admin').command({ rotateCertificates: 1 });
   return done();
 }

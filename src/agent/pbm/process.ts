@@ -29,6 +29,8 @@ const INHERITED = /^(AWS_(?!CA_BUNDLE)\w+|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY)
 /** A change restarts pbm-agent, which reads all of these once. */
 interface Settings {
   readonly endpoint: Endpoint;
+  /** A name in the member's certificate, if it may lack 127.0.0.1. */
+  readonly host?: string | undefined;
   readonly login: Login;
   readonly storageCaPem: string;
   readonly mongodVersion: string;
@@ -143,20 +145,27 @@ export class PbmProcess {
       });
   }
 
-  async #start({ endpoint, login, storageCaPem }: Settings, hash: string, build: PbmBuild): Promise<void> {
+  async #start(
+    { endpoint, login, storageCaPem, host = '127.0.0.1' }: Settings,
+    hash: string,
+    build: PbmBuild,
+  ): Promise<void> {
     // Each start looks for the executable again, since it may have been upgraded or removed.
     this.#installed = null;
     const PATH = [dirname(await this.#options.mongod()), process.env['PATH']].filter(Boolean).join(delimiter);
     this.#signal.throwIfAborted();
-    const [user, password, db, ca] = [
+    const [user, password, db, ca, client] = [
       login.user,
       login.password.reveal(),
       login.db,
       this.#path('ca.pem'),
+      this.#path('client.pem'),
     ].map(encodeURIComponent);
-    const tls = endpoint.caPem === null ? '' : `&tls=true&tlsCAFile=${ca}`;
-    const uri = `mongodb://${user}:${password}@127.0.0.1:${endpoint.port}/?authSource=${db}${tls}`;
+    const mutual = endpoint.clientPem === undefined ? '' : `&tlsCertificateKeyFile=${client}`;
+    const tls = endpoint.caPem === null ? '' : `&tls=true&tlsCAFile=${ca}${mutual}`;
+    const uri = `mongodb://${user}:${password}@${host}:${endpoint.port}/?authSource=${db}${tls}`;
     derivedWrite(this.#path('ca.pem'), endpoint.caPem ?? '');
+    derivedWrite(this.#path('client.pem'), endpoint.clientPem ?? '', PRIVATE);
     derivedWrite(this.#path('storage-ca.pem'), storageCaPem);
     writeJson(this.#path('pbm-agent.yaml'), { 'mongodb-uri': uri }, PRIVATE, 'file');
     this.#record({ hash, build, since: Date.now(), listening: false });

@@ -8,7 +8,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { PbmFacts, PbmGoal, PbmInventory } from '../../mongodb/plan/backup/pbm.ts';
 import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
 import type { Login, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
-import { codeOf, dropClient, type Endpoint, internalLogin, openClient } from '../mongo.ts';
+import { clientCertificate, codeOf, dropClient, type Endpoint, internalLogin, openClient } from '../mongo.ts';
 import { PbmCollections } from './collections.ts';
 import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
@@ -29,9 +29,10 @@ export interface SidecarOptions extends PbmProcessOptions {
 }
 
 /** PBM also connects to other members, which may be one TLS mode ahead or behind. */
-const endpointOf = ({ port, tlsMode, caPem }: MemberGoalConfig): Endpoint => ({
-  port,
-  caPem: tlsMode === 'preferTLS' || tlsMode === 'requireTLS' ? caPem : null,
+const endpointOf = (config: MemberGoalConfig): Endpoint => ({
+  port: config.port,
+  caPem: config.tlsMode === 'preferTLS' || config.tlsMode === 'requireTLS' ? config.caPem : null,
+  ...clientCertificate(config),
 });
 
 export class Sidecar {
@@ -136,7 +137,13 @@ export class Sidecar {
       const login = await this.#login(goal, endpoint);
       this.#abort.signal.throwIfAborted();
       const mongodVersion = this.#options.mongodVersion() ?? config.version;
-      await process.converge({ endpoint, login, storageCaPem: goal.storageCaPem ?? '', mongodVersion });
+      await process.converge({
+        endpoint,
+        login,
+        storageCaPem: goal.storageCaPem ?? '',
+        mongodVersion,
+        host: config.certificateName,
+      });
       if (process.ready) this.#acknowledged = goal.version;
     } else if (!process.ready) {
       // A running pbm-agent is left alone: it reconnects by itself, or it has stopped mongod for a physical restore.
@@ -167,7 +174,10 @@ export class Sidecar {
     if (config === null || (database?.kind !== 'reachable' && this.#primary === null))
       throw new Error('mongod is not reachable');
     const local = endpointOf(config);
-    const endpoint = this.#primary === null ? local : { peer: this.#primary, caPem: local.caPem };
+    const endpoint =
+      this.#primary === null
+        ? local
+        : { peer: this.#primary, caPem: local.caPem, ...clientCertificate(config) };
     const key = JSON.stringify(endpoint);
     if (this.#connection?.key === key) return this.#connection.client;
     dropClient(this.#connection?.client ?? null);

@@ -11,7 +11,7 @@ import { rowsOf } from '../rows.ts';
 
 const MAX_LISTED = 20;
 
-async function confirm({ io, terminal }: Context, consequence: string, fix: string): Promise<void> {
+export async function confirm({ io, terminal }: Context, consequence: string, fix: string): Promise<void> {
   if (io.ask === null) throw new BelayError('Usage', `this ${consequence}`, { retry: 'never', fix });
   if (await io.ask(inLine(`This ${consequence}. Continue?`))) return;
   terminal.err('nothing was changed');

@@ -20,6 +20,8 @@ interface Connection {
 export interface ConnectOptions {
   readonly print: boolean;
   readonly user: string | undefined;
+  /** A file with the client's key and certificate. */
+  readonly certificate?: string | undefined;
   /** What stands behind `--`: for mongosh. */
   readonly shellArguments: readonly string[];
 }
@@ -33,11 +35,22 @@ export async function connect(context: Context, word: string, options: ConnectOp
     options.user === undefined
       ? await context.client.get<Connection>(base)
       : await context.client.request<Connection>('POST', base, { body: { user: options.user } });
-  const uri = withCa(connection, connection.tls ? keepCa(connection.caPem, context.io.env) : null);
+  const uri =
+    withCa(connection, connection.tls ? keepCa(connection.caPem, context.io.env) : null) +
+    certificateOption(connection, options.certificate);
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
   else if (options.print) context.terminal.out(uri);
   else throw new Exit(await startShell(name, uri, options.shellArguments, context.io.env));
+}
+
+function certificateOption({ tls }: Connection, file: string | undefined): string {
+  if (file === undefined) return '';
+  if (tls && existsSync(file)) return `&tlsCertificateKeyFile=${encodeURIComponent(path.resolve(file))}`;
+  throw new BelayError('Usage', tls ? `${file} does not exist` : 'the database does not use TLS', {
+    retry: 'never',
+    fix: tls ? 'create it with belay certificate issue' : 'omit --certificate',
+  });
 }
 
 /** Adds `tlsCAFile`, so that the string works as it is. */

@@ -60,7 +60,7 @@ const hint = ({ metadata }: ApiObject): string =>
   `wait: belay wait operation ${metadata.name}   cancel: belay cancel ${metadata.name}`;
 
 /** Follows to the end. Ctrl-C and the end of patience leave it running and say so. */
-async function followed(
+export async function followed(
   context: Context,
   name: string,
   timeoutMillis: Millis,

@@ -48,13 +48,13 @@ export const placementSchema = z.strictObject({
     .enum(['preferred', 'required', 'none'])
     .default('preferred')
     .describe(
-      'preferred spreads the members of a replica set over hosts and failure domains. required is refused; none has no effect and warns.',
+      'preferred spreads the members of a replica set over hosts and failure domains. required allows one member per host and, with spreadLabel, fewer than half of the votes per domain; none has no effect and warns.',
     ),
   spreadLabel: z
     .string()
     .optional()
     .describe(
-      'Label whose values are failure domains, such as rack or zone; members spread over its values first.',
+      'Key in the Hosts’ failureDomains or labels, such as rack or zone; members spread over its values first.',
     ),
 });
 export type Placement = DeepReadonly<z.output<typeof placementSchema>>;

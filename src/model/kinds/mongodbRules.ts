@@ -253,8 +253,18 @@ function checkAuthentication(spec: Loose, problems: Problem[]): void {
     const message = 'authentication cannot be disabled; remove this field and create a MongoDBUser';
     problems.push({ path: 'spec.security.authentication.enabled', message });
   }
-  if (!listAt(authentication, 'modes').includes('X509')) return;
+  if (tls['ca'] !== undefined && tls['certsSecretPrefix'] === undefined)
+    problems.push({
+      path: 'spec.security.tls.ca',
+      message: 'needs certificates from that CA; set spec.security.tls.certsSecretPrefix',
+    });
   const mode = textAt(tls, 'mode') ?? 'requireTLS';
+  if (authentication['requireClientTLSAuthentication'] === true && mode !== 'requireTLS')
+    problems.push({
+      path: 'spec.security.authentication.requireClientTLSAuthentication',
+      message: `needs spec.security.tls.mode requireTLS, not ${mode}`,
+    });
+  if (!listAt(authentication, 'modes').includes('X509')) return;
   if (mode === 'disabled' || mode === 'allowTLS') {
     const message = `X509 needs spec.security.tls.mode preferTLS or requireTLS, not ${mode}`;
     problems.push({ path: 'spec.security.authentication.modes', message });

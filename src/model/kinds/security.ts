@@ -28,12 +28,12 @@ const tlsSchema = z.strictObject({
   ca: nameText('orders-ca')
     .optional()
     .describe(
-      'Secret or config map with the CA (key ca-pem) of supplied certificates. By default Belay creates a CA for the database.',
+      'Secret with the CA (key ca-pem) of supplied certificates. Defaults to ca.crt in the certificate’s Secret.',
     ),
   certsSecretPrefix: nameText('prod')
     .optional()
     .describe(
-      'Use supplied certificates from the secrets <prefix>-<name>-cert. By default Belay issues the certificates.',
+      'Use supplied certificates from the Secrets <prefix>-<name>-cert (keys tls.crt and tls.key), where name is a member, a replica set or the database. By default Belay issues the certificates.',
     ),
   additionalCertificateDomains: z
     .array(certificateDomain)
@@ -48,6 +48,12 @@ const authenticationSchema = z.strictObject({
     .min(1, { error: `must contain at least one of ${AUTH_MODES.join(', ')}` })
     .default(['SCRAM-SHA-256'])
     .describe('Client authentication mechanisms: SCRAM-SHA-256, SCRAM-SHA-1, X509.'),
+  requireClientTLSAuthentication: z
+    .boolean()
+    .optional()
+    .describe(
+      'Reject clients that present no certificate from the database’s CA. Needs requireTLS. Defaults to false.',
+    ),
 });
 
 /** TLS, authentication and roles of a cluster. */

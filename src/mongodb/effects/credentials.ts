@@ -124,6 +124,10 @@ export class Credentials {
     });
   }
 
+  async caPem(uid: string): Promise<string> {
+    return (await this.#cas.read(uid)).caPem;
+  }
+
   /** The database's CA as last read, or null if it must be read. */
   cachedAuthority(uid: string): CaInfo | null {
     return this.#cas.cached(uid)?.authority ?? null;

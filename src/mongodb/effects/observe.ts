@@ -27,6 +27,7 @@ import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';
 import type { ReconnectGrace } from './reconnectGrace.ts';
 import { observeRestores } from './restore/objects.ts';
+import type { SuppliedCertificates } from './tls/supplied.ts';
 import {
   plannedUser,
   type UserIndex,
@@ -48,6 +49,7 @@ export interface ObserveDeps extends PlatformDeps, BackupDeps {
   readonly userIndex: UserIndex;
   readonly operationIndex: OperationIndex;
   readonly userSecrets: UserSecrets;
+  readonly certificates: SuppliedCertificates;
   readonly returning: ReconnectGrace;
 }
 
@@ -74,6 +76,7 @@ export async function observe(
   return {
     at,
     ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
+    ...(await deps.certificates.observe(cluster, everywhere)),
     members: state.members.map((member) => readMember(deps.agents, member)),
     ...platform,
     preflights,
@@ -107,7 +110,9 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0) return null;
-  const parts: unknown[] = [];
+  const certificates = deps.certificates.cached(cluster);
+  if (certificates === undefined) return null;
+  const parts: unknown[] = [certificates];
   for (const { host, serviceId } of state.members) {
     if (host === null || serviceId === null) return null;
     const report = deps.agents.host(host);

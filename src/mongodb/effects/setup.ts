@@ -24,6 +24,7 @@ import { OperationIndex, operationTarget } from './operationObjects.ts';
 import { orphanedUsers } from './orphans.ts';
 import { ReconnectGrace } from './reconnectGrace.ts';
 import { watchSealed } from './sealedWatch.ts';
+import { SuppliedCertificates } from './tls/supplied.ts';
 import { clusterKeyOf, passwordSecret, UserIndex, UserSecrets } from './userObjects.ts';
 
 export interface ProviderOptions {
@@ -74,13 +75,16 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const operationIndex = new OperationIndex(informer);
   const places = new PlacementIndex();
   const returning = new ReconnectGrace(clock);
+  const credentials = new Credentials(secrets, options.databaseCas);
+  const certificates = new SuppliedCertificates(secrets, credentials, clock);
   const deps = {
     ...options,
     fenceOf: (uid: string) => leases.fence(uid),
     portsKept: (host: string, uid: string) => places.portsOn(host, uid),
     informer,
     userSecrets,
-    credentials: new Credentials(secrets, options.databaseCas),
+    credentials,
+    certificates,
     userIndex,
     operationIndex,
     backupIndex: new BackupIndex(informer),
@@ -112,11 +116,14 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   informer.onChange((change) => wakeForUsers(engine, userIndex, change));
   informer.onChange((change) => wakeForOperations(engine, change));
   informer.onChange(({ before, after }) => {
-    if (after === null && before?.kind === 'MongoDB') places.forget(before.metadata.uid);
+    if (after !== null || before?.kind !== 'MongoDB') return;
+    places.forget(before.metadata.uid);
+    certificates.forget(before.metadata.uid);
   });
   const secretChanged = (name: string): void => {
     userSecrets.changed(name);
     backups.secretChanged(name);
+    for (const uid of certificates.secretChanged(name)) wake('MongoDB', uid);
     for (const user of informer.all('MongoDBUser')) {
       if (passwordSecret(user)?.startsWith(name)) wakeCluster(engine, user);
     }

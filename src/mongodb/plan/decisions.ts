@@ -102,6 +102,7 @@ export type BlockReason =
   | 'PortTaken'
   | 'NoExecutables'
   | 'NoHosts'
+  | 'InvalidCertificate'
   | 'BackupCleanup'
   | 'OwnershipConflict'
   | 'ForeignData'

@@ -2,6 +2,7 @@
 
 import type { Problem } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
+import { withClientCertificates } from '../../model/clientCertificates.ts';
 import {
   type MaintenanceWindow,
   type MongoDBSpec,
@@ -15,7 +16,7 @@ import {
   WEEKDAYS,
 } from '../../model/index.ts';
 import { withMechanisms } from '../../model/mechanisms.ts';
-import { booleanAt, isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { booleanAt, isMap, type Loose, textAt } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
 import { desiredBackup, keepsBackups } from './backup/desired.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
@@ -38,7 +39,10 @@ export function desiredFrom(source: DesiredSource): Desired {
   const { metadata, spec } = source;
   const current = hasCurrentRevision(metadata);
   const configOf = (given: Loose): Loose =>
-    withMechanisms(nestConfig(given), spec.security.authentication.modes, current);
+    withClientCertificates(
+      withMechanisms(nestConfig(given), spec.security.authentication.modes, current),
+      spec.security.authentication.requireClientTLSAuthentication,
+    );
   return {
     ...(current ? {} : { earlierRevision: { warnings: earlierRevisionWarnings(spec) } }),
     uid: metadata.uid,
@@ -59,7 +63,8 @@ export function desiredFrom(source: DesiredSource): Desired {
     cpus: cpus(spec.resources.cpu),
     volumeBytes: bytes(spec.storage.size),
     port: spec.port ?? null,
-    hosts: spec.placement.hosts ?? null,
+    ...placementOf(spec),
+    ...certificatesOf(spec),
     roles: spec.security.roles.map((r) => ({
       role: r.role,
       db: r.db,
@@ -83,6 +88,23 @@ function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernet
   if (spec.kubernetes === undefined) return {};
   const retained = spec.suspend && metadata.annotations?.['belay.dev/kept-by-delete'] !== undefined;
   return { kubernetes: { ...spec.kubernetes, persistent: spec.persistent, retained } };
+}
+
+function placementOf({
+  placement,
+}: MongoDBSpec): Pick<Desired, 'hosts' | 'hostLabels' | 'spreadLabel' | 'spreadRequired'> {
+  const { hosts = null, hostSelector, spread, spreadLabel } = placement;
+  return {
+    hosts,
+    ...(hostSelector === undefined ? {} : { hostLabels: hostSelector.matchLabels }),
+    ...(spreadLabel === undefined ? {} : { spreadLabel }),
+    ...(spread === 'required' ? { spreadRequired: true } : {}),
+  };
+}
+
+function certificatesOf({ security }: MongoDBSpec): Pick<Desired, 'suppliedCertificates'> {
+  const { mode, certsSecretPrefix: prefix, ca = null } = security.tls;
+  return prefix === undefined || mode === 'disabled' ? {} : { suppliedCertificates: { prefix, ca } };
 }
 
 /** A Standalone is run as a one-member set, to which members can be added later. */
@@ -180,21 +202,5 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
     });
   if (isOn('exposure')) not('spec.exposure', 'external access on the hosts platform');
   if (isOn('dataAccess')) not('spec.dataAccess', 'data access for assistants');
-  const [tls, placement] = [mapAt(spec, 'security', 'tls'), mapAt(spec, 'placement')];
-  if (tls['certsSecretPrefix'] !== undefined)
-    not('spec.security.tls.certsSecretPrefix', 'a supplied certificate');
-  if (tls['ca'] !== undefined) not('spec.security.tls.ca', 'a supplied CA');
-  if (placement['hostSelector'] !== undefined)
-    problems.push({
-      path: 'spec.placement.hostSelector',
-      message: 'is not supported in this version of Belay; list the hosts in spec.placement.hosts',
-    });
-  if (placement['spreadLabel'] !== undefined)
-    problems.push({
-      path: 'spec.placement.spreadLabel',
-      message:
-        'spreading by label is not supported in this version of Belay; remove this field and set spec.failureDomains of each Host',
-    });
-  if (placement['spread'] === 'required') not('spec.placement.spread', 'required spreading');
   return problems;
 }

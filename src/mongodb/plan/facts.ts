@@ -158,7 +158,11 @@ export interface MemberFacts {
   readonly certificate: { readonly notAfter: Millis; readonly fingerprint: string } | null;
   readonly volume: VolumeFacts | null;
   /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
-  readonly enforced?: { readonly authenticationModes: boolean; readonly resourceLimits: boolean };
+  readonly enforced?: {
+    readonly authenticationModes: boolean;
+    readonly resourceLimits: boolean;
+    readonly clientCertificates?: boolean;
+  };
   /**
    * The newest release series (`8.0`) that has served this volume's data; null if none has. Absent for older agents,
    * which means unknown.

@@ -5,6 +5,30 @@ import type { Desired, Observed, ObservedHost, State } from './types.ts';
 const domainsOf = (host: ObservedHost | undefined): readonly string[] =>
   Object.entries(host?.failureDomains ?? {}).map(([key, value]) => `${key}=${value}`);
 
+/** The host's value for spec.placement.spreadLabel, from its failure domains or else its labels. */
+export const domainOf = ({ spreadLabel }: Desired, host: ObservedHost | undefined): string | undefined =>
+  Object.entries({ ...host?.labels, ...host?.failureDomains }).find(([key]) => key === spreadLabel)?.[1];
+
+/** The host satisfies spec.placement.hosts and hostSelector. */
+export const matchesPlacement = ({ hosts, hostLabels = {} }: Desired, host: ObservedHost): boolean =>
+  (hosts?.includes(host.name) ?? true) &&
+  Object.entries(hostLabels).every(([key, value]) => host.labels?.[key] === value);
+
+/** Hosts of members that lack a label that spec.placement uses. */
+export function labelWarnings(state: State, desired: Desired, { hosts }: Observed): readonly string[] {
+  const { hostLabels, spreadLabel } = desired;
+  return hosts
+    .filter(({ name }) => state.members.some((m) => m.host === name))
+    .flatMap((host) => [
+      ...(hostLabels === undefined || matchesPlacement(desired, host)
+        ? []
+        : [`host ${host.name} no longer matches spec.placement; move its members with belay move`]),
+      ...(spreadLabel === undefined || domainOf(desired, host) !== undefined
+        ? []
+        : [`host ${host.name} has no ${spreadLabel}, so members may share one`]),
+    ]);
+}
+
 /** Counts members by domain. `placed` has one host name per member. */
 function countByDomain(
   hosts: readonly ObservedHost[],
@@ -28,7 +52,13 @@ export function byDomainLoad(
 }
 
 /** Domains whose loss would leave a replica set without a majority. */
-export function domainWarnings(state: State, desired: Desired, { hosts }: Observed): readonly string[] {
+export function domainWarnings(state: State, desired: Desired, observed: Observed): readonly string[] {
+  const hosts = observed.hosts.map((host) => {
+    const domain = domainOf(desired, host);
+    return domain === undefined
+      ? host
+      : { ...host, failureDomains: { ...host.failureDomains, [desired.spreadLabel ?? '']: domain } };
+  });
   return state.replicaSets.flatMap(({ name }) => {
     const voters = state.members
       .filter(

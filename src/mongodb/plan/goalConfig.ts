@@ -41,6 +41,10 @@ export interface MemberGoalConfig {
   readonly userConfig: Readonly<Record<string, unknown>>;
   readonly limits: { readonly memoryBytes: Bytes | null; readonly cpus: number | null };
   readonly caPem: string;
+  /** A name in a supplied certificate, which need not cover loopback addresses. */
+  readonly certificateName?: string;
+  /** The agent and PBM present the member's certificate, because some member requires one from clients. */
+  readonly mutualTls?: boolean;
   /** Key and certificate in one PEM; written atomically. */
   readonly certificatePem: Secret<string>;
   readonly keyFile: Secret<string>;

@@ -30,6 +30,7 @@ import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
 import { planStepDown } from './rollout/stepDown.ts';
 import { planBalancer, planShards } from './sharding/sharding.ts';
+import { planSuppliedCertificates } from './tls/suppliedPlanner.ts';
 import type { Desired, Observed, State } from './types.ts';
 import { planPasswordRotation } from './users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './users/users.ts';
@@ -50,6 +51,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['import', planProvisioning],
   ['other port', planOtherPort],
   ['deploy', planDeploy],
+  ['supplied certificates', planSuppliedCertificates],
   ['publish', planFirstPublish],
   ['changes before bootstrap', planChangedBeforeBootstrap],
   ['starting', planStarting],

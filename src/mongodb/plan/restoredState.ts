@@ -49,6 +49,7 @@ function adopt(
   const certificate =
     facts?.certificate && issued
       ? {
+          ...activated?.certificate,
           notAfter: facts.certificate.notAfter,
           fingerprint: facts.certificate.fingerprint.replace(/^sha256:/, ''),
           issuer: issued.issuer,

@@ -14,6 +14,13 @@ export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): re
   const kept = 'applies only to new members; existing members are not moved';
   const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
   return [
+    ...when(
+      (before.security.tls.certsSecretPrefix === undefined) !==
+        (after.security.tls.certsSecretPrefix === undefined) &&
+        ![before, after].some((spec) => spec.security.tls.mode === 'disabled'),
+      'spec.security.tls.certsSecretPrefix',
+      'changes the CA: clients that do not trust the new one can no longer connect',
+    ),
     ...when(before.port !== after.port, 'spec.port', kept),
     ...when(stable(before.placement) !== stable(after.placement), 'spec.placement', kept),
     ...when(
@@ -47,6 +54,16 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
       tls.mode === 'disabled' && tls.additionalCertificateDomains.length > 0,
       'spec.security.tls.additionalCertificateDomains',
       'has no effect while spec.security.tls.mode is disabled',
+    ),
+    ...when(
+      tls.mode === 'disabled' && tls.certsSecretPrefix !== undefined,
+      'spec.security.tls.certsSecretPrefix',
+      'has no effect while spec.security.tls.mode is disabled',
+    ),
+    ...when(
+      tls.certsSecretPrefix !== undefined && tls.additionalCertificateDomains.length > 0,
+      'spec.security.tls.additionalCertificateDomains',
+      'has no effect on supplied certificates',
     ),
     ...componentWarnings(spec),
   ];

@@ -1,5 +1,5 @@
 /** Status warnings about member placement and unfinished cleanup of replaced members. */
-import { domainWarnings } from './failureDomains.ts';
+import { domainWarnings, labelWarnings } from './failureDomains.ts';
 import { foreignVolume, REMOVE_BY_HAND } from './provisioning/ownership.ts';
 import { groupsOf, isReplacement } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
@@ -25,10 +25,15 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 export function placementWarnings(input: WarningInput): string[] {
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
-  if (hosts.length < 2) return [];
+  const labels = labelWarnings(input.state, input.desired, input.observed);
+  if (hosts.length < 2) return [...labels];
   if (new Set(hosts).size === 1)
-    return [`all ${hosts.length} members are on host ${hosts[0]}, a single point of failure`];
-  const warnings = [...sharedHosts(input), ...domainWarnings(input.state, input.desired, input.observed)];
+    return [`all ${hosts.length} members are on host ${hosts[0]}, a single point of failure`, ...labels];
+  const warnings = [
+    ...sharedHosts(input),
+    ...labels,
+    ...domainWarnings(input.state, input.desired, input.observed),
+  ];
   const prints = [...new Set(hosts)].map(
     (h) => input.observed.hosts.find((o) => o.name === h)?.fingerprint ?? null,
   );

@@ -8,6 +8,7 @@ import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
+import type { CertificateOffer, CertificateSource, ObservedCertificates } from './tls/types.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -58,6 +59,8 @@ export interface Desired {
   readonly tlsMode: TlsMode;
   /** Extra names for member certificates. */
   readonly certificateDomains: readonly string[];
+  /** Absent if Belay issues the certificates or TLS is disabled. */
+  readonly suppliedCertificates?: CertificateSource;
   readonly memoryBytes: Bytes | null;
   readonly cpus: number | null;
   readonly volumeBytes: Bytes | null;
@@ -65,6 +68,9 @@ export interface Desired {
   readonly port: number | null;
   /** The hosts that may run members; null allows all. */
   readonly hosts: readonly string[] | null;
+  readonly hostLabels?: Readonly<Record<string, string>>;
+  readonly spreadLabel?: string;
+  readonly spreadRequired?: true;
   readonly roles: readonly DesiredRole[];
   /** `spec.maintenance.interruption`: a member may restart even if that interrupts the replica set. */
   readonly interruption: boolean;
@@ -203,14 +209,9 @@ export interface AssignedConfig {
   readonly loginToken: string | null;
 }
 
-export interface AssignedCertificate {
-  /** SHA-256, hex. */
-  readonly fingerprint: string;
-  readonly notAfter: Millis;
-  /** Fingerprint of the issuing CA. */
-  readonly issuer: string;
-  /** `CaInfo.trust` of the CA bundle sent with it. */
-  readonly trust: string;
+export interface AssignedCertificate extends CertificateOffer {
+  /** The bundle contains a supplied CA. */
+  readonly suppliedCa?: true;
 }
 
 export type ReplicaSetStage = 'bootstrap' | 'users' | 'ready';
@@ -479,6 +480,8 @@ export interface Observed {
   readonly maintenance?: readonly InMaintenance[];
   /** Null if the CA could not be read. */
   readonly authority: CaInfo | null;
+  /** Present while the spec or a member uses supplied certificates. */
+  readonly certificates?: ObservedCertificates;
   readonly capabilities: Capabilities;
   /**
    * The platform's pure placement function. A member missing from the result gets its host and address during
@@ -535,6 +538,7 @@ export interface ObservedHost {
   readonly address: string;
   /** The platform can list and change the services here. On the hosts platform, this needs a connected agent. */
   readonly connected: boolean;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly failureDomains?: Readonly<Record<string, string>>;
   /** Identifies the underlying machine. */
   readonly fingerprint: string | null;

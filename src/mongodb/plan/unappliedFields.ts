@@ -1,4 +1,6 @@
 /** Status warnings about spec fields that are not in effect on running members. */
+
+import { requiresClientCertificates } from '../../model/clientCertificates.ts';
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
 import { goalHash } from './configInputs.ts';
 import { type MemberView, runsAssignedConfig } from './interpret.ts';
@@ -39,6 +41,15 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
   )
     warnings.push(
       'spec.resources: CPU and memory are not limited on hosts without systemd; memory still sizes the cache',
+    );
+  if (
+    upToDate &&
+    member.activated?.tlsMode === 'requireTLS' &&
+    requiresClientCertificates(mongodConfig) &&
+    facts?.enforced?.clientCertificates !== true
+  )
+    warnings.push(
+      `spec.security.authentication.requireClientTLSAuthentication: is not enforced on members that an older agent started; upgrade the agent, then run belay restart ${desired.name}`,
     );
   const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
   if (obstacle !== null)

@@ -33,7 +33,8 @@ export function observeMachines(
 }
 
 function declared(informer: Informer, name: string, defaultAddress = name): Machine {
-  const spec = (informer.get({ kind: 'Host', namespace: 'default', name })?.spec ?? {}) as HostSpec;
+  const host = informer.get({ kind: 'Host', namespace: 'default', name });
+  const spec = (host?.spec ?? {}) as HostSpec;
   return {
     name,
     address: spec.address ?? defaultAddress,
@@ -41,6 +42,7 @@ function declared(informer: Informer, name: string, defaultAddress = name): Mach
     schedulable: spec.unschedulable !== true,
     firstPort: spec.firstPort ?? null,
     failureDomains: spec.failureDomains ?? {},
+    labels: host?.metadata.labels ?? {},
     fingerprint: null,
     executables: {},
     memberCount: 0,

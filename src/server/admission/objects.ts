@@ -27,6 +27,7 @@ import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
+import { certificateProblems } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
 
@@ -141,6 +142,8 @@ async function applyOver(
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
   const admitted = admit(document, current, deps.clock.now(), clashes);
+  const unusable = await certificateProblems(deps, admitted, current);
+  if (unusable.length > 0) throw invalid(document, unusable);
   if (admitted.kind === 'nothing')
     return { outcome: 'unchanged', object: null, name: null, warnings: admitted.warnings };
   if (admitted.kind === 'secret') {

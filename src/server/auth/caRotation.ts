@@ -220,6 +220,12 @@ export class CaRotation {
     };
   }
 
+  /** A database's CA; null while the control-plane CA still issues its certificates. */
+  async dedicatedCa(database: Database): Promise<ReplaceableAuthority | null> {
+    const ca = await this.#caOf(database);
+    return this.#deps.ca.authority.trust.includes(ca.authority.issuer) ? null : ca;
+  }
+
   /** Starts a rotation unless one is in progress. `NotReady` (later). */
   async introduce(database?: Database): Promise<CaStatus> {
     const before = await this.status(database);

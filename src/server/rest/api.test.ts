@@ -259,10 +259,9 @@ test('A4.9 CFG-02 what this version cannot carry out is refused by field, all of
   expect(await refused({ platform: 'kubernetes' })).toEqual(['spec.platform']);
   expect(
     await refused({
-      placement: { spread: 'required' },
-      security: { tls: { mode: 'requireTLS', ca: 'own-ca', certsSecretPrefix: 'own' } },
+      security: { tls: { mode: 'requireTLS', ca: 'own-ca' } },
     }),
-  ).toEqual(expect.arrayContaining(['spec.placement.spread', 'spec.security.tls.ca']));
+  ).toEqual(['spec.security.tls.ca']);
   expect(store.writes).toBe(writes);
 });
 

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { ObjectMetadata } from '../../engine/store.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
+import { clientCertificateRoute, refuseSuppliedCa } from './clientCertificates.ts';
 import { type Call, jsonBody, type Route } from './routes.ts';
 
 const STEP = z.strictObject({
@@ -27,6 +28,7 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       answers: { 200: { description: 'caPem' } },
       handle: () => ({ caPem: caPem() }),
     },
+    clientCertificateRoute(deps),
     ...rotationRoutes(deps, {
       path: '/api/v1/ca/rotation',
       id: 'CertificateAuthority',
@@ -41,7 +43,9 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       subject: 'a database’s CA',
       database: async (call) => {
         const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
-        return (await getObject(deps, key)).metadata;
+        const database = await getObject(deps, key);
+        refuseSuppliedCa(database, 'to change the CA, update its Secret');
+        return database.metadata;
       },
     }),
   ];

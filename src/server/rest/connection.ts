@@ -5,6 +5,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
 import { userConnectionString } from '../../mongodb/effects/connection.ts';
 import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import { suppliedCaPem } from '../../mongodb/effects/tls/supplied.ts';
 import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/userObjects.ts';
 import {
   connectionString,
@@ -19,6 +20,8 @@ export interface Connection {
   readonly connectionString: string;
   readonly tls: boolean;
   readonly caPem: string;
+  /** With supplied certificates: the CA that Belay would issue from without them. */
+  readonly belayCaPem?: string;
   /** Present when a user was asked for. */
   readonly username?: string;
   readonly password?: string;
@@ -41,15 +44,17 @@ export async function connectionOf(
       fix: `wait for it: belay wait mongodb ${object.metadata.name} --for Ready`,
     });
   }
-  const caPem = await deps.databaseCaPem(state.uid);
+  const belayCaPem = await deps.databaseCaPem(state.uid);
+  const supplied = await suppliedCaPem(deps.secrets, state);
+  const cas = supplied === null ? { caPem: belayCaPem } : { caPem: supplied, belayCaPem };
   const tls = desired.tlsMode !== 'disabled';
-  if (user === undefined) return { connectionString: plain, tls, caPem };
+  if (user === undefined) return { connectionString: plain, tls, ...cas };
   const login = await findLogin(deps, object, user);
   const uri = userConnectionString(state, desired, login);
   return {
     connectionString: uri?.reveal() ?? plain,
     tls,
-    caPem,
+    ...cas,
     username: login.username,
     ...(login.password === null ? {} : { password: login.password.reveal() }),
   };
@@ -71,7 +76,7 @@ interface FoundLogin {
 }
 
 /** A MongoDBUser of this cluster by its object name or user name, else one of the system users. */
-async function findLogin(deps: ApiDeps, cluster: StoredObject, user: string): Promise<FoundLogin> {
+export async function findLogin(deps: ApiDeps, cluster: StoredObject, user: string): Promise<FoundLogin> {
   const { namespace, name, uid } = cluster.metadata;
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
   const own = items.filter((o) => {

@@ -8,6 +8,7 @@ import { Credentials } from '../../../src/mongodb/effects/credentials.ts';
 import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
+import { SuppliedCertificates } from '../../../src/mongodb/effects/tls/supplied.ts';
 import { UserSecrets } from '../../../src/mongodb/effects/userObjects.ts';
 import {
   type CommandOutcome,
@@ -81,6 +82,7 @@ export async function scene(
     informer,
     clock,
     credentials,
+    certificates: new SuppliedCertificates(secrets, credentials, clock),
     userSecrets: new UserSecrets(secrets),
     installation: 'test',
   } as unknown as Parameters<typeof perform>[0];

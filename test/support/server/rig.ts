@@ -91,7 +91,12 @@ export async function makeApi(
     maintenance,
     databaseCaPem: async () => CA_PEM,
     reservedNames: async () => [],
-    caRotation: { status: noAuthority, introduce: noAuthority, switchOver: noAuthority },
+    caRotation: {
+      status: noAuthority,
+      introduce: noAuthority,
+      switchOver: noAuthority,
+      dedicatedCa: noAuthority,
+    },
     membersOn: (host) => members.on(host),
     metrics: async () => 'belay_hosts 3\n',
     databaseMetrics: (namespaces) =>

@@ -1,6 +1,8 @@
 /** Sends member configs, with their certificates and credentials, to agents. */
 
 import type { Precondition } from '../../../channel/agents.ts';
+import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
+import { optionsIn } from '../../plan/configInputs.ts';
 import {
   agentCredentialPhase,
   assignedConfig,
@@ -8,7 +10,9 @@ import {
   certificateNeed,
   configInputs,
   type MemberGoalConfig,
+  type MemberState,
 } from '../../plan/index.ts';
+import type { MemberCertificate } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
@@ -30,7 +34,8 @@ export async function publish(
   const target = member(work, name);
   const successor = certificateNeed(state, work.reading, target, clock.now()) !== null;
   const [certificate, keyFile, logins] = await Promise.all([
-    credentials.certificate(desired, state.uid, target, clock.now(), successor),
+    (await work.certificates.prepare(work, work.reading, target)) ??
+      credentials.certificate(desired, state.uid, target, clock.now(), successor),
     credentials.keyFile(state.uid),
     agentLogins(work),
   ]);
@@ -38,14 +43,30 @@ export async function publish(
     ...configInputs(state, desired, target, configVersion),
     certificatesOnline,
     run,
-    caPem: certificate.caPem,
-    certificatePem: certificate.pem,
+    ...tlsSettings(work, target, certificate),
     keyFile,
     ...logins,
   };
   await agents.publish(ref(target), snapshot, work.fence, proviso);
   await credentials.promote(state.uid, name, certificate);
   return done({ snapshot: assignedConfig(state, desired, name, configVersion, certificate.given) });
+}
+
+function tlsSettings(
+  { desired, state }: Work,
+  { address }: MemberState,
+  { caPem, pem, given }: MemberCertificate,
+): Pick<MemberGoalConfig, 'caPem' | 'certificatePem' | 'certificateName' | 'mutualTls'> {
+  const configs = [
+    desired.mongodConfig,
+    ...state.members.map((m) => optionsIn(m.activated?.configHash ?? '')),
+  ];
+  return {
+    caPem,
+    certificatePem: pem,
+    ...(given.suppliedChain === undefined || address === null ? {} : { certificateName: address }),
+    ...(configs.some(requiresClientCertificates) ? { mutualTls: true } : {}),
+  };
 }
 
 /** The agent's credentials for the current phase of a rotation. */
@@ -65,15 +86,15 @@ export async function giveLogins(work: Work, name: string, configVersion: number
   const target = member(work, name);
   if (target.activated === null) throw notPlaced(name);
   const [certificate, keyFile, logins] = await Promise.all([
-    credentials.certificateInUse(state.uid, name),
+    (await work.certificates.prepare(work, work.reading, target)) ??
+      credentials.certificateInUse(state.uid, name),
     credentials.keyFile(state.uid),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {
     ...configInputs(state, desired, target, configVersion),
     certificatesOnline: true,
-    caPem: certificate.caPem,
-    certificatePem: certificate.pem,
+    ...tlsSettings(work, target, certificate),
     keyFile,
     ...logins,
   };
@@ -82,11 +103,15 @@ export async function giveLogins(work: Work, name: string, configVersion: number
     logins.nextMonitor === null ? await run(work, name, { kind: 'verifyLogin', as: logins.monitor }) : null;
   if (proof !== null && proof.kind !== 'done') return { outcome: notConfirmed(outcomeOf(proof, {})) };
   await agents.publish(ref(target), snapshot, work.fence);
+  await credentials.promote(state.uid, name, certificate);
   const { certificate: known, tlsMode } = target.activated;
   const { given } = certificate;
   // An interrupted rotation may have left a new certificate, which the process must load too.
   const certificateChanged =
-    tlsMode !== 'disabled' && (given.fingerprint !== known?.fingerprint || given.trust !== known.trust);
+    tlsMode !== 'disabled' &&
+    (given.fingerprint !== known?.fingerprint ||
+      given.trust !== known.trust ||
+      given.suppliedChain !== known.suppliedChain);
   if (!certificateChanged)
     return done({ snapshot: assignedConfig(state, desired, name, configVersion, known) });
   const taken = await takeCertificate(work, name, configVersion);

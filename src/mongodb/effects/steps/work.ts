@@ -22,6 +22,7 @@ import type { Storages } from '../backup/storages.ts';
 import type { Credentials } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { Observation } from '../observe.ts';
+import type { SuppliedCertificates } from '../tls/supplied.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
 export interface EffectDeps {
@@ -31,6 +32,7 @@ export interface EffectDeps {
   readonly informer: Informer;
   readonly clock: Clock;
   readonly credentials: Credentials;
+  readonly certificates: SuppliedCertificates;
   readonly userSecrets: UserSecrets;
   readonly backupIndex: BackupIndex;
   readonly storages: Storages;

@@ -4,6 +4,7 @@ import { hasUnacknowledgedConfig } from '../interpret.ts';
 import { act, backingOff, blockForRetry, type Planner, type PlannerInput } from '../planner.ts';
 import { olderThanData } from '../provisioning/infrastructure.ts';
 import { pendingOf } from '../state.ts';
+import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate } from '../topology.ts';
 import type { MemberState, ReplicaSetState } from '../types.ts';
 import { firstVersion } from '../versions.ts';
@@ -34,7 +35,9 @@ export const planChangedBeforeBootstrap: Planner = (input) => {
     (m) => pendingOf(input.state, m.name) === null,
   );
   const held = todo.map(
-    (m) => (action === 'deploy' ? olderThanData(input, m) : null) ?? backingOff(input, action, m.name),
+    (m) =>
+      (action === 'deploy' ? olderThanData(input, m) : missingCertificate(input, m)) ??
+      backingOff(input, action, m.name),
   );
   const help = todo.map((m) => blockForRetry(input, action, m.name));
   const steps = todo

@@ -12,7 +12,9 @@ export const ROTATE_TLS: OperationRule = {
   refuse: ({ state, desired }) =>
     desired.tlsMode === 'disabled' && state.members.every((m) => m.activated?.tlsMode === 'disabled')
       ? 'TLS is disabled: there is no certificate to rotate'
-      : null,
+      : desired.suppliedCertificates === undefined
+        ? null
+        : 'the certificates are supplied; update their Secret instead',
   waitFor: () => null,
   begin: ({ state }) => {
     const before = state.members.map((m) => [m.name, m.activated?.certificate?.fingerprint ?? null] as const);

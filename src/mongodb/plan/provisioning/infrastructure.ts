@@ -24,6 +24,7 @@ import {
   wait,
 } from '../planner.ts';
 import { pendingOf, retryOf } from '../state.ts';
+import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate, isRouter } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import { firstVersion, majorStep } from '../versions.ts';
@@ -195,7 +196,10 @@ export const planFirstPublish: Planner = (input) => {
   );
   const todo = [...first, ...stale];
   if (todo.length === 0 || !wantsRuntime(input)) return null;
-  const held = todo.map((m) => servesAlone(input, m, todo) ?? backingOff(input, 'publish', m.name));
+  const held = todo.map(
+    (m) =>
+      missingCertificate(input, m) ?? servesAlone(input, m, todo) ?? backingOff(input, 'publish', m.name),
+  );
   const ready = todo.filter((_, i) => held[i] === null);
   const steps = ready.map(
     (m): Step => ({ kind: 'publish', member: m.name, configVersion: input.state.configVersion }),

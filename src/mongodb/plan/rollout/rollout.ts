@@ -39,6 +39,7 @@ import {
   presentsItsCertificate,
   supportsOnlineRotation,
 } from '../tls/certificates.ts';
+import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter, memberHost } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { majorStep, newestRunOf, reportsNewestRun } from '../versions.ts';
@@ -369,6 +370,8 @@ export function electableSecondary(primary: MemberView, members: readonly Member
 function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {
   const { member } = view;
   const need = lacks === 'upgrade' ? 'upgrade' : 'reload';
+  const missing = need === 'reload' ? missingCertificate(input, member) : null;
+  if (missing !== null) return missing;
   const configVersion =
     lacks === 'certificate' ? nextVersion(input.state, member) : input.state.configVersion;
   const held = backingOff(input, need, member.name);

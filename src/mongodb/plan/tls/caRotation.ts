@@ -20,10 +20,11 @@ export interface CertificateHolder {
 /** Identifies a CA bundle by its fingerprints. */
 export const trustOf = (fingerprints: readonly string[]): string => [...fingerprints].sort().join(' ');
 
-/** The members that use TLS. One that is restarting may not have loaded its certificate yet. */
+/** The members that use an issued certificate. One that is restarting may not have loaded its certificate yet. */
 export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly CertificateHolder[] {
   return state.members
     .filter((m) => m.activated !== null && m.activated.tlsMode !== 'disabled')
+    .filter((m) => m.activated?.certificate?.suppliedChain === undefined)
     .map(({ name, stage, activated }) => {
       const settled = stage !== 'reloading' && stage !== 'upgrading';
       const given = settled ? (activated?.certificate ?? null) : null;

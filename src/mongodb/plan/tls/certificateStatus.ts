@@ -6,6 +6,7 @@ import type { MemberView } from '../interpret.ts';
 import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { certificateNeed } from './certificates.ts';
+import { usesTls } from './supplied.ts';
 
 interface CertificateStatusInput {
   readonly observed: Observed;
@@ -28,6 +29,7 @@ export function certificateCondition(input: CertificateStatusInput, all: readonl
   const { desired, observed, now } = input;
   if (desired.tlsMode === 'disabled')
     return draft('True', 'TLSDisabled', 'spec.security.tls.mode is disabled');
+  if (desired.suppliedCertificates !== undefined) return suppliedCondition(input, all);
   const ends = endings(all);
   if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
@@ -45,6 +47,35 @@ export function certificateCondition(input: CertificateStatusInput, all: readonl
     : '';
   return work === null
     ? draft('True', 'Valid', until + advice)
+    : draft('True', 'Rotating', `${until}; ${work}`);
+}
+
+function suppliedCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+  const { observed, state, now } = input;
+  const [problem] = Object.values(observed.certificates?.problems ?? {});
+  const [first] = state.members
+    .filter(usesTls)
+    .flatMap(({ name, activated }) => (activated?.certificate ? [{ name, ...activated.certificate }] : []))
+    .sort((a, b) => a.notAfter - b.notAfter);
+  if (first === undefined)
+    return problem === undefined
+      ? draft('Unknown', 'NotReported', 'no member has a certificate yet')
+      : draft('False', problem.reason, problem.message);
+  const until = `valid until ${dateOf(first.notAfter)}`;
+  if (problem !== undefined && first.notAfter > now)
+    return draft('False', problem.reason, `${problem.message}; members keep their certificates, ${until}`);
+  const work = underWay(input, all);
+  if (first.notAfter - now <= CERTIFICATE_RENEWAL) {
+    const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
+    return ending(
+      `the supplied ${what}`,
+      first.notAfter,
+      now,
+      problem?.message ?? work ?? 'renew it and update its Secret',
+    );
+  }
+  return work === null
+    ? draft('True', 'Valid', `supplied, ${until}`)
     : draft('True', 'Rotating', `${until}; ${work}`);
 }
 

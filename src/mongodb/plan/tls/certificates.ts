@@ -3,7 +3,8 @@ import { DAY, type Millis } from '../../../base/units.ts';
 import type { MemberView } from '../interpret.ts';
 import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import { retryOf } from '../state.ts';
-import type { AssignedCertificate, MemberState, Observed, State } from '../types.ts';
+import type { AssignedCertificate, MemberState, State } from '../types.ts';
+import { type CertificateObservation, certificateTarget } from './supplied.ts';
 
 /** `rotation`: requested. `issuer`: the CA changed. `trust`: the CA bundle changed. `renewal`: it expires soon. */
 export type CertificateNeed = 'rotation' | 'issuer' | 'trust' | 'renewal';
@@ -13,14 +14,19 @@ const WORTH_RENEWING: Millis = DAY;
 
 /** Null if the certificate is current or TLS is disabled. */
 export function certificateNeed(
-  state: Pick<State, 'operation' | 'goal'>,
-  observed: Pick<Observed, 'authority'>,
+  state: Pick<State, 'operation' | 'goal' | 'members'>,
+  observed: CertificateObservation,
   member: MemberState,
   now: Millis,
 ): CertificateNeed | null {
   const { activated } = member;
   if (activated === null || activated.tlsMode === 'disabled') return null;
   const given = activated.certificate ?? null;
+  if (observed.certificates !== undefined) {
+    const target = certificateTarget(state, observed, member, now);
+    if (target?.replaces) return target.certificate.issuer === given?.issuer ? 'rotation' : 'issuer';
+    return target?.changesTrust ? 'trust' : null;
+  }
   if (isAskedFor(state, member)) return 'rotation';
   const { authority } = observed;
   if (authority === null) return null;
@@ -72,7 +78,7 @@ export const nextVersion = (state: Pick<State, 'configVersion'>, member: MemberS
 /** For previews: the member's certificate after its next config. */
 export function modelCertificate(
   state: State,
-  observed: Pick<Observed, 'authority'>,
+  observed: CertificateObservation,
   name: string,
   fingerprint: string,
   now: Millis,
@@ -80,6 +86,8 @@ export function modelCertificate(
   const member = state.members.find((m) => m.name === name);
   const has = member?.activated?.certificate ?? null;
   if (member === undefined) return null;
+  if (observed.certificates !== undefined)
+    return certificateTarget(state, observed, member, now)?.certificate ?? null;
   if (member.activated !== null && certificateNeed(state, observed, member, now) === null) return has;
   const { issuer = '', trust = '', notAfter = Number.POSITIVE_INFINITY } = observed.authority ?? {};
   return { fingerprint, notAfter: Math.min(notAfter, now + MODEL_LIFE), issuer, trust };

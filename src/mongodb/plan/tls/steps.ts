@@ -19,6 +19,7 @@ import { isHealthy } from '../interpret.ts';
 import { withMember } from '../state.ts';
 import { memberTarget, noImpact, notDisruptive, type StepTable, unchanged } from '../stepDefinition.ts';
 import { hasExpired } from './certificates.ts';
+import { certificateTarget } from './supplied.ts';
 import type { TlsStep } from './types.ts';
 
 export const TLS_STEPS: StepTable<TlsStep> = {
@@ -27,10 +28,11 @@ export const TLS_STEPS: StepTable<TlsStep> = {
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
     disruptions: notDisruptive,
-    onIntent: (state, step) => withVersionUsed(withMember(state, step.member, { stage: 'reloading' }), step),
+    onIntent: (state, step) =>
+      withVersionUsed(step.harmless ? state : withMember(state, step.member, { stage: 'reloading' }), step),
     onCancel: unchanged,
-    onFailure: (state, { member }) => {
-      const restored = withRestartAbandoned(state, member);
+    onFailure: (state, { member, harmless }) => {
+      const restored = harmless ? state : withRestartAbandoned(state, member);
       return restored === state ? state : withMember(restored, member, { unanswered: [] });
     },
     onSuccess: withConfigAccepted,
@@ -43,6 +45,10 @@ export const TLS_STEPS: StepTable<TlsStep> = {
 /** The peers must be healthy, unless the certificate has expired and they already reject the member. */
 function guardRotation(step: StepOf<'rotateCertificate'>, input: GuardInput): Refusal | null {
   const view = findView(input, step.member);
+  if (step.harmless) {
+    const target = view && certificateTarget(input.state, input.observed, view.member, input.now);
+    return target?.harmless ? null : refuse('Stale', 'the supplied certificates have changed');
+  }
   if (view?.facts?.process.kind !== 'running')
     return refuse('MemberNotReady', `${step.member} is not running`);
   const other = guardNoOtherDisruption(step, input);

@@ -1,5 +1,5 @@
 import { err, ok, type Result } from '../../../base/result.ts';
-import { byDomainLoad } from '../../../mongodb/plan/failureDomains.ts';
+import { byDomainLoad, matchesPlacement } from '../../../mongodb/plan/failureDomains.ts';
 import { FIRST_PORT, LAST_PORT } from '../../../mongodb/plan/limits.ts';
 import { taskText } from '../../../mongodb/plan/maintenanceLocks.ts';
 import { isOwned } from '../../../mongodb/plan/provisioning/ownership.ts';
@@ -11,6 +11,7 @@ import { firstVersion } from '../../../mongodb/plan/versions.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { blocked, wait } from './errors.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
+import { peersInDomain, spreadHosts } from './spreading.ts';
 
 /**
  * Chooses a host and port for each member, deterministically. A member that was placed before keeps its host, which
@@ -102,11 +103,15 @@ function chooseHost(
     const fix = 'start an agent: belay agent --server URL --join-token TOKEN, or belay up for this machine';
     return err(blocked('NoHosts', 'capacity', 'no host has joined', fix));
   }
-  const allowed = hosts.filter((h) => isEligible(input, h, own, replacement));
-  if (allowed.length === 0) {
+  const eligible = hosts.filter((h) => isEligible(input, h, own, replacement));
+  if (eligible.length === 0) {
     const [detail, fix] = explainNoHost(input, own, replacement);
     return err(blocked('NoHosts', 'spec', detail, fix));
   }
+  const peers = own.filter((u) => u.name !== replacement?.of);
+  const apart = spreadHosts(input, eligible, peers, member);
+  if (!apart.ok) return apart;
+  const allowed = apart.value;
   // A host under maintenance is expected back, so it remains a candidate.
   const connected = allowed.filter((h) => h.connected || h.maintenance !== undefined);
   if (connected.length === 0) {
@@ -131,7 +136,7 @@ function chooseHost(
       );
     return err(noBinaries(input, connected, product, needed));
   }
-  const best = spread(candidates, used, own, replacement, hosts);
+  const best = spread(candidates, used, own, replacement, hosts, peersInDomain(input, peers));
   return best.maintenance === undefined
     ? ok(best)
     : err(inMaintenance(input, best.name, best.maintenance, member));
@@ -155,8 +160,7 @@ function isEligible(
   own: Used,
   replacement: Replacement | null,
 ): boolean {
-  const named = input.desired.hosts === null || input.desired.hosts.includes(host.name);
-  if (!host.schedulable || !named) return false;
+  if (!host.schedulable || !matchesPlacement(input.desired, host)) return false;
   if (replacement === null) return true;
   if (
     replacement.avoidHosts.includes(host.name) ||
@@ -179,17 +183,20 @@ function explainNoHost(
   replacement: Replacement | null,
 ): readonly [string, string] {
   const join = 'specify hosts that have joined: belay get hosts';
-  const wanted = input.desired.hosts?.join(', ') ?? 'any';
+  const labels = Object.entries(input.desired.hostLabels ?? {}).map((label) => label.join('='));
+  const wanted = [...(input.desired.hosts ?? []), ...labels].join(', ') || 'any';
   const hosts = machinesOf(input.observed);
-  const unschedulable = hosts.filter(
-    (h) => !h.schedulable && (input.desired.hosts?.includes(h.name) ?? true),
-  );
+  const unschedulable = hosts.filter((h) => !h.schedulable && matchesPlacement(input.desired, h));
   if (replacement === null && unschedulable.length > 0) {
     const who = unschedulable.map((h) => h.name).join(', ');
     const fix = `set spec.unschedulable of ${who} to false, or add a host: belay host token NAME`;
     return [`scheduling is disabled on ${who}`, fix];
   }
-  if (replacement === null) return [`no host matches spec.placement (${wanted})`, join];
+  if (replacement === null)
+    return [
+      `no host matches spec.placement (${wanted})`,
+      labels.length === 0 ? join : 'set these metadata.labels on a Host, or change the selector',
+    ];
   const localOn = localHost(input, own);
   if (localOn !== null)
     return [
@@ -218,6 +225,7 @@ function spread(
   set: Used,
   replacement: Replacement | null,
   hosts: readonly Machine[],
+  inDomain: (host: Machine) => number,
 ): Machine {
   const byDomains = byDomainLoad(
     hosts,
@@ -240,6 +248,7 @@ function spread(
   const best = [...pool].sort(
     (a, b) =>
       own(a) - own(b) ||
+      inDomain(a) - inDomain(b) ||
       byDomains(a, b) ||
       held(a) - held(b) ||
       old(a) - old(b) ||

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { desired, host, observed, running } from '../../../../test/support/plan/fixtures.ts';
+import { type Desired, initialState } from '../../../mongodb/plan/index.ts';
+import { placementWarnings } from '../../../mongodb/plan/statusWarnings.ts';
+import type { Machine } from './machine.ts';
+import { placeAll } from './place.ts';
+
+/** One host per letter, which is its zone; `-` has none. */
+const hostsIn = (zones: string): Machine[] =>
+  [...zones].map((zone, i) => host(`${zone}${i}`, { labels: zone === '-' ? {} : { zone } }));
+
+function place(hosts: readonly Machine[], change: Partial<Desired>, members = 3): string {
+  const want = desired(change, members);
+  const state = initialState(want);
+  const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
+  return placed.ok ? [...placed.value.values()].map((p) => p.host).join(' ') : placed.error.detail;
+}
+
+const ZONES = { spreadRequired: true, spreadLabel: 'zone' } as const;
+
+test.each<[string, Partial<Desired>, number, string]>([
+  ['abb', { hostLabels: { zone: 'b' } }, 3, 'b1 b2 b1'],
+  ['abb', { hostLabels: { zone: 'b' }, hosts: ['a0'] }, 3, 'no host matches spec.placement (a0, zone=b)'],
+  ['aaab', { spreadLabel: 'zone' }, 3, 'a0 b3 a1'],
+  ['aaa', { spreadRequired: true }, 3, 'a0 a1 a2'],
+  ['ab', { spreadRequired: true }, 3, 'orders-2 cannot be placed'],
+  ['aabc', ZONES, 3, 'a0 b2 c3'],
+  ['aab-', ZONES, 3, 'already has 1 voting member'],
+  ['aaabbc', ZONES, 5, 'a0 b3 c5 a1 b4'],
+  ['aaabc', ZONES, 5, 'already has 2 voting members'],
+])('A15.1 hosts in zones %s with %j and %i members: %s', (zones, change, members, expected) => {
+  expect(place(hostsIn(zones), change, members)).toContain(expected);
+});
+
+test('required spreading waits for a disconnected host instead of sharing a zone', () => {
+  const hosts = [...hostsIn('aab'), host('c', { failureDomains: { zone: 'c' }, connected: false })];
+  expect(place(hosts, ZONES)).toBe('no agent is connected (c)');
+});
+
+test('A15.1 the status names a zone with a majority, an unknown zone and a host outside the selector', () => {
+  const [want, hosts] = [desired({ ...ZONES, hostLabels: { zone: 'a' } }), hostsIn('aa-')];
+  const members = running(want).members.map((member, i) => ({ ...member, host: hosts[i]!.name }));
+  const warnings = placementWarnings({
+    desired: want,
+    state: { ...running(want), members },
+    observed: observed({ hosts }),
+  });
+  expect(warnings.join('\n')).toMatch(
+    /-2 no longer matches.*-2 has no zone.*2 of 3 voting members .* zone=a/s,
+  );
+});

@@ -1,0 +1,86 @@
+/** Refuses an unusable supplied certificate when its Secret is applied, or when a database starts to use it. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Problem } from '../../base/error.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec, SecretDocument } from '../../model/index.ts';
+import { namedSecret } from '../../mongodb/effects/names.ts';
+import { type ReadSecret, readChains } from '../../mongodb/effects/tls/sources.ts';
+import { isLeaving } from '../../mongodb/effects/tls/supplied.ts';
+import { type Desired, desiredFrom, initialState, migrateState } from '../../mongodb/plan/index.ts';
+import type { ApiDeps } from '../deps.ts';
+import type { Admitted } from './admission.ts';
+
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
+
+const desiredOf = ({ metadata, spec }: StoredObject): Desired =>
+  desiredFrom({ metadata, spec: spec as MongoDBSpec });
+
+export async function certificateProblems(
+  deps: Deps,
+  admitted: Admitted,
+  current: StoredObject | null,
+): Promise<readonly Problem[]> {
+  if (admitted.kind === 'secret') return secretProblems(deps, admitted.secret);
+  if (admitted.kind !== 'object' || admitted.key.kind !== 'MongoDB') return [];
+  const spec = admitted.spec as MongoDBSpec;
+  // On Kubernetes the certificates arrive from the pods, after the spec.
+  if (spec.security.tls.certsSecretPrefix === undefined || spec.platform === 'kubernetes') return [];
+  const metadata = current?.metadata ?? {
+    ...admitted.key,
+    uid: 'new',
+    generation: 1,
+    deletionTimestamp: null,
+  };
+  const desired = desiredFrom({ metadata, spec });
+  if (
+    current !== null &&
+    isDeepStrictEqual(desiredOf(current).suppliedCertificates, desired.suppliedCertificates)
+  )
+    return [];
+  return (await causes(deps, desired)).map((message) => ({
+    path: 'spec.security.tls.certsSecretPrefix',
+    message,
+  }));
+}
+
+async function secretProblems(deps: Deps, secret: SecretDocument): Promise<readonly Problem[]> {
+  const messages: string[] = [];
+  for (const key of possibleDatabases(secret)) {
+    const database = await deps.store.get(key);
+    if (database !== null) messages.push(...(await causes(deps, desiredOf(database), secret)));
+  }
+  return messages.map((message) => ({ path: 'data', message }));
+}
+
+/** The name is PREFIX-DATABASE[-GROUP][-INDEX]-cert, and the prefix and the database may contain dashes. */
+function possibleDatabases({ namespace, name }: SecretDocument): readonly ObjectKey[] {
+  const words = name.split('-');
+  if (words.pop() !== 'cert') return [];
+  const names = words.flatMap((_, i) =>
+    [0, 1, 2, 3].map((suffix) => words.slice(i + 1, words.length - suffix).join('-')),
+  );
+  return [...new Set(names)]
+    .filter(Boolean)
+    .map((database) => ({ kind: 'MongoDB', namespace, name: database }));
+}
+
+/** A missing Secret is no error, because it may be applied next. */
+async function causes(
+  { store, secrets, clock }: Deps,
+  desired: Desired,
+  applied?: SecretDocument,
+): Promise<readonly string[]> {
+  const stored = await store.loadState(desired.uid);
+  const state = stored === null ? initialState(desired) : migrateState(stored.value);
+  const read: ReadSecret = async (name, key) =>
+    name === applied?.name
+      ? (applied.values[key] ?? null)
+      : secrets.get(namedSecret(desired.namespace, name, key));
+  const members = state.members.filter((member) => !isLeaving(state, member));
+  const messages = (await readChains(read, desired, members, clock.now()))
+    .filter(({ secret }) => applied === undefined || secret === applied.name)
+    .flatMap(({ chain }) =>
+      chain.ok || chain.error.reason === 'SecretMissing' ? [] : [chain.error.message],
+    );
+  return [...new Set(messages)];
+}
