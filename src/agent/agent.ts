@@ -12,7 +12,7 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
-import type { HostFacts } from '../mongodb/plan/facts.ts';
+import type { HostFacts, MemberFacts } from '../mongodb/plan/facts.ts';
 import { systemClock } from './clock.ts';
 import { type Executables, openExecutables } from './executables.ts';
 import { readJson, writeJson } from './files.ts';
@@ -54,6 +54,8 @@ export interface AgentOptions {
   /** Addresses members listen on when their snapshot says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
+  /** Absent outside pods, where the control plane reads no files. */
+  readonly readCertificateFile?: (path: string) => Promise<string>;
   readonly log: Log;
   readonly clock?: Clock;
 }
@@ -67,17 +69,32 @@ export interface RunningAgent {
   close(options?: { readonly stopMembers?: boolean }): Promise<void>;
 }
 
+/** An agent whose caller obtains its certificate. */
+export interface LocalAgent extends RunningAgent {
+  /** Replaces any earlier connection. */
+  connect(membership: Membership): Promise<void>;
+  /** By member name. */
+  members(): ReadonlyMap<string, MemberFacts>;
+  stopMembers(): Promise<void>;
+}
+
+/** Starts or adopts the cached members without connecting. */
+export const startAgent = (options: AgentOptions): Promise<LocalAgent> => open(options, false);
+
 /**
  * Runs the agent of a host. Members in the cache are started or adopted first, whether or not a control plane answers
  * (fail-static); then the agent joins (once) and connects. Resolves when it is joined. Errors: `AlreadyRunning`,
  * `JoinTokenMissing`, refused tokens, `CaMismatch` (all never).
  */
-export async function runAgent(options: AgentOptions): Promise<RunningAgent> {
+export const runAgent = (options: AgentOptions): Promise<RunningAgent> => open(options, true);
+
+async function open(options: AgentOptions, join: boolean): Promise<Agent> {
   // An invalid setting fails now, not when the first member starts.
   quiesceMillis();
   const agent = new Agent(options);
   try {
     await agent.open();
+    if (join) await agent.connect(await agent.join());
   } catch (failure) {
     await agent.close();
     throw failure;
@@ -85,7 +102,7 @@ export async function runAgent(options: AgentOptions): Promise<RunningAgent> {
   return agent;
 }
 
-class Agent implements RunningAgent {
+class Agent implements LocalAgent {
   readonly #options: AgentOptions;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -134,12 +151,21 @@ class Agent implements RunningAgent {
     this.#operations.resume();
     void this.#inventory.emptyTrash().catch((failure) => this.#log.warn('trash', { error: String(failure) }));
     await this.#readHost();
-    this.#membership = await this.#join();
-    await this.#readHost();
-    await this.#firstLooks();
-    this.#connect(this.#membership);
     this.#probe();
     this.#tick();
+  }
+
+  async connect(membership: Membership): Promise<void> {
+    this.#disconnect();
+    this.#membership = membership;
+    await this.#readHost();
+    await this.#firstLooks();
+    if (!this.#abort.signal.aborted) this.#connect(membership);
+  }
+
+  #disconnect(): void {
+    for (const cancel of this.#cancels.splice(0)) cancel();
+    this.#connection?.close();
   }
 
   /** What is told first is whole: that nobody was asked yet is no news of databases that ran all the while. */
@@ -153,7 +179,7 @@ class Agent implements RunningAgent {
     cancel();
   }
 
-  #join(): Promise<Membership> {
+  join(): Promise<Membership> {
     const { name, urls, joinToken = null, caFingerprint = null } = this.#options;
     const { signal } = this.#abort;
     const [clock, log, path] = [this.#clock, this.#log, this.#layout.identity];
@@ -219,12 +245,23 @@ class Agent implements RunningAgent {
       observe: async (serviceId) => this.#member(serviceId).observe(),
       monitor: (query) =>
         answerMonitor(query, this.#layout, this.#members.values(), (id) => this.#member(id)),
+      certificateFile: (path) => this.#options.readCertificateFile?.(path),
       services: () => this.#inventory.facts(),
       renewIdentity: async () => this.#identity?.renew(),
     };
   }
 
   // ── members ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  members(): ReadonlyMap<string, MemberFacts> {
+    return new Map(
+      [...this.#members].map(([id, { facts }]) => [this.#inventory.service(id)?.owner.member ?? id, facts]),
+    );
+  }
+
+  async stopMembers(): Promise<void> {
+    await Promise.all([...this.#members.values()].map((member) => member.stop()));
+  }
 
   #member(serviceId: string): Member {
     const member = this.#members.get(serviceId);
@@ -367,13 +404,11 @@ class Agent implements RunningAgent {
   async close(options: { readonly stopMembers?: boolean } = {}): Promise<void> {
     this.#abort.abort();
     this.#cancelTick();
-    for (const cancel of this.#cancels.splice(0)) cancel();
-    this.#connection?.close();
+    this.#disconnect();
     await this.#options.installer?.close();
     await this.#options.pbmInstaller?.close();
-    const members = [...this.#members.values()];
-    if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
-    for (const member of members) member.close();
+    if (options.stopMembers) await this.stopMembers();
+    for (const member of this.#members.values()) member.close();
     this.#release();
   }
 }

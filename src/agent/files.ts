@@ -58,9 +58,9 @@ function replace(path: string, data: string, mode: number, synced: Synced): void
   }
 }
 
-/** The same for what is there already: equal content is no write. */
+/** Skips an unchanged file, unless it is too open: Kubernetes makes files group-writable, and mongod rejects such a keyfile. */
 export function derivedWriteIfChanged(path: string, data: string, mode: number = PUBLIC): void {
-  if (readText(path) !== data) derivedWrite(path, data, mode);
+  if (readText(path) !== data || (statSync(path).mode & 0o777 & ~mode) !== 0) derivedWrite(path, data, mode);
 }
 
 export function writeJson(

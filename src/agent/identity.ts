@@ -41,6 +41,11 @@ export function loadMembership(path: string): Membership | null {
   return kept?.identity?.keyPem ? kept : null;
 }
 
+export function saveMembership(path: string, membership: Membership): void {
+  makeFolder(dirname(path));
+  writeJson(path, membership, PRIVATE);
+}
+
 /** Uses the stored identity. With a join token, joins again if that identity has expired or the control plane rejects it. */
 export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
   const stored = loadMembership(options.path);
@@ -79,8 +84,7 @@ async function join(options: JoinOptions): Promise<Membership> {
         hostName: options.name,
       });
       const urls = [...new Set([...options.urls, ...joined.urls])];
-      makeFolder(dirname(path));
-      writeJson(path, { identity: joined.identity, urls }, PRIVATE);
+      saveMembership(path, { identity: joined.identity, urls });
       log.info('joined', { host: options.name, url });
       return { identity: joined.identity, urls };
     } catch (failure) {

@@ -1,3 +1,4 @@
+import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
@@ -62,6 +63,8 @@ export interface Agents {
   ): Promise<StorageResult>;
   /** Reads samples or logs. Validate the result with `monitorResults`. */
   monitor?(host: string, query: MonitorQuery): Promise<unknown>;
+  /** Reads a certificate file that is mounted in a pod. */
+  certificateFile?(host: string, path: string): Promise<Secret<string>>;
   /** Something about a host, a member or an operation changed. */
   onChange(listener: (change: AgentChange) => void): () => void;
 }

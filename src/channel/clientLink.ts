@@ -231,6 +231,8 @@ export class ControlPlaneLink {
         return handlers.observe(ask.serviceId);
       case 'monitor':
         return handlers.monitor?.(ask.query);
+      case 'certificateFile':
+        return handlers.certificateFile?.(ask.path);
       case 'services':
         return handlers.services();
       case 'renewIdentity':

@@ -30,6 +30,7 @@ export interface AgentHandlers {
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;
   monitor?(query: MonitorQuery): MonitorResults[keyof MonitorResults];
+  certificateFile?(path: string): Promise<string> | undefined;
   services(): readonly ServiceFacts[];
 }
 

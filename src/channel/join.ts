@@ -2,7 +2,9 @@
  * A host exchanges a one-time token and a signing request for a certificate, the CA and the control plane URLs.
  * The token is sent only over a connection verified against the pinned CA.
  */
+
 import { createHash, X509Certificate } from 'node:crypto';
+import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
@@ -112,12 +114,13 @@ interface CallOptions {
   readonly body?: unknown;
   readonly ca?: string;
   readonly insecure?: boolean;
+  readonly allowHttp?: boolean;
 }
 
-function call(url: URL, options: CallOptions): Promise<unknown> {
+export function call(url: URL, options: CallOptions): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const body = options.body === undefined ? undefined : JSON.stringify(options.body);
-    const request = httpsRequest(url, {
+    const request = (url.protocol === 'http:' && options.allowHttp ? httpRequest : httpsRequest)(url, {
       method: body === undefined ? 'GET' : 'POST',
       agent: false,
       timeout: JOIN_TIMEOUT,
@@ -140,6 +143,7 @@ function call(url: URL, options: CallOptions): Promise<unknown> {
         text += chunk;
         if (text.length > MAX_JOIN_BODY) request.destroy(new Error('the response is too large'));
       });
+      response.on('error', (error) => request.emit('error', error));
       response.on('end', () => {
         if (response.statusCode === 200) return resolve(body === undefined ? text : parse(text));
         reject(refusal(response.statusCode ?? 0, text));
@@ -149,7 +153,7 @@ function call(url: URL, options: CallOptions): Promise<unknown> {
   });
 }
 
-function parse(text: string): unknown {
+async function parse(text: string): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch (failure) {

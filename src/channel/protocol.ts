@@ -101,6 +101,7 @@ export type AgentAsk =
     }
   | { readonly method: 'observe'; readonly serviceId: string }
   | { readonly method: 'services' }
+  | { readonly method: 'certificateFile'; readonly path: string }
   | { readonly method: 'monitor'; readonly query: MonitorQuery }
   /** CA rotation: the agent must call `renew` for a new certificate and trust bundle. */
   | { readonly method: 'renewIdentity' };
@@ -259,6 +260,7 @@ const ask = union<AgentAsk, 'method'>('method', {
   storage: object({ command: storageCommand, timeoutMillis: number, fence: fence.exactOptional() }),
   observe: object({ serviceId: text }),
   services: object({}),
+  certificateFile: object({ path: text }),
   monitor: object({ query: monitorQuery }),
   renewIdentity: object({}),
 });

@@ -9,6 +9,7 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
+import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
@@ -41,7 +42,7 @@ import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
 import { AgentLink, type RenewedIdentity } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
-import { decode } from './wire.ts';
+import { decode, secretText } from './wire.ts';
 
 /** A client whose certificate was issued by the control-plane CA. */
 export interface PeerIdentity {
@@ -208,6 +209,10 @@ class ChannelServer implements AgentServer {
 
   monitor(host: string, query: MonitorQuery): Promise<unknown> {
     return this.#look(host, { method: 'monitor', query });
+  }
+
+  async certificateFile(host: string, path: string): Promise<Secret<string>> {
+    return decode(secretText, await this.#look(host, { method: 'certificateFile', path }), 'file');
   }
 
   async renewIdentity(host: string): Promise<void> {

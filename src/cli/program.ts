@@ -1,4 +1,5 @@
 /** The verbs and their options. Their code is loaded when they run, so that every start is quick. */
+
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
@@ -8,6 +9,7 @@ import { drainCommand } from './drainDefinition.ts';
 import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
 import { operationVerbs } from './operationVerbs.ts';
+import { definePodAgent } from './podAgent.ts';
 import {
   collect,
   examples,
@@ -495,6 +497,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--label <key=value>', 'label to set on this host', collect, [])
     .action(async (o) => (await import('./processes.ts')).agent(o));
+  definePodAgent(installing(program.command('pod-agent')));
 }
 
 function files(options: Options): readonly string[] {

@@ -10,6 +10,7 @@ import type { Store } from '../engine/store.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../maintenance/service/index.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
+import { KubernetesPlatform } from '../platforms/kubernetes/platform.ts';
 import type { Platforms } from '../platforms/platform.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -27,6 +28,7 @@ import { systemClock } from './clock.ts';
 import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
+import { Pods } from './pods/pods.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
   readonly storeUrl: string;
@@ -35,7 +37,7 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly masterKey: MasterKey;
   readonly log: Log;
   readonly clock?: Clock;
-  /** Platforms besides `hosts`. */
+  /** Platforms besides `hosts` and `kubernetes`. */
   readonly platforms?: Platforms;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
@@ -53,6 +55,7 @@ export interface ControlPlane {
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
+  readonly pods: Pods;
   readonly audit: AuditLog;
   readonly agents: AgentServer;
   readonly engine: Engine;
@@ -120,6 +123,7 @@ async function compose(
   undo.push(() => listener.close());
   const platforms = {
     hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }),
+    kubernetes: new KubernetesPlatform({ agents, clock, log }),
     ...options.platforms,
   };
   const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
@@ -164,10 +168,14 @@ async function compose(
   undo.push(stopDrills);
   await maintenance.open();
   undo.push(() => maintenance.close());
+  const pods = new Pods({ ...common, maintenance, informer: engine.informer, agentUrls: listener.urls });
+  undo.push(() => pods.close());
   await engine.open();
+  await pods.disruptions.open();
   return {
     ...common,
     tokens,
+    pods,
     audit: openAuditLog(common),
     provider,
     maintenance,
@@ -192,6 +200,7 @@ async function compose(
         caRotation,
         maintenance,
         fleet,
+        pods,
         stopResolving,
         stopDrills,
       }),
@@ -209,11 +218,13 @@ async function closeAll(parts: {
   readonly caRotation: CaRotation;
   readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
+  readonly pods: Pods;
   readonly stopResolving: () => void;
   readonly stopDrills: () => void;
 }): Promise<void> {
   parts.stopResolving();
   parts.stopDrills();
+  parts.pods.close();
   parts.caRotation.close();
   await parts.engine.close();
   parts.provider.close();

@@ -9,6 +9,7 @@ import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
+import type { Pods } from './pods/pods.ts';
 
 export type { Identity };
 
@@ -25,6 +26,7 @@ export interface ApiDeps {
   /** A one-time join token for a host name or `*`, with the agent's connection settings. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
+  readonly pods: Pods;
   readonly audit: AuditLog;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;

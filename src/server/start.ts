@@ -226,6 +226,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     audit: controlPlane.audit,
     maintenance,
     caRotation,
+    pods: controlPlane.pods,
     databaseCaPem: async (uid) => (await controlPlane.databaseCas.read(uid)).caPem,
     reservedNames: async (uid) => {
       const { ca, databaseCas, agentUrls } = controlPlane;

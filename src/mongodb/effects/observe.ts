@@ -168,7 +168,7 @@ function certificateInputs({ credentials, clock }: ObserveDeps, state: State): r
 
 const hostKey = (name: string) => ({ kind: 'Host', namespace: 'default', name });
 
-function readMember(agents: Agents, member: MemberState): ObservedMember {
+export function readMember(agents: Agents, member: MemberState): ObservedMember {
   const { name, host, serviceId } = member;
   if (host === null || serviceId === null) return { name, facts: null, observedAt: null, connected: false };
   const report = agents.member({ host, serviceId });

@@ -1,4 +1,5 @@
 /** The REST API as a Fastify app. */
+
 import { randomUUID } from 'node:crypto';
 import type { RequestListener, Server } from 'node:http';
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
@@ -6,6 +7,7 @@ import { BelayError } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
+import { registerRoute } from '../pods/registerRoute.ts';
 import { accessRoutes } from './accessRoutes.ts';
 import { addBodyParsers } from './bodies.ts';
 import { maintenanceRoutes } from './maintenanceRoutes.ts';
@@ -24,6 +26,7 @@ export type ServerFactory = (handler: RequestListener) => Server;
 export function apiRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
   const routes: Route[] = [
     ...accessRoutes(deps, caPem),
+    registerRoute(deps),
     ...maintenanceRoutes(deps),
     ...monitorRoutes(deps),
     ...objectRoutes(deps),

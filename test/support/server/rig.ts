@@ -5,11 +5,13 @@ import type { Log } from '../../../src/base/log.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../../src/maintenance/service/index.ts';
+import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
 import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
 import { HostMembers } from '../../../src/server/hostMembers.ts';
 import { DatabaseMetrics } from '../../../src/server/metrics/databases.ts';
+import { Pods } from '../../../src/server/pods/pods.ts';
 import { buildApi } from '../../../src/server/rest/api.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
 
@@ -72,7 +74,19 @@ export async function makeApi(
     operator: await made('operator'),
     viewer: await made('viewer'),
   };
+  const ca = await openCertificateAuthority(control.secrets, rig.clock, { organization: 'Belay' });
+  const pods = new Pods({
+    store: rig.store,
+    clock: rig.clock,
+    agents: rig.fleet,
+    informer: objects,
+    agentUrls: ['https://plane:7718'],
+    maintenance,
+    ca,
+    log,
+  });
   const base: ApiDeps = {
+    pods,
     store: rig.store,
     secrets: control.secrets,
     agents: rig.fleet,
@@ -133,6 +147,7 @@ export async function makeApi(
   };
   const close = async (): Promise<void> => {
     await app.close();
+    pods.close();
     await maintenance.close();
     fleet.close();
     await objects.close();
