@@ -113,6 +113,7 @@ const user = object({
   user: text,
   db: text,
   password: secretText.nullable(),
+  scramCredentials: secretText.exactOptional(),
   roles: roleRefs,
   options: opaque().exactOptional(),
 });

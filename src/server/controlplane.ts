@@ -28,6 +28,7 @@ import { systemClock } from './clock.ts';
 import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
+import { PROJECT_KIND } from './opsmanager/projects.ts';
 import { Pods } from './pods/pods.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
@@ -99,7 +100,7 @@ async function compose(
   const folder = await claimFolder(options.dataDir, store, log);
   undo.push(() => folder.release());
 
-  const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill'])];
+  const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill', PROJECT_KIND])];
   const engine = new Engine({ store, clock, log, holder: folder.holder, kinds });
   const databaseCas = new StoredDatabaseCas({
     secrets,

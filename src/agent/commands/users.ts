@@ -1,6 +1,8 @@
 /** Users and roles: the first one through the localhost exception, then everything else by the user administrator. */
+import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Db, Document } from 'mongodb';
+import { parseUserCredentials } from '../../model/scram.ts';
 import type {
   CommandOutcome,
   Login,
@@ -64,6 +66,12 @@ type Reconcile = Extract<MemberCommand, { kind: 'reconcileUsers' }>;
 export async function reconcileUsers(context: CommandContext, command: Reconcile): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
+  if (command.users.some((user) => credentialsOf(user) === null))
+    return refused(
+      0,
+      'PasswordRejected',
+      'the SCRAM credentials are malformed; use the credentials field of usersInfo, as JSON',
+    );
   const db = admin(context, command.as);
   const changes: Changes = { created: [], updated: [], dropped: [] };
   const rejected = await reconcileRoles(context, db, command, changes);
@@ -73,6 +81,7 @@ export async function reconcileUsers(context: CommandContext, command: Reconcile
   );
   const failed = (await Promise.allSettled(work)).find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
+  for (const user of command.users) await storeCredentials(context, db, user, changes);
   for (const user of command.drop) await dropUser(context, db, user, changes);
   if (rejected !== null) return rejected;
   if (command.invalidateCache !== true) return done({ ...changes });
@@ -84,6 +93,7 @@ interface Changes {
   readonly created: string[];
   readonly updated: string[];
   readonly dropped: string[];
+  credentialsStored?: boolean;
 }
 
 const key = (named: { readonly db: string; readonly user?: string; readonly role?: string }): string =>
@@ -207,11 +217,13 @@ async function reconcileUser(
   context.signal.throwIfAborted();
   const inDb = db.client.db(user.db);
   const pwd = user.password === null ? {} : { pwd: user.password.reveal() };
+  // createUser needs a password, which `storeCredentials` then replaces.
+  const initial = user.scramCredentials === undefined ? pwd : { pwd: randomUUID() };
   let present = found;
   if (!present) {
     const made = await unless(
       [USER_EXISTS],
-      inDb.command({ createUser: user.user, ...user.options, ...pwd, roles: [...user.roles] }),
+      inDb.command({ createUser: user.user, ...user.options, ...initial, roles: [...user.roles] }),
     );
     if (made) {
       changes.created.push(key(user));
@@ -226,6 +238,27 @@ async function reconcileUser(
   context.signal.throwIfAborted();
   await inDb.command({ updateUser: user.user, ...change });
   changes.updated.push(key(user));
+}
+
+/** Null if they are malformed. */
+const credentialsOf = ({ scramCredentials }: ManagedUser): Document | null | undefined =>
+  scramCredentials && parseUserCredentials(scramCredentials.reveal());
+
+/** No user management command accepts precomputed credentials. */
+async function storeCredentials(
+  context: CommandContext,
+  db: Db,
+  user: ManagedUser,
+  changes: Changes,
+): Promise<void> {
+  const credentials = credentialsOf(user);
+  if (credentials === undefined) return;
+  context.signal.throwIfAborted();
+  const { matchedCount } = await db
+    .collection<{ _id: string }>('system.users')
+    .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
+  await db.command({ invalidateUserCache: 1 });
+  changes.credentialsStored = matchedCount === 1;
 }
 
 /** Only a clear "wrong password" is drift; when a login cannot be tried, nothing is written. */

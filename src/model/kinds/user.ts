@@ -31,6 +31,11 @@ export const userSpecSchema = z.strictObject({
     .describe(
       'Secret that contains the password. If omitted, a password is generated and stored in the connection string secret.',
     ),
+  scramSecretKeyRef: secretKeyReference('credentials')
+    .optional()
+    .describe(
+      'Secret with precomputed SCRAM credentials instead of a password: the credentials field of usersInfo, as JSON.',
+    ),
   roles: z.array(userRoleSchema).default([]).describe('Roles granted to the user.'),
   authenticationRestrictions: restrictionsSchema
     .optional()

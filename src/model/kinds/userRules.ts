@@ -24,7 +24,7 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
   if (!isDatabaseName(db) && db !== EXTERNAL_DB) {
     problems.push({ path: 'spec.db', message: `must be the name of a database, or ${EXTERNAL_DB}` });
   }
-  for (const field of ['passwordSecretKeyRef', 'mechanisms']) {
+  for (const field of ['passwordSecretKeyRef', 'scramSecretKeyRef', 'mechanisms']) {
     if (db !== EXTERNAL_DB || spec[field] === undefined) continue;
     const message = `users of ${EXTERNAL_DB} authenticate with a certificate and have no password; remove this field`;
     problems.push({ path: `spec.${field}`, message });
@@ -34,9 +34,22 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
       path: 'spec.db',
       message: 'users cannot be created in the local database, which is not replicated',
     });
+  problems.push(...scramConflicts(spec));
   checkRoles(spec, problems, warnings);
   checkRestrictions(spec, 'spec', problems);
   return { problems, warnings };
+}
+
+function scramConflicts(spec: Loose): readonly Problem[] {
+  const name = textAt(spec, 'scramSecretKeyRef', 'name');
+  if (name === undefined) return [];
+  if (name === spec['connectionStringSecretName'])
+    return [
+      { path: 'spec.connectionStringSecretName', message: 'must differ from spec.scramSecretKeyRef.name' },
+    ];
+  return ['passwordSecretKeyRef', 'mechanisms']
+    .filter((field) => spec[field] !== undefined)
+    .map((field) => ({ path: `spec.${field}`, message: 'cannot be combined with spec.scramSecretKeyRef' }));
 }
 
 function checkRoles(spec: Loose, problems: Problem[], warnings: Problem[]): void {

@@ -25,7 +25,7 @@ import { orphanedUsers } from './orphans.ts';
 import { ReconnectGrace } from './reconnectGrace.ts';
 import { watchSealed } from './sealedWatch.ts';
 import { SuppliedCertificates } from './tls/supplied.ts';
-import { clusterKeyOf, passwordSecret, UserIndex, UserSecrets } from './userObjects.ts';
+import { clusterKeyOf, credentialSecret, UserIndex, UserSecrets } from './userObjects.ts';
 
 export interface ProviderOptions {
   readonly engine: Engine;
@@ -125,7 +125,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     backups.secretChanged(name);
     for (const uid of certificates.secretChanged(name)) wake('MongoDB', uid);
     for (const user of informer.all('MongoDBUser')) {
-      if (passwordSecret(user)?.startsWith(name)) wakeCluster(engine, user);
+      if (credentialSecret(user)?.startsWith(name)) wakeCluster(engine, user);
     }
   };
   const ready = (): void => userSecrets.changed('');

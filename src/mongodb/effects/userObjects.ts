@@ -47,14 +47,22 @@ export function connectionSecretName(
   return asked ?? made.toLowerCase().replace(/[^a-z0-9-]/g, '');
 }
 
-/** The name of the password secret; null for `$external` users. */
+/** The name of the password secret; null for users without a known password. */
 export function passwordSecret(user: StoredObject): string | null {
   const spec = userSpec(user);
-  if (spec.db === EXTERNAL_DB) return null;
+  if (spec.db === EXTERNAL_DB || spec.scramSecretKeyRef !== undefined) return null;
   const reference = spec.passwordSecretKeyRef;
   return reference === undefined
     ? namedSecret(user.metadata.namespace, connectionSecretName(user), 'password')
     : namedSecret(user.metadata.namespace, reference.name, reference.key);
+}
+
+/** The name of the secret with the password or the precomputed credentials. */
+export function credentialSecret(user: StoredObject): string | null {
+  const scram = userSpec(user).scramSecretKeyRef;
+  return scram === undefined
+    ? passwordSecret(user)
+    : namedSecret(user.metadata.namespace, scram.name, scram.key);
 }
 
 function optionsOf({
@@ -127,16 +135,16 @@ export class UserSecrets {
 
   /** The cached password fingerprint; undefined if it must be read. */
   known(user: StoredObject): string | null | undefined {
-    const reference = passwordSecret(user);
+    const reference = credentialSecret(user);
     return reference === null ? null : this.#fingerprints.get(reference);
   }
 
   /** Generates a password, once, if the document refers to none. */
   async desired(user: StoredObject, fresh: boolean): Promise<DesiredUser> {
     const spec = userSpec(user);
-    const reference = passwordSecret(user);
+    const reference = credentialSecret(user);
     const deleting = user.metadata.deletionTimestamp !== null;
-    const generated = spec.passwordSecretKeyRef === undefined && !deleting;
+    const generated = (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) === undefined && !deleting;
     return {
       uid: user.metadata.uid,
       name: user.metadata.name,

@@ -65,6 +65,8 @@ export interface ManagedUser {
   readonly db: string;
   readonly password: Secret<string> | null;
   readonly roles: readonly { readonly role: string; readonly db: string }[];
+  /** Replaces the password: the user's `credentials` in admin.system.users, as JSON. */
+  readonly scramCredentials?: Secret<string>;
   /** Further fields of `createUser`. If present, the agent overwrites the user without trying to log in as it. */
   readonly options?: Readonly<Record<string, unknown>>;
 }

@@ -2,7 +2,7 @@ import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
-import type { DesiredUser, State, Step, StepOutcome } from '../../plan/index.ts';
+import type { DesiredUser, ManagedUser, State, Step, StepOutcome } from '../../plan/index.ts';
 import type { UserStep } from '../../plan/users/types.ts';
 import type { Effect } from '../effect.ts';
 import { USER_FINALIZER } from '../names.ts';
@@ -38,15 +38,10 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   const options = optionsToSend(state, step.user);
   const unsupported = await checkAgent(work, step.via, Object.keys(step.user.options ?? {}));
   if (unsupported !== null) return { outcome: unsupported };
-  const users = [{ user: username, db, password, roles, options }];
-  const answer = await runAs(work, step.via, USER_ADMIN, (as) => ({
-    kind: 'reconcileUsers',
-    as,
-    roles: [],
-    users,
-    drop: [],
-  }));
-  if (answer.kind !== 'done') return { outcome: withAdvice(outcomeOf(answer, {})) };
+  const precomputed = document.spec.scramSecretKeyRef !== undefined && password !== null;
+  const credential = precomputed ? { password: null, scramCredentials: password } : { password };
+  const failure = await writeUser(work, step.via, { user: username, db, roles, options, ...credential });
+  if (failure !== null) return { outcome: failure };
   await userSecrets.publishConnection(document.object, desired, state);
   const stale = await invalidateRouterCaches(work, step.via);
   if (stale !== null) return { outcome: stale };
@@ -56,6 +51,22 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
       ? []
       : await userSecrets.formerRows(document.object, former.connectionSecret ?? null);
   return { ...done({}), also: { secretPrefixesToDelete: rows } };
+}
+
+/** Null on success. Precomputed credentials need write access to admin.system.users, which userAdmin lacks. */
+async function writeUser(work: Work, via: string, user: ManagedUser): Promise<StepOutcome | null> {
+  const precomputed = user.scramCredentials !== undefined;
+  const answer = await runAs(work, via, precomputed ? 'backup' : USER_ADMIN, (as) => ({
+    kind: 'reconcileUsers',
+    as,
+    roles: [],
+    users: [user],
+    drop: [],
+  }));
+  if (answer.kind !== 'done') return withAdvice(outcomeOf(answer, {}));
+  if (!precomputed || answer.result['credentialsStored'] === true) return null;
+  const message = `the agent of ${via} does not support precomputed credentials; upgrade Belay on its host`;
+  return { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' };
 }
 
 /** Values that reset an option. Setting the password resets `mechanisms`. */
