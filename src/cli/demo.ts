@@ -98,6 +98,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
     const outcome = await Promise.race([shown, stopped.then(() => 'interrupted' as const)]);
     if (outcome !== 'interrupted' && !options.once) {
       offerProfile({ server: local.server.url, tokenFile: local.server.tokenFile }, io.env, terminal);
+      terminal.err(`  console      ${await local.server.createSignInLink()}`);
       terminal.err('  Ctrl-C stops and cleans up');
       await stopped;
     }

@@ -8,12 +8,12 @@ import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
 import { parseAddress, startServer } from '../server/start.ts';
-import { type TlsFlags, tlsOf } from './access/serverOptions.ts';
+import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './access/serverOptions.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './up.ts';
 import { ownVersion } from './version.ts';
 
-export interface ServerVerbOptions extends MaintenanceListen, TlsFlags {
+export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, SignInFlags {
   readonly data: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -34,6 +34,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
     ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
     ...maintenanceOf(options),
     ...tlsOf(options),
+    signIn: signInOf(options, process.env),
     version: ownVersion(),
     log,
   });

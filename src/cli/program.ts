@@ -2,6 +2,7 @@
 
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
+import { accessCommands, signInFlags } from './access/definitions.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
 import { certificateCommand } from './certificateDefinition.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
@@ -124,6 +125,8 @@ const NAMELESS: ReadonlySet<string> = new Set([
   'host drain',
   'certificate issue',
   'token create',
+  'console',
+  'audit',
 ]);
 
 /** A form of output that would be ignored is refused, as every other wish that cannot be met. */
@@ -318,6 +321,7 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
       name,
       String(o['role']),
       o['ttl'] as number | undefined,
+      { namespaces: text(o, 'namespaces'), namespace: text(o, 'namespace') },
     ),
   )
     .addOption(
@@ -325,13 +329,15 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
         .choices(['admin', 'operator', 'viewer'])
         .default('viewer'),
     )
+    .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout);
-  verb(token, 'list', 'list API tokens, without their values', async (c) =>
-    (await import('./commands/tokens.ts')).listTokens(c),
-  );
-  verb(token, 'revoke <id>', 'revoke an API token', async (c, _, [id = '']) =>
+  verb(token, 'list', 'list API tokens, without their values', async (c, o) =>
+    (await import('./commands/tokens.ts')).listTokens(c, flag(o, 'sessions')),
+  ).option('--sessions', 'list browser sessions instead');
+  verb(token, 'revoke <id>', 'revoke an API token or a browser session', async (c, _, [id = '']) =>
     (await import('./commands/tokens.ts')).revokeToken(c, id),
   );
+  accessCommands(program, verb);
   stateCommands(program, io);
   const key = program.command('key').description('manage the master key that encrypts secrets');
   key
@@ -393,7 +399,7 @@ const storeOption = (): Option =>
   );
 
 const listen = (command: Command): Command =>
-  command
+  signInFlags(command)
     .option('--listen <host:port>', 'listen address of the API', '127.0.0.1:7717')
     .option('--agent-listen <host:port>', 'listen address for agents (mutual TLS)', '127.0.0.1:7718')
     .option(

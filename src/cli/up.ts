@@ -20,13 +20,14 @@ import {
   type ServerOptions,
   startServer,
 } from '../server/start.ts';
+import { type SignInFlags, signInOf } from './access/serverOptions.ts';
 import type { Io } from './io.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { type Terminal, terminalOf } from './output.ts';
 import { type Profile, writeProfile } from './profile.ts';
 import { ownVersion } from './version.ts';
 
-export interface UpOptions extends MaintenanceListen, InstallFlags {
+export interface UpOptions extends MaintenanceListen, InstallFlags, SignInFlags {
   readonly data?: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -60,6 +61,7 @@ export interface LocalOptions {
   readonly pbmInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
+  readonly signIn?: ServerOptions['signIn'];
   readonly maintenance?: ServerOptions['maintenance'];
 }
 
@@ -76,6 +78,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     // Passwords and tokens go over this connection: off this machine only encrypted.
     tls: !isLoopback(listen.host),
     ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
+    signIn: options.signIn,
     version: ownVersion(),
     log,
   });
@@ -185,6 +188,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
         'belay',
       ),
   );
+  const signIn = signInOf(options, process.env);
   const binaries = await chooseBinaries(options, dataDir, io.env, terminal);
   const { listen, agentListen, store, address } = options;
   const logFile = path.join(dataDir, 'belay.log');
@@ -196,12 +200,15 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
     ...binaries,
     address,
     logFile,
+    signIn,
     ...maintenanceOf(options),
   });
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
+  const link = await local.server.createSignInLink();
   const tls = url.startsWith('https:');
   offerProfile({ server: url, tokenFile, ...(tls ? { caFile } : {}) }, io.env, terminal);
   terminal.out(`control plane   ${url}`);
+  terminal.out(`console         ${link}   single use; for another: belay console`);
   terminal.out(`agents          ${agentUrls.join(' ')}`);
   if (maintenancePort !== null)
     terminal.out(`maintenance     grpc${tls ? 's' : ''}://localhost:${maintenancePort}`);

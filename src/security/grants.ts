@@ -63,11 +63,12 @@ export function requireRole(identity: Identity, needed: Role, namespace: string 
   const held = roleIn(identity, namespace);
   const scoped = Object.keys(grantsOf(identity)).some((key) => key !== '*');
   const place = namespace === null ? ' for the whole installation' : ` in namespace ${namespace}`;
+  const subject = identity.name.startsWith('oidc:') ? 'user' : 'token';
   const has = held === undefined ? 'no role' : `role ${held}`;
   const own = namespace === null ? '' : namespacesWith(identity, needed)?.join(', ');
   throw new BelayError(
     'Forbidden',
-    `${identity.name} has ${has}${scoped ? place : ''}, but ${needed} is needed: ${what}`,
+    `${subject} ${identity.name} has ${has}${scoped ? place : ''}, but ${needed} is needed: ${what}`,
     {
       retry: 'never',
       fix: own

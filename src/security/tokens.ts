@@ -15,7 +15,7 @@ import {
   strongestRole,
 } from './grants.ts';
 
-export { ROLES, type Role } from './grants.ts';
+export type { Role };
 
 /** The part of the store that this room needs. */
 export type TokenRows = Pick<Store, 'putToken' | 'getToken' | 'listTokens' | 'useToken' | 'deleteToken'>;
@@ -91,7 +91,11 @@ export function openTokens(store: TokenRows, clock: Clock): Tokens {
     },
     useJoinToken: (token, host) => join(store, clock, token, host),
     list: (kind) => store.listTokens(kind),
-    revoke: (id) => store.deleteToken(id),
+    revoke: async (id) => {
+      await store.deleteToken(id);
+      for (const session of await store.listTokens('session'))
+        if (session.parent === id) await store.deleteToken(session.id);
+    },
   };
 }
 

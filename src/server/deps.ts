@@ -9,9 +9,17 @@ import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
+import type { OidcOptions } from './auth/oidc.ts';
 import type { Pods } from './pods/pods.ts';
 
 export type { Identity };
+
+export interface SignInOptions {
+  /** The origin that browsers use. Defaults to the listener's. */
+  readonly consoleUrl?: string | undefined;
+  readonly trustedProxies?: readonly string[] | undefined;
+  readonly oidc?: OidcOptions | undefined;
+}
 
 /** Dependencies of the REST API. */
 export interface ApiDeps {
@@ -21,8 +29,7 @@ export interface ApiDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly provider: MongoDBProvider;
-  /** Throws TokenUnknown, TokenExpired. */
-  readonly authenticate: (token: string) => Promise<Identity>;
+  readonly signIn?: SignInOptions | undefined;
   /** A one-time join token for a host name or `*`, with the agent's connection settings. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;

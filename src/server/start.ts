@@ -15,10 +15,11 @@ import { openStore } from '../store/open.ts';
 import { namesOf } from './auth/agentListener.ts';
 import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
+import { createSignInLink } from './auth/signInLink.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
-import type { ApiDeps, JoinInvitation } from './deps.ts';
+import type { ApiDeps, JoinInvitation, SignInOptions } from './deps.ts';
 import type { Endpoint } from './grpc/index.ts';
 import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import { HostMembers } from './hostMembers.ts';
@@ -47,6 +48,7 @@ export interface ServerOptions {
   readonly tls: boolean;
   /** With `tls`, the REST and gRPC listeners serve this certificate instead. */
   readonly certificate?: CertificateFiles;
+  readonly signIn?: SignInOptions | undefined;
   readonly version: string;
   readonly log: Log;
 }
@@ -64,6 +66,8 @@ export interface RunningServer {
   readonly maintenancePort: number | null;
   readonly controlPlane: ControlPlane;
   createJoinToken(host: string, ttlMillis: number): Promise<JoinInvitation>;
+  /** A single-use console URL with the rights of the token in `tokenFile`. */
+  createSignInLink(): Promise<string>;
   close(): Promise<void>;
 }
 
@@ -186,6 +190,10 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
     maintenancePort: endpoint?.port ?? null,
     controlPlane,
     createJoinToken: deps.createJoinToken,
+    createSignInLink: async () => {
+      const link = await createSignInLink(deps.tokens, readFileSync(tokenFile, 'utf8'));
+      return (options.signIn?.consoleUrl ?? url) + link.path;
+    },
     close: async () => {
       leave();
       stop();
@@ -236,7 +244,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
       return [hostname(), ...namesOf(agentUrls), ...listeners.flatMap((at) => at?.host ?? [])];
     },
     provider: provider.provider,
-    authenticate: (token) => tokens.verifyApiToken(token),
+    signIn: options.signIn,
     createJoinToken: async (host, ttlMillis) => {
       const made = await tokens.createJoinToken({ host, validFor: ttlMillis });
       const expiresAt = new Date(made.expiresAt ?? 0).toISOString();

@@ -1,3 +1,4 @@
+import { formatGrants, type Grants } from '../../security/grants.ts';
 import { type Context, structured } from '../context.ts';
 import { age, asText, table } from '../output.ts';
 
@@ -33,6 +34,8 @@ interface TokenRow {
   readonly id: string;
   readonly name: string;
   readonly role: string;
+  /** Absent from older control planes. */
+  readonly grants?: Grants;
   readonly createdAt: string;
   readonly expiresAt: string | null;
 }
@@ -43,9 +46,18 @@ export async function createToken(
   name: string,
   role: string,
   ttlMillis: number | undefined,
+  flags: { readonly namespaces: string | undefined; readonly namespace: string | undefined },
 ): Promise<void> {
+  const namespaces = flags.namespaces?.split(',');
+  if (flags.namespace !== undefined && namespaces === undefined)
+    context.terminal.err(`warning: -n does not limit a token; for that, use --namespaces ${flags.namespace}`);
   const made = await context.client.request<{ id: string; token: string }>('POST', '/api/v1/tokens', {
-    body: { name, role, ...(ttlMillis === undefined ? {} : { ttlSeconds: Math.round(ttlMillis / 1000) }) },
+    body: {
+      name,
+      role,
+      namespaces,
+      ...(ttlMillis === undefined ? {} : { ttlSeconds: Math.round(ttlMillis / 1000) }),
+    },
   });
   const format = structured(context);
   if (format !== null) {
@@ -57,8 +69,11 @@ export async function createToken(
 }
 
 /** `belay token list`. */
-export async function listTokens(context: Context): Promise<void> {
-  const { items } = await context.client.get<{ items: readonly TokenRow[] }>('/api/v1/tokens');
+export async function listTokens(context: Context, sessions: boolean): Promise<void> {
+  const { items } = await context.client.get<{ items: readonly TokenRow[] }>(
+    '/api/v1/tokens',
+    sessions ? { sessions: 'true' } : {},
+  );
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText(items, format));
   else if (context.output === 'name') for (const { id } of items) context.terminal.out(id);
@@ -66,7 +81,13 @@ export async function listTokens(context: Context): Promise<void> {
     context.terminal.out(
       table(
         ['ID', 'NAME', 'ROLE', 'EXPIRES', 'AGE'],
-        items.map((t) => [t.id, t.name, t.role, t.expiresAt ?? 'never', age(t.createdAt, context.now())]),
+        items.map((t) => [
+          t.id,
+          t.name,
+          t.grants ? formatGrants(t.grants) : t.role,
+          t.expiresAt ?? 'never',
+          age(t.createdAt, context.now()),
+        ]),
       ),
     );
 }

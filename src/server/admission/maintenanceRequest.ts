@@ -5,6 +5,7 @@ import { formatCount } from '../../base/units.ts';
 import { BETTER, ORIGINAL, type TaskSpec, taskSpecOf } from '../../maintenance/availability/index.ts';
 import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
 import { inFlightProblem, type MaintenanceTask, type Warning } from '../../model/index.ts';
+import { allows } from '../../security/grants.ts';
 import type { Identity } from '../deps.ts';
 import type { TaskRequest } from '../rest/maintenanceSchemas.ts';
 
@@ -93,7 +94,7 @@ function duplicateTargets(targets: readonly Target[], nodes: readonly NodeView[]
 
 /** Events record the owner, so only admins may name another. */
 export function ownerProblems(owner: string, by: Identity | null, path: string): readonly Problem[] {
-  if (by === null || by.role === 'admin' || owner === by.name) return [];
+  if (by === null || allows(by, 'admin', null) || owner === by.name) return [];
   const message = `must be ${by.name} or omitted: only admins can set another owner`;
   return [{ path, message }];
 }

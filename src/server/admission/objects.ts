@@ -24,6 +24,7 @@ import { heldNodeProblems } from './heldNodes.ts';
 import { refuseInUse } from './inUse.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
+import { authorizeDocument } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
@@ -37,6 +38,8 @@ export interface Applied {
   readonly outcome: Outcome;
   /** Null for secrets and skipped documents. */
   readonly object: StoredObject | null;
+  /** The object that a write replaced. */
+  readonly previous?: StoredObject;
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly warnings: readonly Warning[];
 }
@@ -132,6 +135,7 @@ async function applyOver(
   current: StoredObject | null,
   conditions: Conditions,
 ): Promise<Applied> {
+  authorizeDocument(conditions, given, current);
   const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
   const { document } = versioned;
   const clashes = [
@@ -148,9 +152,16 @@ async function applyOver(
     return { outcome: 'unchanged', object: null, name: null, warnings: admitted.warnings };
   if (admitted.kind === 'secret') {
     const { namespace, name } = admitted.secret;
+    authorizeDocument(conditions, { metadata: { namespace } }, null);
     const outcome = await applySecret(deps, admitted.secret, conditions.dryRun);
     return { outcome, object: null, name: { kind: 'Secret', namespace, name }, warnings: [] };
   }
+  // Conversion can produce references that the given document spelled differently.
+  authorizeDocument(
+    conditions,
+    { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec },
+    current,
+  );
   checkConditions(admitted, current, conditions);
   await checkRestore(deps, admitted, document, current);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
@@ -299,7 +310,7 @@ async function write(
   const version = current.metadata.resourceVersion;
   const object = await deps.store.update(key, { spec, labels, annotations }, version);
   const outcome = object?.metadata.resourceVersion === version ? 'unchanged' : 'configured';
-  return { outcome, object, name: key, warnings };
+  return { outcome, object, previous: current, name: key, warnings };
 }
 
 /** The result of a dry run. A new object's server-assigned fields are empty. */

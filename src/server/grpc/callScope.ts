@@ -1,8 +1,11 @@
 /** Resolves a call's scope: a topology, one managed database or all of them. An ambiguous scope is an error. */
+
 import type { Message } from '@bufbuild/protobuf';
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { Action } from '../../maintenance/availability/index.ts';
 import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
+import { allows, type Identity, requireRole } from '../../security/grants.ts';
+import { visibleNodes } from '../auth/visibleNodes.ts';
 import { BadAction, isNodeOf, managedNumbers, type NodeIds, topologyNumbers } from './convert.ts';
 
 const DATABASE = 'x-ydb-database';
@@ -36,9 +39,10 @@ export const databaseOf = (call: ServerUnaryCall<Message, unknown>): string =>
 export async function resolveScope(
   deps: ScopeDeps,
   call: ServerUnaryCall<Message, unknown>,
-  caller: { readonly name: string },
+  caller: Identity,
 ): Promise<CallScope> {
   const database = databaseOf(call);
+  if (!allows(caller, 'viewer', null)) return namespaceScope(deps, caller, database);
   const scope =
     deps.scopes?.find(({ token }) => token === caller.name) ??
     deps.scopes?.find(({ token }) => token === undefined);
@@ -55,6 +59,14 @@ export async function resolveScope(
     views: () => deps.maintenance.nodes(topology),
     foreign: foreignTo(deps, (key) => isNodeOf(key, topology)),
   };
+}
+
+/** The members in a scoped token's namespaces, whatever the endpoint's default scope is. */
+async function namespaceScope(deps: ScopeDeps, caller: Identity, database: string): Promise<CallScope> {
+  const parts = database.split('/').filter((part) => part !== '');
+  if (parts[0] !== undefined) requireRole(caller, 'viewer', parts[0], `read database ${database}`);
+  const scope = await managedScope(deps, parts.join('/') || null);
+  return { ...scope, views: async () => visibleNodes(caller, await scope.views()) };
 }
 
 /** Node ids do not depend on the selected database. */

@@ -45,7 +45,8 @@ export async function openMaintenanceEndpoint(
     port,
     maintenance,
     log,
-    authenticate: (token) => tokens.verifyApiToken(token),
+    authenticate: async (token) => (await tokens.identify(token, 'api')).identity,
+    audit: controlPlane.audit,
     topologies: () =>
       engine.informer
         .all('Topology')

@@ -1,4 +1,5 @@
 /** Handlers and authorization for YDB's maintenance, auth and CMS services. */
+
 import { create, type DescMessage, type Message, type MessageInitShape } from '@bufbuild/protobuf';
 import { type Any, anyPack, timestampFromMs } from '@bufbuild/protobuf/wkt';
 import type { ServerUnaryCall, sendUnaryData, UntypedServiceImplementation } from '@grpc/grpc-js';
@@ -13,6 +14,9 @@ import {
   type TaskReply,
   type TaskStatus,
 } from '../../maintenance/availability/index.ts';
+import { allows, type Identity, includesRole, type Role, requireRole } from '../../security/grants.ts';
+import type { AuditEntry, AuditLog } from '../auth/auditLog.ts';
+import { visibleNodes } from '../auth/visibleNodes.ts';
 import { type CallScope, databaseOf, resolveScope, type ScopeDeps } from './callScope.ts';
 import {
   BadAction,
@@ -43,15 +47,13 @@ import {
 import { type Operation, OperationSchema } from './gen/operation_pb.js';
 import { type MemberOptions, memberTask, presenter } from './members.ts';
 
-export interface Caller {
-  readonly name: string;
-  readonly role: 'admin' | 'operator' | 'viewer';
-}
+export type Caller = Identity;
 
 export interface ServiceDeps extends ScopeDeps, MemberOptions {
   /** Throws `TokenUnknown`, `TokenExpired`. */
   readonly authenticate: (token: string) => Promise<Caller>;
   readonly log: Log;
+  readonly audit?: AuditLog;
   readonly compat?: Compat;
   /** Additional task options. */
   readonly tasks?: TaskOptions;
@@ -71,6 +73,8 @@ interface Outcome {
   readonly status: TaskStatus;
   readonly issues: readonly string[];
   readonly result: Any | null;
+  /** The tasks to record in the audit log if the call succeeded. */
+  readonly changed?: readonly string[];
 }
 type Call<Request extends Message> = ServerUnaryCall<Request, { operation: Operation }>;
 /** The placeholder result of a failed call, which identifies the task. */
@@ -126,7 +130,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
   return {
     listClusterNodes: handler(
       deps,
-      'viewer',
+      'any',
       () => packed(ListClusterNodesResultSchema, {}),
       async (call, caller) => {
         const { numbers, views } = await resolveScope(deps, call, caller);
@@ -154,7 +158,8 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
             : asked;
         const other = await foreign(task.groups.flat());
         if (other !== null) throw new Refused('BAD_REQUEST', `${other} is not in ${name}`);
-        return answer(await deps.maintenance.create(task, numbers.topology, options()), numbers);
+        const reply = await deps.maintenance.create(task, numbers.topology, options());
+        return { ...answer(reply, numbers), changed: call.request.taskOptions?.dryRun ? [] : [reply.uid] };
       },
     ),
     refreshMaintenanceTask: handler<RefreshMaintenanceTaskRequest>(
@@ -163,7 +168,12 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       ({ taskUid }) => empty(taskUid),
       async (call, caller) => {
         const { numbers } = await scopeOfTask(call, caller, call.request.taskUid);
-        return answer(await deps.maintenance.refresh(call.request.taskUid), numbers);
+        const pending = (await deps.maintenance.find(call.request.taskUid))?.pending.length;
+        const reply = await deps.maintenance.refresh(call.request.taskUid);
+        return {
+          ...answer(reply, numbers),
+          changed: reply.entry?.pending.length === pending ? [] : [reply.uid],
+        };
       },
     ),
     getMaintenanceTask: handler<GetMaintenanceTaskRequest>(
@@ -202,7 +212,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       async (call, caller) => {
         await scopeOfTask(call, caller, call.request.taskUid);
         const reply = await deps.maintenance.drop(call.request.taskUid, options(), caller.name);
-        return outcome(reply.status, reply.issues, null);
+        return { ...outcome(reply.status, reply.issues, null), changed: [call.request.taskUid] };
       },
     ),
     completeAction: handler<CompleteActionRequest>(
@@ -225,7 +235,11 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
           actionUid: { taskUid: task, actionId: id },
           status: STATUS[status],
         }));
-        return outcome(reply.status, reply.issues, packed(ManageActionResultSchema, { actionStatuses }));
+        const changed = reply.actions.flatMap(({ task, status }) => (status === 'SUCCESS' ? [task] : []));
+        return {
+          ...outcome(reply.status, reply.issues, packed(ManageActionResultSchema, { actionStatuses })),
+          changed,
+        };
       },
     ),
   };
@@ -236,13 +250,15 @@ export const authService = (deps: ServiceDeps): UntypedServiceImplementation => 
   login: unary<LoginRequest>(
     deps,
     () => packed(LoginResultSchema, {}),
-    async ({ request: { user, password } }) => {
-      const caller = await authenticated(deps, password.trim());
+    async (call) => {
+      const { user, password } = call.request;
+      const caller = await authenticated(deps, call, password.trim());
       if (user !== caller.name)
         throw new Refused(
           'UNAUTHORIZED',
           `Invalid user or password: the password is the API token of that name`,
         );
+      await audit(deps, call, { type: 'sign-in' });
       return outcome('SUCCESS', [], packed(LoginResultSchema, { token: password.trim() }));
     },
   ),
@@ -251,10 +267,10 @@ export const authService = (deps: ServiceDeps): UntypedServiceImplementation => 
 export const discoveryService = (deps: ServiceDeps): UntypedServiceImplementation => ({
   whoAmI: handler<WhoAmIRequest>(
     deps,
-    'viewer',
+    'any',
     () => packed(WhoAmIResultSchema, {}),
     async (call, caller) => {
-      const manages = caller.role !== 'viewer';
+      const manages = allows(caller, 'operator', null);
       const me = {
         user: caller.name,
         groups: call.request.includeGroups ? [caller.role] : [],
@@ -272,7 +288,7 @@ export const discoveryService = (deps: ServiceDeps): UntypedServiceImplementatio
 export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => ({
   listDatabases: handler(
     deps,
-    'viewer',
+    'any',
     () => packed(ListDatabasesResultSchema, {}),
     async (call, caller) => {
       const { numbers, views } = await resolveScope(deps, call, caller);
@@ -280,7 +296,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
       const present = presenter(deps);
       const names =
         numbers.topology === undefined && databaseOf(call) !== ''
-          ? (await deps.maintenance.nodes()).flatMap(({ node }) =>
+          ? visibleNodes(caller, await deps.maintenance.nodes()).flatMap(({ node }) =>
               node.id === undefined ? [`/${node.cluster}`] : [],
             )
           : (await views()).flatMap(({ node }) => present(node).tenant ?? []);
@@ -294,31 +310,55 @@ const actionsOf = ({ held, pending }: Entry): readonly Action[] =>
 
 // ── one call ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const ROLES = ['admin', 'operator', 'viewer'] as const;
+const callers = new WeakMap<object, Caller>();
 
-/** Wraps a handler with authentication and authorization. */
+async function audit(
+  deps: ServiceDeps,
+  call: Call<Message>,
+  entry: Pick<AuditEntry, 'type' | 'target' | 'detail'>,
+): Promise<void> {
+  const caller = callers.get(call);
+  await deps.audit?.record({
+    api: 'grpc',
+    actor: caller?.name ?? null,
+    credential: caller?.id,
+    address: call.getPeer().replace(/:\d+$/, ''),
+    action: call.getPath().replace(/.*\//, ''),
+    ...entry,
+  });
+}
+
+/** Requires the role for the whole installation. `any` admits every token, and the handler filters by namespace. */
 function handler<Request extends Message>(
   deps: ServiceDeps,
-  role: Caller['role'],
+  role: Role | 'any',
   fallback: Fallback<Request>,
   work: Handler<Request>,
 ): (call: Call<Request>, done: sendUnaryData<{ operation: Operation }>) => void {
   return unary<Request>(deps, fallback, async (call) => {
     const [ticket] = call.metadata.get(TICKET);
     if (ticket === undefined) throw new Refused('UNAUTHORIZED', `Access denied: no token in ${TICKET}`);
-    const caller = await authenticated(deps, String(ticket));
-    if (ROLES.indexOf(caller.role) > ROLES.indexOf(role))
+    const caller = await authenticated(deps, call, String(ticket));
+    if (role === 'any') return work(call, caller);
+    if (!includesRole(caller.role, role))
       throw new Refused(
         'UNAUTHORIZED',
         `Access denied: '${caller.name}' has role ${caller.role}, but ${role} is required`,
       );
-    return work(call, caller);
+    requireRole(caller, role, null, 'maintenance tasks lock hosts that namespaces share');
+    const done = await work(call, caller);
+    if (done.status === 'SUCCESS')
+      for (const uid of new Set(done.changed))
+        await audit(deps, call, { type: 'change', target: `MaintenanceTask/${uid}` });
+    return done;
   });
 }
 
-async function authenticated(deps: ServiceDeps, token: string): Promise<Caller> {
+async function authenticated(deps: ServiceDeps, call: Call<Message>, token: string): Promise<Caller> {
   try {
-    return await deps.authenticate(token.replace(/^Bearer /i, ''));
+    const caller = await deps.authenticate(token.replace(/^Bearer /i, ''));
+    callers.set(call, caller);
+    return caller;
   } catch (failure) {
     const { code, message } = asBelayError(failure);
     if (code.startsWith('Token')) throw new Refused('UNAUTHORIZED', `Access denied: ${message}`);
@@ -334,14 +374,14 @@ function unary<Request extends Message>(
   return (call, done) => {
     work(call).then(
       ({ status, issues, result }) => done(null, { operation: operationOf(STATUS[status], issues, result) }),
-      (failure) => {
-        if (failure instanceof Refused && failure.status === 'UNAUTHORIZED')
-          deps.log.warn('maintenance call denied', {
-            method: call.getPath(),
-            peer: call.getPeer(),
-            reason: failure.message,
-          });
-        done(null, { operation: failedOperation(deps, failure, fallback(call.request)) });
+      async (failure) => {
+        const operation = failedOperation(deps, failure, fallback(call.request));
+        if (operation.status === STATUS.UNAUTHORIZED) {
+          const reason = operation.issues[0]?.message;
+          deps.log.warn('maintenance call denied', { method: call.getPath(), peer: call.getPeer(), reason });
+          await audit(deps, call, { type: 'denial', detail: reason });
+        }
+        done(null, { operation });
       },
     );
   };
@@ -351,6 +391,7 @@ function failedOperation(deps: ServiceDeps, failure: unknown, fallback: Any | nu
   if (failure instanceof Refused) return operationOf(STATUS[failure.status], [failure.message], fallback);
   if (failure instanceof BadAction) return operationOf(STATUS.BAD_REQUEST, [failure.message], fallback);
   const { retry, message, code } = asBelayError(failure);
+  if (code === 'Forbidden') return operationOf(STATUS.UNAUTHORIZED, [`Access denied: ${message}`], fallback);
   deps.log.warn('a maintenance call failed', { code, message });
   const status =
     failure instanceof BelayError && retry !== 'never' ? STATUS.UNAVAILABLE : STATUS.INTERNAL_ERROR;

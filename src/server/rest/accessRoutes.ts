@@ -2,17 +2,20 @@
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { DAY, HOUR, SECOND } from '../../base/units.ts';
-import { isDnsName } from '../../model/index.ts';
-import { ROLES } from '../../security/tokens.ts';
+import { isDnsLabel, isDnsName } from '../../model/index.ts';
+import { namespacesWith, parseGrants, ROLES, strongestRole } from '../../security/grants.ts';
 import { withNamespace } from '../admission/admission.ts';
 import { applyDocument, getObject } from '../admission/objects.ts';
 import { listSecrets, readSecret, removeSecret } from '../admission/secretDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
+import { noteAudit } from './auditRequest.ts';
+import { auditRoute } from './auditRoute.ts';
 import { caRoutes } from './caRoutes.ts';
 import { connectionOf } from './connection.ts';
 import { DOCUMENT_TYPES } from './objectRoutes.ts';
 import { presentList } from './present.ts';
-import { type Call, jsonBody, type Route } from './routes.ts';
+import { type Call, flag, jsonBody, query, type Route } from './routes.ts';
+import { sessionRoutes } from './sessionRoutes.ts';
 
 /** Default and maximum lifetime of a join token. */
 const JOIN_TOKEN_LIFE = HOUR;
@@ -31,6 +34,8 @@ export const accessRoutes = (deps: ApiDeps, caPem: () => string): readonly Route
   ...connectionRoutes(deps),
   ...secretRoutes(deps),
   ...tokenRoutes(deps),
+  ...sessionRoutes(deps),
+  auditRoute(deps),
   joinRoute(deps),
   ...caRoutes(deps, caPem),
   {
@@ -38,7 +43,8 @@ export const accessRoutes = (deps: ApiDeps, caPem: () => string): readonly Route
     path: '/api/v1/whoami',
     id: 'whoAmI',
     tag: 'access',
-    summary: 'Get the name and role of the token',
+    summary: 'Get the caller’s name and its role per namespace',
+    scope: 'handler',
     role: 'viewer',
     answers: { 200: { description: 'Identity' } },
     handle: (call) => call.identity,
@@ -74,6 +80,7 @@ function connectionRoutes(deps: ApiDeps): readonly Route[] {
       id: 'readConnectionWithPassword',
       summary: 'Get a connection string with a user’s password',
       role: 'admin',
+      audit: 'secret-read',
       body: jsonBody(CONNECTION),
       handle: (call) => give(call, (call.body as z.infer<typeof CONNECTION>).user),
     },
@@ -92,11 +99,16 @@ function secretRoutes(deps: ApiDeps): readonly Route[] {
     id,
     summary: 'List secrets and their keys, without values',
     answers: { 200: { description: 'Secrets' } },
-    handle: async (call) =>
-      presentList('Secret', await listSecrets(deps, call.param('ns') || undefined), '0', null),
+    handle: async (call) => {
+      const namespaces = call.param('ns') ? [call.param('ns')] : namespacesWith(call.identity, 'viewer');
+      const lists = await Promise.all(
+        (namespaces ?? [undefined]).map((namespace) => listSecrets(deps, namespace)),
+      );
+      return presentList('Secret', lists.flat(), '0', null);
+    },
   });
   return [
-    list('/api/v1/secrets', 'listAllSecret'),
+    { ...list('/api/v1/secrets', 'listAllSecret'), scope: 'handler' },
     list(collection, 'listSecret'),
     {
       ...base,
@@ -143,7 +155,8 @@ async function putSecret(deps: ApiDeps, call: Call): Promise<unknown> {
   };
   if (kind !== 'Secret' || metadata?.name !== name || metadata.namespace !== namespace)
     throw new BelayError('Malformed', `the document is not Secret ${namespace}/${name}`, { retry: 'never' });
-  const { outcome } = await applyDocument(deps, document, namespace, { by: null, dryRun: false });
+  const { outcome } = await applyDocument(deps, document, namespace, { by: call.identity, dryRun: false });
+  noteAudit(call.request, { detail: outcome, skip: outcome === 'unchanged' });
   const view = await readSecret(deps, namespace, name);
   return call.reply.status(outcome === 'created' ? 201 : 200).send(view);
 }
@@ -158,6 +171,11 @@ const NEW_TOKEN = z.strictObject({
   role: z.enum(ROLES as readonly ['admin', 'operator', 'viewer'], {
     error: `must be one of ${ROLES.join(', ')}`,
   }),
+  namespaces: z
+    .array(z.string().refine((text) => isDnsLabel(text), { error: 'must be the name of a namespace' }))
+    .min(1, { error: 'must not be empty; omit it for the whole installation' })
+    .max(100, { error: 'must have at most 100 entries' })
+    .optional(),
   ttlSeconds: seconds(API_TOKEN_LIMIT),
 });
 
@@ -173,9 +191,10 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       body: jsonBody(NEW_TOKEN),
       answers: { 200: { description: 'id, token, expiresAt' } },
       handle: async (call) => {
-        const { name, role, ttlSeconds } = call.body as z.infer<typeof NEW_TOKEN>;
+        const { name, role, namespaces, ttlSeconds } = call.body as z.infer<typeof NEW_TOKEN>;
         const validFor = ttlSeconds === undefined ? null : ttlSeconds * SECOND;
-        const made = await deps.tokens.createApiToken({ name, role, validFor });
+        const made = await deps.tokens.createApiToken({ name, role, namespaces, validFor });
+        noteAudit(call.request, { target: `Token/${made.id}` });
         return { id: made.id, token: made.token.reveal(), expiresAt: iso(made.expiresAt) };
       },
     },
@@ -186,14 +205,18 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       id: 'listTokens',
       summary: 'List API tokens without their secrets',
       answers: { 200: { description: 'Tokens' } },
-      handle: async () => ({
-        items: (await deps.tokens.list('api')).map(({ id, name, role, createdAt, expiresAt }) => ({
-          id,
-          name,
-          role,
-          createdAt: iso(createdAt),
-          expiresAt: iso(expiresAt),
-        })),
+      parameters: [query('sessions', 'List browser sessions instead', { type: 'boolean' })],
+      handle: async (call) => ({
+        items: (await deps.tokens.list(flag(call, 'sessions') ? 'session' : 'api')).map(
+          ({ id, name, role, createdAt, expiresAt }) => ({
+            id,
+            name,
+            role: strongestRole(Object.values(parseGrants(role))),
+            grants: parseGrants(role),
+            createdAt: iso(createdAt),
+            expiresAt: iso(expiresAt),
+          }),
+        ),
       }),
     },
     {
@@ -201,17 +224,18 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
       method: 'DELETE',
       path: '/api/v1/tokens/{id}',
       id: 'revokeToken',
-      summary: 'Revoke a token',
+      summary: 'Revoke a token with its sessions, or one session',
       answers: { 204: { description: 'Gone' } },
       handle: async (call) => {
         const id = call.param('id');
-        const known = [...(await deps.tokens.list('api')), ...(await deps.tokens.list('join'))];
-        if (!known.some((row) => row.id === id))
+        const row = /^[0-9a-f]+$/.test(id) ? await deps.store.getToken(id) : null;
+        if (row === null)
           throw new BelayError('NotFound', `token ${id} does not exist`, {
             retry: 'never',
             fix: 'see: belay token list',
           });
         await deps.tokens.revoke(id);
+        noteAudit(call.request, { target: `Token/${id}`, detail: `name=${row.name}` });
         return call.reply.status(204).send();
       },
     },

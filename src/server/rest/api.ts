@@ -2,6 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { RequestListener, Server } from 'node:http';
+import cookie from '@fastify/cookie';
+import rateLimit from '@fastify/rate-limit';
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { BelayError } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
@@ -9,13 +11,16 @@ import { findKind, KINDS } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
 import { accessRoutes } from './accessRoutes.ts';
+import { identityOf } from './authorize.ts';
 import { addBodyParsers } from './bodies.ts';
 import { maintenanceRoutes } from './maintenanceRoutes.ts';
 import { monitorRoutes } from './monitorRoutes.ts';
 import { objectRoutes } from './objectRoutes.ts';
 import { openApiDocument } from './openapi.ts';
 import { sendProblem } from './problem.ts';
-import { addRoute, identityOf, type Route } from './routes.ts';
+import { addRoute, type Route } from './routes.ts';
+import { securityHeaders } from './securityHeaders.ts';
+import { SIGN_IN_RATE } from './sessionRoutes.ts';
 
 /** Default request body limit. */
 const BODY_LIMIT = MIB;
@@ -45,28 +50,34 @@ export function buildApi(
     logger: false,
     bodyLimit: BODY_LIMIT,
     genReqId: () => randomUUID(),
+    trustProxy: deps.signIn?.trustedProxies?.join(',') ?? false,
     forceCloseConnections: true,
     ...(serverFactory === null
       ? {}
       : { serverFactory: (handler: RequestListener) => serverFactory(handler) }),
   });
+  void app.register(cookie);
+  void app.register(rateLimit, { global: false, ...SIGN_IN_RATE });
+  const headers = securityHeaders(deps.signIn?.consoleUrl);
   addBodyParsers(app);
   app.setErrorHandler((error, request, reply) => sendProblem(reply, request, error, deps.log));
   app.setNotFoundHandler((request, reply) => sendProblem(reply, request, routeNotFound(request), deps.log));
   app.addHook('onRequest', async (request, reply) => {
+    // Set on the raw response, so that streams have them too.
+    reply.raw.setHeaders(headers);
     reply.headers({ 'x-request-id': request.id, 'cache-control': 'no-store' });
   });
   app.addHook('onResponse', async (request, reply) => {
     const route = request.routeOptions.url ?? 'none';
     deps.counted?.(request.method, route, reply.statusCode, reply.elapsedTime);
-    if (request.method !== 'GET' && request.method !== 'HEAD') audit(deps, request, reply.statusCode);
+    if (request.method !== 'GET' && request.method !== 'HEAD') logRequest(deps, request, reply.statusCode);
   });
   for (const route of apiRoutes(deps, caPem)) addRoute(app, deps, route);
   return app;
 }
 
 /** Logs only the path: bodies and queries may contain secrets. */
-function audit(deps: ApiDeps, request: FastifyRequest, status: number): void {
+function logRequest(deps: ApiDeps, request: FastifyRequest, status: number): void {
   const { method, id } = request;
   const who = identityOf(request)?.name ?? null;
   deps.log.info('request', { id, who, method, path: request.url.split('?')[0], status });

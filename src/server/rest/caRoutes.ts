@@ -25,6 +25,7 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       summary:
         'The control-plane CA as PEM, two during a rotation. A database’s CA comes with its connection',
       role: 'viewer',
+      scope: 'handler',
       answers: { 200: { description: 'caPem' } },
       handle: () => ({ caPem: caPem() }),
     },

@@ -1,12 +1,16 @@
 /** Routes for maintenance tasks, nodes, hosts and topology health. */
+
 import type { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { memberIds, ORIGINAL, type TaskReply } from '../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
 import { parseDuration, type TopologyHealth, topologyHealthSchema } from '../../model/index.ts';
+import { allows } from '../../security/grants.ts';
 import { validateTaskRequest } from '../admission/maintenanceRequest.ts';
+import { visibleNodes } from '../auth/visibleNodes.ts';
 import type { ApiDeps } from '../deps.ts';
 import { affectedMembers } from './affectedMembers.ts';
+import { noteAudit } from './auditRequest.ts';
 import { withTaskOutcome } from './endedTask.ts';
 import {
   COMPLETE,
@@ -53,6 +57,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
     const options = { evenOff: dryRun, ...(request.compat === true ? { compat: ORIGINAL } : {}) };
     const reply = await deps.maintenance.create(spec, request.topology, options);
     throwUnlessDone(reply.status, reply.issues);
+    noteAudit(call.request, { target: `MaintenanceTask/${reply.uid}` });
     return taskResponse(deps.maintenance, reply, request.topology);
   };
   return [
@@ -71,6 +76,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
       method: 'POST',
       path: '/api/v1/maintenance/explain',
       id: 'explainMaintenance',
+      audit: 'none',
       tag: TAG,
       summary: 'Preview which actions would be granted',
       role: 'viewer',
@@ -129,7 +135,12 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       id: 'refreshMaintenance',
       summary: 'Retry pending actions',
       answers: { 200: { description: 'The task' } },
-      handle: async (call) => answer(maintenance, await maintenance.refresh(call.param('name'))),
+      handle: async (call) => {
+        const pending = (await maintenance.find(call.param('name')))?.pending.length;
+        const reply = await maintenance.refresh(call.param('name'));
+        noteAudit(call.request, { skip: reply.entry?.pending.length === pending });
+        return answer(maintenance, reply);
+      },
     },
     {
       ...base,
@@ -165,6 +176,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       ...base,
       path: `${ONE}/progress`,
       id: 'progressMaintenance',
+      audit: 'none',
       summary: 'Report drain progress',
       body: jsonBody(PROGRESS),
       answers: { 204: { description: 'HealthReceipt' } },
@@ -249,7 +261,7 @@ function selectedActions(
 
 /** Any operator can release a lock, but only its owner or an admin can extend it. */
 function requireOwner({ identity }: Call, { uid, entry }: TaskReply): void {
-  if (identity === null || identity.role === 'admin' || entry?.owner === identity.name) return;
+  if (identity === null || allows(identity, 'admin', null) || entry?.owner === identity.name) return;
   throw new BelayError(
     'Forbidden',
     `task ${uid} belongs to ${entry?.owner}; only its owner or an admin can extend it`,
@@ -291,11 +303,12 @@ function inventoryRoutes(deps: ApiDeps): readonly Route[] {
       ...base,
       path: '/api/v1/maintenance/nodes',
       id: 'listMaintenanceNodes',
+      scope: 'handler',
       summary: 'List members and nodes with their state and locks',
       parameters: [query('cluster', 'Filter by topology or database (NAMESPACE/NAME)')],
       answers: { 200: { description: 'Nodes' } },
       handle: async (call) => {
-        const nodes = await deps.maintenance.nodes(call.query['cluster']);
+        const nodes = visibleNodes(call.identity, await deps.maintenance.nodes(call.query['cluster']));
         const ids = memberIds((await deps.maintenance.nodes()).map(({ node }) => node));
         return {
           items: nodes.map((view) => ({ ...nodeJson(view), id: view.node.id ?? ids.get(view.node.key) })),
@@ -334,6 +347,7 @@ function healthRoute(deps: ApiDeps): Route {
     method: 'POST',
     path: '/api/v1/topologies/{name}/health',
     id: 'pushTopologyHealth',
+    audit: 'none',
     tag: 'Topology',
     summary: 'Report the health of a topology’s nodes, disks and virtual disks',
     role: 'operator',

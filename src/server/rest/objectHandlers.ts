@@ -1,8 +1,12 @@
 /** HTTP handlers for objects. */
+
 import { BelayError } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
+import { namespacesWith } from '../../security/grants.ts';
 import { keyOf, withNamespace } from '../admission/admission.ts';
+import { authorizeTarget, namespaceOfDocument } from '../admission/namespaceAccess.ts';
 import {
   type Applied,
   applyDocument,
@@ -12,7 +16,8 @@ import {
   patchObject,
 } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
-import { planDocument } from '../preview/planning.ts';
+import { differences, planDocument } from '../preview/planning.ts';
+import { noteAudit } from './auditRequest.ts';
 import { presentEvent, presentHost, presentList, presentObject, presentTopology } from './present.ts';
 import { type Call, dryRunOf, flag, type Json, limitOf } from './routes.ts';
 import { streamEvents, streamWatch } from './stream.ts';
@@ -38,11 +43,13 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
   const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns') || undefined;
   const name = nameSelector(call.query['fieldSelector']);
   const labelSelector = call.query['labelSelector'];
+  const namespaces = namespacesWith(call.identity, 'viewer');
   const limit = limitOf(call);
   if (flag(call, 'watch') && call.request.method === 'GET') {
     await streamWatch(deps, call.request, call.reply, {
       kind,
       namespace,
+      namespaces,
       name,
       labelSelector,
       since: sinceOf(call),
@@ -54,6 +61,7 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
   const next = call.query['continue'];
   const page = await deps.store.list({
     kind,
+    namespaces,
     ...(namespace === undefined ? {} : { namespace }),
     ...(labelSelector === undefined ? {} : { labelSelector }),
     ...(next === undefined ? {} : { continue: next }),
@@ -132,6 +140,7 @@ export async function store(
   const mode = dryRunOf(call);
   const namespace = call.param('ns') || DEFAULT_NAMESPACE;
   const document = bodyFor(call, info, namespace);
+  noteTarget(call, document);
   const key = keyOf(document, namespace);
   const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
   const applied = await applyDocument(deps, document, namespace, {
@@ -161,10 +170,23 @@ function answer(call: Call, applied: Applied, dry: boolean): unknown {
   const { object, outcome, warnings } = applied;
   if (object === null)
     throw new BelayError('Malformed', 'the document’s kind does not match the path', { retry: 'never' });
+  noteChange(call, applied);
   if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   for (const { path, message } of warnings)
     call.reply.header('warning', warningHeader(`${path}: ${message}`));
   return call.reply.status(outcome === 'created' && !dry ? 201 : 200).send(presentObject(object));
+}
+
+function noteTarget({ request }: Call, document: unknown): void {
+  const target = [textAt(document, 'kind'), textAt(document, 'metadata', 'name')].join('/');
+  noteAudit(request, { namespace: namespaceOfDocument(document), target });
+}
+
+/** Records the paths of changed fields. Their values can be secret. */
+function noteChange({ request }: Call, { outcome, previous, object }: Applied): void {
+  const changes = previous && object ? differences(previous.spec, object.spec, 'spec') : [];
+  const fields = changes.map(({ path }) => path).join(', ') || 'metadata';
+  noteAudit(request, { skip: outcome === 'unchanged', detail: previous ? `changed ${fields}` : outcome });
 }
 
 /** An RFC 7234 warning, restricted to characters valid in headers. */
@@ -191,6 +213,7 @@ function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
 
 /** Delete, or suspend when volumes are to be kept. */
 export async function remove(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+  authorizeTarget(call.identity, await deps.store.get(keyOfCall(call, info)));
   const object = await deleteObject(deps, keyOfCall(call, info), {
     keepVolumes: flag(call, 'keepVolumes'),
     keepBackups: flag(call, 'keepBackups'),
@@ -206,13 +229,15 @@ export async function listEvents(
   call: Call,
   about: { readonly namespace: string | undefined; readonly uid?: string },
 ): Promise<unknown> {
+  const namespaces = namespacesWith(call.identity, 'viewer');
   const limit = limitOf(call);
   if (flag(call, 'watch') && call.request.method === 'GET') {
-    await streamEvents(deps, call.request, call.reply, { ...about, since: sinceOf(call) });
+    await streamEvents(deps, call.request, call.reply, { ...about, namespaces, since: sinceOf(call) });
     return call.reply;
   }
   const { namespace, uid } = about;
   const items = await deps.store.events({
+    namespaces,
     ...(namespace === undefined ? {} : { namespace }),
     ...(uid === undefined ? {} : { uid }),
     limit,
@@ -225,6 +250,7 @@ export async function listEvents(
 export async function apply(deps: ApiDeps, call: Call): Promise<unknown> {
   const namespace = call.query['namespace'] ?? DEFAULT_NAMESPACE;
   const mode = dryRunOf(call);
+  noteTarget(call, withNamespace(call.body, namespace));
   const key = keyOf(withNamespace(call.body, namespace), namespace);
   const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
   const applied = await applyDocument(deps, call.body, namespace, {
@@ -232,6 +258,7 @@ export async function apply(deps: ApiDeps, call: Call): Promise<unknown> {
     dryRun: mode !== null,
   });
   if (mode === 'plan') return planDocument(deps, applied, current);
+  noteChange(call, applied);
   const objects = applied.object === null ? [] : [presentObject(applied.object)];
   return { outcome: applied.outcome, name: applied.name, objects, warnings: applied.warnings };
 }

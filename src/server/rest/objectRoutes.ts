@@ -56,8 +56,18 @@ export const objectRoutes = (deps: ApiDeps): readonly Route[] => [
   applyRoute(deps),
   cancelBackupRoute(deps),
   ...backupImportRoutes(deps),
-  ...KINDS.flatMap((info) => (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info))),
+  ...KINDS.flatMap((info) =>
+    (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info)).map((route) =>
+      withScope(route, info),
+    ),
+  ),
 ];
+
+/** The namespace in the path of a cluster-scoped kind grants nothing. Lists across namespaces are filtered. */
+function withScope(route: Route, { kind, scope }: KindInfo): Route {
+  if (scope === 'cluster') return { ...route, scope };
+  return route.id === `listAll${kind}` ? { ...route, scope: 'handler' } : route;
+}
 
 // ── apply ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -68,6 +78,7 @@ const applyRoute = (deps: ApiDeps): Route => ({
   tag: 'documents',
   summary: 'Create or update an object of any supported API version',
   role: 'operator',
+  scope: 'handler',
   parameters: [query('namespace', 'Default namespace'), DRY_RUN],
   body: { schema: { type: 'object' }, types: DOCUMENT_TYPES, required: true },
   answers: { 200: { description: 'The outcome (created, configured or unchanged), or the plan' } },

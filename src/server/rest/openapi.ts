@@ -1,5 +1,7 @@
 /** Generates the OpenAPI 3.1 document from the route table. */
+
 import { openApiComponents } from '../../model/index.ts';
+import { scopeOf } from './authorize.ts';
 import type { Json, Route } from './routes.ts';
 
 export const ref = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });
@@ -82,7 +84,7 @@ function operation(route: Route, share: Share): Json {
     tags: [route.tag],
     summary: route.summary,
     'x-belay-role': role,
-    ...(role === 'anyone' && { security: [] }),
+    ...(role === 'anyone' ? { security: [] } : { 'x-belay-scope': scopeOf(route) }),
     ...(parameters.length > 0 && { parameters }),
     ...(body && {
       requestBody: share('requestBodies', nameOf(body.schema), {

@@ -9,6 +9,7 @@ import {
 } from '../../mongodb/effects/names.ts';
 import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
 import { annotationsOf } from '../admission/annotations.ts';
+import { authorizeDocument, authorizeTarget } from '../admission/namespaceAccess.ts';
 import { changeObject } from '../admission/objects.ts';
 import {
   type AdmittedOperation,
@@ -18,6 +19,7 @@ import {
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { planOperation } from '../preview/planning.ts';
+import { noteAudit } from './auditRequest.ts';
 import { presentObject } from './present.ts';
 import { type Call, dryRunOf } from './routes.ts';
 
@@ -26,12 +28,19 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   const mode = dryRunOf(call);
   const document = completed(call.body, call.param('ns') || DEFAULT_NAMESPACE);
   refuseKeyChange(document, call.param('ns'));
+  authorizeDocument({ by: call.identity, dryRun: mode !== null }, document, null);
   const admitted = await admitOperation(deps, document);
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;
   await pruneOperations(deps, admitted.cluster);
   const object = await deps.store.create(input);
+  const { namespace, name } = admitted.cluster.metadata;
+  noteAudit(call.request, {
+    namespace,
+    target: `MongoDB/${name}`,
+    detail: `${input.spec.type} (${input.name})`,
+  });
   call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   return call.reply.status(201).send(presentObject(object));
 }
@@ -77,6 +86,7 @@ export async function cancelOperation(deps: ApiDeps, call: Call): Promise<unknow
   const key = { kind: 'Operation', namespace: call.param('ns'), name: call.param('name') };
   const who = call.identity?.name ?? 'somebody';
   const object = await changeObject(deps, key, (current) => {
+    authorizeTarget(call.identity, current);
     if (hasEnded(current)) throw endedAlready(current);
     const { annotations } = current.metadata;
     if (annotations[CANCEL_ANNOTATION] !== undefined) return null;

@@ -25,6 +25,7 @@ const STATUS: Readonly<Record<string, number>> = {
   PreconditionFailed: 412,
   TooLarge: 413,
   UnsupportedMediaType: 415,
+  TooManyRequests: 429,
   StoreUnavailable: 503,
   StoreFull: 507,
 };

@@ -4,8 +4,9 @@ import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { problemsFromIssues } from '../../model/index.ts';
-import { ROLES, type Role } from '../../security/tokens.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
+import { type AuditedRoute, auditRequest, noteAudit } from './auditRequest.ts';
+import { authorize, identityOf } from './authorize.ts';
 
 export type Json = Readonly<Record<string, unknown>>;
 
@@ -40,23 +41,11 @@ export const jsonBody = (check: z.ZodType, required = true): Body => ({
   schema: z.toJSONSchema(check, { io: 'input' }) as Json,
 });
 
-export interface Route {
+export interface Route extends AuditedRoute {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** In OpenAPI's form: `/api/v1/namespaces/{ns}/mongodb/{name}`. */
-  readonly path: string;
-  readonly id: string;
-  readonly tag: string;
-  readonly summary: string;
-  /** Minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
-  readonly role: Role | 'anyone';
-  /**
-   * Where the role is needed: in the `{ns}` of the path (the default if there is one), for the whole installation (the default
-   * otherwise), or in any namespace, with the handler checking or filtering by namespace.
-   */
-  readonly scope?: 'namespace' | 'cluster' | 'handler';
-  /** By default a successful request is recorded as a change, unless it is a GET or a dry run. Denials are always recorded. */
-  readonly audit?: 'secret-read' | 'sign-in' | 'none';
   readonly parameters?: readonly Parameter[];
+  /** Accepts undeclared query parameters, for a URL that another system builds. */
+  readonly anyQuery?: true;
   readonly body?: Body;
   /** Overrides the default limit, in bytes. */
   readonly bodyLimit?: number;
@@ -78,20 +67,19 @@ export interface Call {
   header(name: string): string | undefined;
 }
 
-const identities = new WeakMap<FastifyRequest, Identity>();
-
-/** Null before authentication. */
-export const identityOf = (request: FastifyRequest): Identity | null => identities.get(request) ?? null;
-
 export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): void {
   app.route({
     method: route.method,
     ...(route.bodyLimit === undefined ? {} : { bodyLimit: route.bodyLimit }),
     url: route.path.replace(/\{(\w+)\}/g, ':$1'),
-    onRequest: async (request) => {
-      await authorise(deps, request, route);
-      checkQuery(request, route);
+    onRequest: async (request, reply) => {
+      // A socket that has closed no longer has an address.
+      noteAudit(request, { address: request.ip });
+      await authorize(deps, reply, route);
+      if (!route.anyQuery) checkQuery(request, route);
     },
+    onError: async (request, _reply, error) => noteAudit(request, { detail: error.message }),
+    onSend: (_request, reply) => auditRequest(deps, reply, route),
     handler: async (request, reply) => {
       const params = request.params as Readonly<Record<string, string>>;
       return route.handle({
@@ -105,37 +93,6 @@ export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): voi
       });
     },
   });
-}
-
-// ── authorization ────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** Viewers read and dry-run, operators write, admins also read passwords and manage tokens. */
-async function authorise(deps: ApiDeps, request: FastifyRequest, route: Route): Promise<void> {
-  if (route.role === 'anyone') return;
-  const token = /^Bearer (\S+)\s*$/i.exec(request.headers.authorization ?? '')?.[1];
-  if (token === undefined) {
-    throw new BelayError('Unauthorized', 'no token was sent', {
-      retry: 'never',
-      fix: 'use --token, BELAY_TOKEN, or the profile that belay up writes',
-    });
-  }
-  const identity = await deps.authenticate(token);
-  identities.set(request, identity);
-  const needed = isDryRun(request, route) ? 'viewer' : route.role;
-  if (ROLES.indexOf(identity.role) <= ROLES.indexOf(needed)) return;
-  throw new BelayError(
-    'Forbidden',
-    `token ${identity.name} has role ${identity.role}, but ${needed} is needed: ${route.summary}`,
-    {
-      retry: 'never',
-      fix: `use a token with role ${needed}; an admin can create one: belay token create NAME --role ${needed}`,
-    },
-  );
-}
-
-function isDryRun(request: FastifyRequest, route: Route): boolean {
-  const asked = (request.query as Readonly<Record<string, unknown>>)['dryRun'];
-  return asked !== undefined && route.parameters?.some((p) => p.name === 'dryRun') === true;
 }
 
 // ── validation ───────────────────────────────────────────────────────────────────────────────────────────────

@@ -26,6 +26,8 @@ const EVENTS_LIMIT = 200;
 export interface WatchQuery {
   readonly kind: string;
   readonly namespace: string | undefined;
+  /** The namespaces that the caller may read; undefined for all. */
+  readonly namespaces: readonly string[] | undefined;
   readonly name: string | undefined;
   readonly since: string | undefined;
   readonly labelSelector: string | undefined;
@@ -103,6 +105,7 @@ async function refusedAtOnce(first: Promise<unknown>): Promise<void> {
 function eventFilter(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | null {
   const matches = query.labelSelector === undefined ? null : parseSelector(query.labelSelector);
   return (event) => {
+    if (query.namespaces?.includes(event.object.metadata.namespace) === false) return null;
     if (query.name !== undefined && event.object.metadata.name !== query.name) return null;
     if (matches === null || matches(event.object.metadata.labels)) return event;
     return event.type === 'ADDED' ? null : { ...event, type: 'DELETED' };
@@ -161,7 +164,7 @@ async function look(
 
 async function existing(
   { store }: ApiDeps,
-  { kind, namespace, name, labelSelector }: WatchQuery,
+  { kind, namespace, namespaces, name, labelSelector }: WatchQuery,
 ): Promise<{ readonly events: readonly ObjectEvent[]; readonly since: string }> {
   const events: ObjectEvent[] = [];
   const add = (object: StoredObject): number => events.push({ type: 'ADDED', object });
@@ -171,6 +174,7 @@ async function existing(
   do {
     const page = await store.list({
       kind,
+      namespaces,
       ...(namespace === undefined ? {} : { namespace }),
       ...(labelSelector === undefined ? {} : { labelSelector }),
       limit: one ? 1 : 500,
@@ -195,6 +199,7 @@ export async function streamEvents(
   reply: FastifyReply,
   query: {
     readonly namespace: string | undefined;
+    readonly namespaces: readonly string[] | undefined;
     readonly uid?: string;
     readonly since: string | undefined;
   },
@@ -207,6 +212,7 @@ export async function streamEvents(
     });
   const read = (): Promise<readonly StoredEvent[]> =>
     deps.store.events({
+      namespaces: query.namespaces,
       ...(query.namespace === undefined ? {} : { namespace: query.namespace }),
       ...(query.uid === undefined ? {} : { uid: query.uid }),
       limit: EVENTS_LIMIT,

@@ -93,7 +93,6 @@ export async function makeApi(
     clock: rig.clock,
     log,
     provider: control.provider.provider,
-    authenticate: (text) => tokens.verifyApiToken(text),
     createJoinToken: async (host, validFor) => ({
       token: (await tokens.createJoinToken({ host, validFor: validFor || HOUR })).token.reveal(),
       expiresAt: new Date(rig.clock.now() + validFor).toISOString(),

@@ -1,0 +1,62 @@
+/** Keeps the documents of a namespace-scoped identity from reaching beyond its namespaces. */
+import { isDeepStrictEqual } from 'node:util';
+import type { StoredObject } from '../../engine/store.ts';
+import { DEFAULT_NAMESPACE, findKind } from '../../model/index.ts';
+import { formatPath, isMap, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { allows, type Identity, type Role, requireRole } from '../../security/grants.ts';
+
+type Path = readonly (string | number)[];
+
+/** Matched by name, so that a new reference field is covered without being listed. */
+const NAMESPACE_FIELD = /^namespace$|Namespace$/;
+/** Server options that name a file on the host, or can contain one. */
+const HOST_FILE_OPTION = /additionalMongodConfig\..*(?:path|file|dir|directory|configString)$/i;
+
+function* textFields(value: unknown, path: Path): Generator<readonly [Path, string]> {
+  if (typeof value === 'string' && value !== '') yield [path, value];
+  const children = Array.isArray(value) ? value.entries() : isMap(value) ? Object.entries(value) : [];
+  for (const [key, child] of children) yield* textFields(child, [...path, key]);
+}
+
+/** Null for a cluster-scoped kind. */
+export const namespaceOfDocument = (document: unknown): string | null =>
+  findKind(textAt(document, 'kind') ?? '')?.scope === 'cluster'
+    ? null
+    : (textAt(document, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE);
+
+/** Throws `Forbidden`. Accepts an unvalidated document, because validation errors describe the objects that it refers to. */
+export function authorizeDocument(
+  { by, dryRun }: { readonly by: Identity | null; readonly dryRun: boolean },
+  document: unknown,
+  current: StoredObject | null,
+): void {
+  const role = dryRun ? 'viewer' : 'operator';
+  if (by === null || allows(by, role, null)) return;
+  // Without metadata, the document names no object and fails validation.
+  if (isMap(valueAt(document, ['metadata'])))
+    requireRole(by, role, namespaceOfDocument(document), 'Apply a document');
+  for (const [path, value] of textFields(mapAt(document, 'spec'), ['spec'])) {
+    const unchanged = (at: Path): boolean => isDeepStrictEqual(valueAt(document, at), valueAt(current, at));
+    // A team can manage a clone that an admin made for it from another namespace.
+    if (path[1] === 'dataSource' && unchanged(['spec', 'dataSource'])) continue;
+    const field = formatPath(path);
+    if (NAMESPACE_FIELD.test(String(path.at(-1)))) requireRole(by, role, value, `${field} refers to it`);
+    if (HOST_FILE_OPTION.test(field) && !unchanged(path))
+      requireRole(by, role, null, `${field} can name a file on a shared host`);
+  }
+  if (textAt(document, 'kind') === 'BackupStorage') authorizeStorage(by, role, document);
+}
+
+/** The hosts' directories and cloud identity also reach the backups of other namespaces. */
+function authorizeStorage(by: Identity, role: Role, document: unknown): void {
+  const spec = mapAt(document, 'spec');
+  if (spec['type'] !== 'S3' || !isMap(spec['credentialsSecretRef']))
+    requireRole(by, role, null, 'Apply a BackupStorage other than S3 with credentialsSecretRef');
+}
+
+/** Deleting a user or cancelling an operation changes its database, which may be in another namespace. */
+export function authorizeTarget(by: Identity | null, object: StoredObject | null): void {
+  const namespace = textAt(object, 'spec', 'mongodbResourceRef', 'namespace');
+  if (by !== null && namespace !== undefined)
+    requireRole(by, 'operator', namespace, 'spec.mongodbResourceRef.namespace refers to it');
+}

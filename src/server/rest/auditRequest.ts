@@ -1,0 +1,82 @@
+/** Turns a REST request into an audit record, which is stored before the response is sent. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { isMap } from '../../model/paths.ts';
+import type { AuditEntry } from '../auth/auditLog.ts';
+import type { ApiDeps } from '../deps.ts';
+import { identityOf, isDryRun, isRead, namespaceOf, type RoutePolicy } from './authorize.ts';
+
+export interface AuditedRoute extends RoutePolicy {
+  readonly id: string;
+  readonly tag: string;
+  /** By default a successful request is recorded as a change, unless it is a GET or a dry run. Denials are always recorded. */
+  readonly audit?: 'secret-read' | 'sign-in' | 'none';
+}
+
+type Note = Partial<AuditEntry> & { readonly skip?: boolean };
+
+/** Top-level body fields and query parameters whose values are never secret. */
+const RECORDED_FIELDS = new Set([
+  'name',
+  'role',
+  'namespaces',
+  'user',
+  'host',
+  'hosts',
+  'ids',
+  'duration',
+  'step',
+  'disabled',
+  'keepVolumes',
+  'keepBackups',
+]);
+const DENIALS = new Set([401, 403, 429]);
+
+const notes = new WeakMap<FastifyRequest, Note>();
+
+/** Overrides fields of the request's record. `skip` omits the record, as for a write that changed nothing. */
+export function noteAudit(request: FastifyRequest, note: Note): void {
+  notes.set(request, { ...notes.get(request), ...note });
+}
+
+export async function auditRequest(deps: ApiDeps, reply: FastifyReply, route: AuditedRoute): Promise<void> {
+  const { request } = reply;
+  const { skip, ...note } = notes.get(request) ?? {};
+  const type = note.type ?? typeOf(reply, route);
+  if (type === 'none' || skip) return;
+  // If recording fails, the error response passes through here again.
+  noteAudit(request, { skip: true });
+  const identity = identityOf(request);
+  const { name } = request.params as { readonly name?: string };
+  await deps.audit.record({
+    api: 'rest',
+    type,
+    actor: identity?.name ?? null,
+    credential: identity?.id,
+    address: request.ip,
+    action: route.id,
+    namespace: namespaceOf(request, route),
+    target:
+      name === undefined
+        ? request.url.split('?')[0]
+        : `${route.tag === 'maintenance' ? 'MaintenanceTask' : route.tag}/${name}`,
+    detail: recordedFields(request),
+    ...note,
+    ...(reply.statusCode >= 500 && {
+      detail: `failed with status ${reply.statusCode}; it may have taken effect`,
+    }),
+  });
+}
+
+function typeOf({ request, statusCode }: FastifyReply, route: AuditedRoute): AuditEntry['type'] | 'none' {
+  if (DENIALS.has(statusCode)) return 'denial';
+  const type = route.audit ?? (isRead(request) || isDryRun(request, route) ? 'none' : 'change');
+  const uncertain = type === 'change' && statusCode >= 500 && identityOf(request) !== null;
+  return statusCode < 400 || uncertain ? type : 'none';
+}
+
+const recordedFields = ({ body, query }: FastifyRequest): string =>
+  [body, query]
+    .flatMap((fields) => (isMap(fields) ? Object.entries(fields) : []))
+    .filter(([name]) => RECORDED_FIELDS.has(name))
+    .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`)
+    .join(' ');

@@ -1,0 +1,84 @@
+/** Authenticates a request by bearer token or session cookie, and checks the route's role and scope. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { BelayError } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { type Identity, includesRole, type Role, requireRole } from '../../security/grants.ts';
+import type { ApiDeps } from '../deps.ts';
+import { readCookie, requireCsrfToken } from './cookies.ts';
+
+export interface RoutePolicy {
+  /** In OpenAPI's form: `/api/v1/namespaces/{ns}/mongodb/{name}`. */
+  readonly path: string;
+  readonly summary: string;
+  /** Minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
+  readonly role: Role | 'anyone';
+  /**
+   * Where the role is needed: in the `{ns}` of the path (the default if there is one), for the whole installation (the default
+   * otherwise), or in any namespace, with the handler checking or filtering by namespace.
+   */
+  readonly scope?: 'namespace' | 'cluster' | 'handler';
+  readonly parameters?: readonly { readonly name: string }[];
+}
+
+/** Polled, because another control plane may revoke the credential. */
+const RECHECK_EVERY: Millis = 5 * SECOND;
+
+const identities = new WeakMap<FastifyRequest, Identity>();
+
+/** Null before authentication. */
+export const identityOf = (request: FastifyRequest): Identity | null => identities.get(request) ?? null;
+
+export const scopeOf = ({ scope, path }: RoutePolicy): NonNullable<RoutePolicy['scope']> =>
+  scope ?? (path.includes('{ns}') ? 'namespace' : 'cluster');
+
+export const namespaceOf = (request: FastifyRequest, route: RoutePolicy): string | null =>
+  (scopeOf(route) === 'namespace' && (request.params as { readonly ns?: string }).ns) || null;
+
+export const bearerOf = (request: FastifyRequest): string | undefined =>
+  /^Bearer (\S+)\s*$/i.exec(request.headers.authorization ?? '')?.[1];
+
+export const isRead = ({ method }: FastifyRequest): boolean => method === 'GET' || method === 'HEAD';
+
+export function isDryRun(request: FastifyRequest, route: RoutePolicy): boolean {
+  const asked = (request.query as Readonly<Record<string, unknown>>)['dryRun'];
+  return asked !== undefined && route.parameters?.some((p) => p.name === 'dryRun') === true;
+}
+
+/** The identity may be limited to namespaces. */
+export async function authenticate(deps: ApiDeps, request: FastifyRequest): Promise<Identity> {
+  const bearer = bearerOf(request);
+  const token = bearer ?? readCookie(deps, request, 'session');
+  if (token === undefined)
+    throw new BelayError('Unauthorized', 'no token was sent', {
+      retry: 'never',
+      fix: 'use --token, BELAY_TOKEN, or the profile that belay up writes',
+    });
+  const { identity } = await deps.tokens.identify(token, bearer === undefined ? 'session' : 'api');
+  identities.set(request, identity);
+  if (bearer === undefined && !isRead(request)) requireCsrfToken(request, token);
+  return identity;
+}
+
+export async function authorize(deps: ApiDeps, reply: FastifyReply, route: RoutePolicy): Promise<void> {
+  if (route.role === 'anyone') return;
+  const { request } = reply;
+  const identity = await authenticate(deps, request);
+  const needed = isDryRun(request, route) ? 'viewer' : route.role;
+  if (scopeOf(route) !== 'handler' || !includesRole(identity.role, needed))
+    requireRole(identity, needed, namespaceOf(request, route), route.summary);
+  closeWhenRevoked(deps, reply);
+}
+
+/** Ends any streaming response whose credential can no longer be verified. The client learns why when it reconnects. */
+function closeWhenRevoked(deps: ApiDeps, { raw, request }: FastifyReply): void {
+  let cancel = (): void => {};
+  const schedule = (): void => {
+    if (raw.destroyed || raw.writableEnded) return;
+    cancel = deps.clock.at(deps.clock.now() + RECHECK_EVERY, () => {
+      if (raw.headersSent) authenticate(deps, request).then(schedule, () => raw.destroy());
+      else schedule();
+    });
+  };
+  schedule();
+  raw.once('close', () => cancel());
+}
