@@ -2,7 +2,9 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../test/support/agent/scratch.ts';
+import { token } from '../../test/support/store/bench.ts';
 import { postgresMissing, startPostgres } from '../../test/support/store/postgres.ts';
+import { auditRecord } from '../../test/support/store/security-suite.ts';
 import { secret } from '../base/secret.ts';
 import type { Store } from '../engine/store.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
@@ -52,6 +54,9 @@ async function roundTrip(postgres?: string): Promise<void> {
     }) as const;
   await store.recordEvents(Array.from({ length: 600 }, (_, index) => event(index)));
   await store.acquireLeases(['lease'], 'first', 1, 0);
+  await store.appendAudit(auditRecord());
+  for (const kind of ['api', 'session'] as const)
+    await store.putToken(token(kind, { kind, role: 'viewer:shop' }));
   await backUpState(source, file);
   const [later] = await store.acquireLeases(['lease'], 'second', 1, 10);
   expect(readFileSync(file).includes('plain-text-password')).toBe(false);
@@ -68,6 +73,9 @@ async function roundTrip(postgres?: string): Promise<void> {
     'plain-text-password',
   );
   expect((await restored.acquireLeases(['lease'], 'third', 1, 0))[0]?.epoch).toBeGreaterThan(later!.epoch);
+  expect(await restored.audit({ limit: 9 })).toMatchObject([auditRecord()]);
+  expect((await restored.getToken('api'))?.role).toBe('viewer:shop');
+  expect(await restored.getToken('session')).toBeNull();
   await restored.recordEvents([event(600)]);
   expect(await restored.events({ limit: 1_000 })).toHaveLength(601);
   await expect(restoreState(file, target)).rejects.toMatchObject({ code: 'StoreNotEmpty' });

@@ -165,6 +165,14 @@ async function server(context: Context): Promise<readonly Finding[]> {
     ];
   } catch (error) {
     const known = error instanceof BelayError ? error : new BelayError('Internal', String(error));
+    if (known.code === 'Forbidden')
+      return [
+        {
+          level: 'ok',
+          about: 'control plane',
+          message: `${context.client.url} is reachable; this token cannot check its hosts`,
+        },
+      ];
     const level = known.code === 'ServerUnreachable' ? 'warning' : 'problem';
     return [
       {
