@@ -189,6 +189,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   spec: {
     ...spec,
     dataSource: { backup: 'nightly' },
+    ...(spec['platform'] === 'kubernetes' ? {} : { exposure: { cidrs: ['203.0.113.0/24'] } }),
     backup: {
       storage: 'main',
       drill: { cron: '0 4 * * *' },
@@ -212,7 +213,6 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
   refused: [
     'dataAccess',
-    'exposure',
     'featureCompatibilityVersion',
     'kubernetes',
     'platform',

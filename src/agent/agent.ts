@@ -30,6 +30,8 @@ import { openJournal } from './operationJournal.ts';
 import { Operations } from './operations.ts';
 import { Preflights } from './preflight.ts';
 import { quiesceMillis } from './quiesce.ts';
+import { Routes } from './routes/routes.ts';
+import type { PublicSettings } from './routes/settings.ts';
 import { runStorageCommand } from './storage/run.ts';
 
 export interface AgentOptions {
@@ -53,6 +55,8 @@ export interface AgentOptions {
   readonly pbmInstaller?: Installer | null;
   /** Addresses members listen on when their snapshot says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
+  /** Absent: this host opens no public routes. */
+  readonly public?: PublicSettings;
   readonly labels?: Readonly<Record<string, string>>;
   /** Absent outside pods, where the control plane reads no files. */
   readonly readCertificateFile?: (path: string) => Promise<string>;
@@ -111,6 +115,7 @@ class Agent implements LocalAgent {
   readonly #inventory: Inventory;
   readonly #executables: Executables;
   readonly #operations: Operations;
+  readonly #routes: Routes;
   readonly #members = new Map<string, Member>();
   readonly #abort = new AbortController();
   #host: HostFacts | null = null;
@@ -128,7 +133,16 @@ class Agent implements LocalAgent {
     this.#release = takeLock(this.#layout.lock);
     this.#inventory = new Inventory(this.#layout, options.name);
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
+    this.#routes = new Routes({
+      settings: options.public,
+      layout: this.#layout,
+      inventory: this.#inventory,
+      database: (serviceId) => this.#members.get(serviceId)?.facts.database ?? null,
+      changed: (serviceId) => this.#connection?.memberChanged(serviceId),
+      log: this.#log,
+    });
     this.#operations = new Operations({
+      routes: this.#routes,
       host: options.name,
       journal: openJournal(this.#layout),
       inventory: this.#inventory,
@@ -148,6 +162,7 @@ class Agent implements LocalAgent {
 
   async open(): Promise<void> {
     for (const { id } of this.#inventory.services()) this.#openMember(id);
+    await this.#routes.refresh();
     this.#operations.resume();
     void this.#inventory.emptyTrash().catch((failure) => this.#log.warn('trash', { error: String(failure) }));
     await this.#readHost();
@@ -219,8 +234,11 @@ class Agent implements LocalAgent {
   #state(): AgentState {
     return {
       host: () => this.#host as HostFacts,
-      members: () => [...this.#members.values()].map((member) => member.item),
-      member: (serviceId) => this.#members.get(serviceId)?.item ?? null,
+      members: () => [...this.#members.values()].map((member) => this.#routes.withFacts(member.item)),
+      member: (serviceId) => {
+        const item = this.#members.get(serviceId)?.item;
+        return item === undefined ? null : this.#routes.withFacts(item);
+      },
     };
   }
 
@@ -282,7 +300,10 @@ class Agent implements LocalAgent {
       bindIp: this.#options.bindIp ?? null,
       clock: this.#clock,
       log: this.#log,
-      changed: (id) => this.#connection?.memberChanged(id),
+      changed: (id) => {
+        this.#routes.processSeen(id, this.#members.get(id)?.pid ?? null);
+        this.#connection?.memberChanged(id);
+      },
     });
     this.#members.set(serviceId, member);
     try {
@@ -303,6 +324,7 @@ class Agent implements LocalAgent {
 
   async #stopService(serviceId: string): Promise<void> {
     await this.#members.get(serviceId)?.stop();
+    await this.#routes.serviceStopped(serviceId);
     this.#members.delete(serviceId);
     this.#connection?.memberChanged(serviceId);
   }
@@ -366,6 +388,7 @@ class Agent implements LocalAgent {
       void this.#readHost().catch((failure) =>
         this.#log.warn('failed to collect host information', { error: String(failure) }),
       );
+      void this.#routes.refresh();
       this.#probe();
       this.#tick();
     });
@@ -388,6 +411,7 @@ class Agent implements LocalAgent {
     const host: HostFacts = {
       ...read,
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
+      ...this.#routes.hostFacts,
       ...(this.#membership && { identity: identityFacts(this.#membership) }),
     };
     if (JSON.stringify(host) === JSON.stringify(this.#host)) return;
@@ -409,6 +433,7 @@ class Agent implements LocalAgent {
     await this.#options.pbmInstaller?.close();
     if (options.stopMembers) await this.stopMembers();
     for (const member of this.#members.values()) member.close();
+    await this.#routes.close(options.stopMembers === true);
     this.#release();
   }
 }

@@ -261,9 +261,10 @@ export class Member {
     const foreign = this.#foreign ?? (volume?.code === 'ForeignData' ? volume.message : null);
     // What is only missing is looked for again before each start.
     if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
-    return { kind: 'run', plan: this.#plan(this.#bound(snapshot), record, record.version) };
+    return { kind: 'run', plan: this.#plan(snapshot, record, record.version) };
   }
 
+  /** Applied at the next start, so that reconfiguring the agents cannot restart a majority at once. */
   #bound(snapshot: MemberGoalConfig): MemberGoalConfig {
     const { bindIp } = this.#options;
     return bindIp && snapshot.bindIp.includes('*') ? { ...snapshot, bindIp } : snapshot;
@@ -303,7 +304,7 @@ export class Member {
           throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
         const problem = this.#volumeProblem(record);
         if (problem !== null) throw problem;
-        this.#writeFiles(snapshot, record);
+        this.#writeFiles(this.#bound(snapshot), record);
         return executable;
       },
     };

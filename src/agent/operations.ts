@@ -18,6 +18,7 @@ import { type Inventory, isId, type ServiceRecord, sameOwner } from './inventory
 import { PORTS_TRIED } from './limits.ts';
 import type { Entry, OperationJournal, Place } from './operationJournal.ts';
 import { listenerFor, portsInUse } from './procfs.ts';
+import type { Routes } from './routes/routes.ts';
 import { readSpace, type Space, usedBytes } from './space.ts';
 
 /** What operations ask of the operating system, apart from the inventory. */
@@ -36,6 +37,7 @@ export interface OperationsOptions {
   readonly inventory: Omit<Inventory, 'facts' | 'emptyTrash' | 'noteRun' | 'noteReplicaSet'>;
   readonly executables: Pick<Executables, 'find'>;
   readonly system?: typeof LOCAL_SYSTEM;
+  readonly routes?: Pick<Routes, 'run' | 'reservedPorts'>;
   /** Awaited before an operation changes anything. The agent installs a missing binary here. */
   readonly prepare?: (operation: HostOperation, progress: (message: string) => void) => Promise<void>;
   readonly clock: Clock;
@@ -139,6 +141,10 @@ export class Operations {
         return this.#deploy(operation);
       case 'growVolume':
         return this.#growVolume(operation);
+      case 'openRoute':
+      case 'closeRoute':
+        if (!this.#options.routes) throw new BelayError('Unsupported', 'this agent has no public routes');
+        return this.#options.routes.run(operation);
       case 'deleteRuntime':
         return this.#deleteRuntime(operation.serviceId, operation.clusterUid);
       case 'deleteVolume':
@@ -165,7 +171,7 @@ export class Operations {
   }
 
   #freePort(serviceId: string, wanted: number): number {
-    const used = new Set(this.#system.portsInUse());
+    const used = new Set([...this.#system.portsInUse(), ...(this.#options.routes?.reservedPorts() ?? [])]);
     // An import that is still installing has a port but no service yet.
     for (const { facts, place } of this.#journal.entries.values())
       if (facts.kind === 'running' && place !== null) used.add(place.port);
@@ -294,6 +300,7 @@ export class Operations {
   #portUser(serviceId: string, port: number): string | null {
     const sibling = this.#sibling(serviceId, port);
     if (sibling) return `${sibling.owner.member} of cluster ${sibling.owner.clusterUid}`;
+    if (this.#options.routes?.reservedPorts().includes(port)) return 'a public route';
     const listener = this.#system.listenerFor(port, this.#options.runningPid(serviceId));
     return listener.kind === 'other' ? listener.by : null;
   }

@@ -68,6 +68,7 @@ function common(snapshot: ConfigInputs, paths: ServicePaths): Tree {
     net: {
       port: snapshot.port,
       bindIp: bindAddresses(snapshot.bindIp),
+      ...(snapshot.bindIp.some((address) => address.includes(':')) ? { ipv6: true } : {}),
       unixDomainSocket: { enabled: false },
       tls: tls(snapshot, paths),
     },
@@ -77,6 +78,8 @@ function common(snapshot: ConfigInputs, paths: ServicePaths): Tree {
 /** The agent and the localhost exception need loopback; the wildcard address includes it. */
 function bindAddresses(addresses: readonly string[]): string {
   if (addresses.includes('*')) return '0.0.0.0';
+  if (addresses.includes('0.0.0.0'))
+    return ['0.0.0.0', ...addresses.filter((address) => address.includes(':'))].join(',');
   return [...new Set(['127.0.0.1', ...addresses.filter((address) => address !== 'localhost')])].join(',');
 }
 

@@ -3,6 +3,7 @@ import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
 import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
+import type { RouteRequest } from '../mongodb/plan/exposure/types.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
 import type {
   CommandOutcome,
@@ -98,6 +99,19 @@ export type HostOperation =
       readonly clusterUid: string;
       readonly member: string;
       readonly sizeBytes: Bytes;
+    }
+  | (RouteRequest & {
+      readonly kind: 'openRoute';
+      readonly id: string;
+      readonly serviceId: string;
+      readonly clusterUid: string;
+      readonly firstPort: number;
+    })
+  | {
+      readonly kind: 'closeRoute';
+      readonly id: string;
+      readonly serviceId: string;
+      readonly clusterUid: string;
     }
   | {
       readonly kind: 'deleteRuntime';

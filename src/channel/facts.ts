@@ -99,6 +99,15 @@ const member = object({
     restartToken: text.nullable(),
   }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
+  exposure: object({
+    listensPublicly: flag,
+    route: object({
+      port: number,
+      cidrs: list(text),
+      mode: z.enum(['nftables', 'proxy']),
+      error: text.nullable(),
+    }).nullable(),
+  }).exactOptional(),
   enforced: object({
     authenticationModes: flag,
     resourceLimits: flag,
@@ -109,6 +118,7 @@ const member = object({
 const host = object({
   name: text,
   address: text,
+  publicAddresses: list(text).exactOptional(),
   agentVersion: text,
   os: text,
   cpus: number,

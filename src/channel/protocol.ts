@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import { isCidr } from '../model/network.ts';
 import type { StorageCommand } from '../mongodb/plan/backup/pbm.ts';
 import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../mongodb/plan/facts.ts';
@@ -238,6 +239,16 @@ const operation = union<HostOperation>('kind', {
     member: text,
     sizeBytes: number,
   }),
+  openRoute: object({
+    id: text,
+    serviceId: text,
+    clusterUid: text,
+    cidrs: list(text.refine(isCidr)),
+    port: port.nullable(),
+    reservedPorts: list(number, 65_535),
+    firstPort: port,
+  }),
+  closeRoute: object({ id: text, serviceId: text, clusterUid: text }),
   deleteRuntime: object({ id: text, serviceId: text, clusterUid: text }),
   deleteVolume: object({ id: text, volumeId: text, clusterUid: text, member: text }),
 });

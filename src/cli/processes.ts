@@ -4,6 +4,7 @@ import os from 'node:os';
 import { runAgent } from '../agent/index.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { pbmInstaller } from '../agent/install/pbm.ts';
+import { type NetworkFlags, networkOptions } from '../agent/routes/settings.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
@@ -47,7 +48,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
   await running.close();
 }
 
-export interface AgentVerbOptions extends InstallFlags {
+export interface AgentVerbOptions extends InstallFlags, NetworkFlags {
   readonly data: string;
   readonly server?: readonly string[];
   readonly joinToken?: string;
@@ -67,6 +68,7 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
     dataDir: options.data,
     name: options.name ?? os.hostname(),
     address: options.address ?? os.hostname(),
+    ...networkOptions(options, options.address ?? os.hostname()),
     urls: options.server ?? [],
     ...(token === undefined ? {} : { joinToken: new Secret(token) }),
     ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),

@@ -9,6 +9,7 @@ import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import { drainCommand } from './drainDefinition.ts';
 import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
+import { withNetworkFlags } from './networkFlags.ts';
 import { operationVerbs } from './operationVerbs.ts';
 import { definePodAgent } from './podAgent.ts';
 import {
@@ -237,11 +238,13 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
         (await import('./commands/connect.ts')).connect(c, name, {
           shellArguments,
           print: flag(o, 'print'),
+          public: flag(o, 'public'),
           certificate: text(o, 'certificate'),
           user: text(o, 'user'),
         }),
     )
       .option('--print', 'print the connection string only')
+      .option('--public', 'use the addresses for external clients')
       .option('--certificate <file>', 'PEM file with the client key and certificate')
       .option('--user <name>', 'MongoDBUser or system user; the connection string includes its password'),
     'belay connect orders --user orders-app',
@@ -464,7 +467,11 @@ function processVerbs(program: Command, io: Io): void {
     .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, or pbm')
     .option('--archive <file>', 'install from this release archive')
     .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
-  listen(installing(program.command('up')).description('run a control plane and an agent on this machine'))
+  listen(
+    installing(withNetworkFlags(program.command('up'))).description(
+      'run a control plane and an agent on this machine',
+    ),
+  )
     .option('--data <dir>', 'data directory (default: ~/.local/share/belay)')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--simulate', 'run the simulator instead of MongoDB')
@@ -492,7 +499,7 @@ function processVerbs(program: Command, io: Io): void {
       'URLs that agents use to reach this control plane (default: the listen address)',
     )
     .action(async (o) => (await import('./processes.ts')).server(withStore(o, io)));
-  installing(program.command('agent'))
+  installing(withNetworkFlags(program.command('agent')))
     .description('run the agent on a host')
     .requiredOption('--data <dir>', "data directory for members, volumes and the agent's certificate")
     .option('--server <url...>', 'agent endpoints of the control planes (required on first start)')

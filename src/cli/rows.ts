@@ -55,6 +55,7 @@ export interface StatusRow {
   readonly totalMembers?: number;
   readonly observedGeneration?: number;
   readonly connectionString?: string;
+  readonly publicConnectionString?: string;
   readonly members?: readonly MemberRow[];
   readonly conditions?: readonly Condition[];
   readonly warnings?: readonly string[];

@@ -9,6 +9,7 @@ import { type RunningAgent, runAgent } from '../agent/index.ts';
 import type { Installer } from '../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { pbmInstaller } from '../agent/install/pbm.ts';
+import { type NetworkFlags, networkOptions } from '../agent/routes/settings.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { CATALOG } from '../model/index.ts';
@@ -27,7 +28,7 @@ import { type Terminal, terminalOf } from './output.ts';
 import { type Profile, writeProfile } from './profile.ts';
 import { ownVersion } from './version.ts';
 
-export interface UpOptions extends MaintenanceListen, InstallFlags, SignInFlags {
+export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags, SignInFlags {
   readonly data?: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -61,6 +62,7 @@ export interface LocalOptions {
   readonly pbmInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
+  readonly network?: ReturnType<typeof networkOptions>;
   readonly signIn?: ServerOptions['signIn'];
   readonly maintenance?: ServerOptions['maintenance'];
 }
@@ -90,6 +92,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       dataDir: agentDir,
       name: 'local',
       address: options.address,
+      ...options.network,
       urls: server.agentUrls,
       ...(invitation === null
         ? {}
@@ -193,6 +196,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   const { listen, agentListen, store, address } = options;
   const logFile = path.join(dataDir, 'belay.log');
   const local = await startLocal({
+    network: networkOptions(options, options.address),
     dataDir,
     listen,
     agentListen,

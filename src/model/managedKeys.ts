@@ -20,8 +20,7 @@ const rule = (prefix: string, instead: string): ManagedKey => ({ prefix: prefix.
 const TLS_MODE = 'set spec.security.tls.mode';
 const TLS_FILES = 'remove it; to supply certificates, set spec.security.tls.certsSecretPrefix';
 const AUTH = 'remove it: access control is always on, and members authenticate with a key file';
-const BIND =
-  'remove it: members listen on all interfaces, or on loopback only if their Host’s address is localhost';
+const BIND = 'remove it, and set the IPv4 and IPv6 addresses of a host with belay agent --bind-ip';
 
 /**
  * The one policy about overriding (A9.5, CFG-03): validation refuses these keys and the agent's rendering uses the
@@ -51,7 +50,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('net.port', 'set spec.port'),
   rule('net.bindIp', BIND),
   rule('net.bindIpAll', BIND),
-  rule('net.ipv6', 'remove it: members listen on IPv4 only'),
+  rule('net.ipv6', BIND),
   rule('net.unixDomainSocket', 'the agent sets the socket directory'),
   rule('storage.dbPath', 'the agent sets the data directory; set its size with spec.storage.size'),
   rule('storage.engine', 'the storage engine is always wiredTiger'),

@@ -26,7 +26,7 @@ export class AgentPlatform {
 
   async createMember(spec: MemberSpec, placement: Placement | null, { stepId, fence }: Attempt): Started {
     if (placement === null) throw noHost(spec.hostname);
-    return this.#start(
+    return this.start(
       placement.host,
       { kind: 'import', id: stepId, spec: serviceSpec(spec, placement) },
       fence,
@@ -40,19 +40,19 @@ export class AgentPlatform {
     precondition: Precondition,
   ): Started {
     const spec = serviceSpec(member, { host, address, port, portFixed: true });
-    return this.#start(host, { kind: 'deploy', id: stepId, serviceId: id, spec, ...precondition }, fence);
+    return this.start(host, { kind: 'deploy', id: stepId, serviceId: id, spec, ...precondition }, fence);
   }
 
   deleteRuntime({ id, host, clusterUid }: ResourceRef, { stepId, fence }: Attempt): Started {
-    return this.#start(host, { kind: 'deleteRuntime', id: stepId, serviceId: id, clusterUid }, fence);
+    return this.start(host, { kind: 'deleteRuntime', id: stepId, serviceId: id, clusterUid }, fence);
   }
 
   deleteVolume({ id, host, ...owner }: ResourceRef, { stepId, fence }: Attempt): Started {
-    return this.#start(host, { kind: 'deleteVolume', id: stepId, volumeId: id, ...owner }, fence);
+    return this.start(host, { kind: 'deleteVolume', id: stepId, volumeId: id, ...owner }, fence);
   }
 
   growVolume({ id, host, ...owner }: ResourceRef, sizeBytes: Bytes, { stepId, fence }: Attempt): Started {
-    return this.#start(host, { kind: 'growVolume', id: stepId, volumeId: id, ...owner, sizeBytes }, fence);
+    return this.start(host, { kind: 'growVolume', id: stepId, volumeId: id, ...owner, sizeBytes }, fence);
   }
 
   operation(operationId: string): Promise<OperationFacts> {
@@ -80,7 +80,7 @@ export class AgentPlatform {
       : facts;
   }
 
-  async #start(host: string, operation: HostOperation, fence: Fence): Started {
+  protected async start(host: string, operation: HostOperation, fence: Fence): Started {
     await this.agents.startOperation(host, operation, fence);
     return { operationId: `${host}/${operation.id}` };
   }

@@ -8,6 +8,7 @@ import { BelayError } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
+import type { RouteRequest } from '../mongodb/plan/exposure/types.ts';
 import type {
   Capabilities,
   Desired,
@@ -66,10 +67,20 @@ export interface HostQuery {
   };
 }
 
+/** A member has at most one public route, which ends when its runtime is deleted. */
+export interface PublicRoutes {
+  /** Creates the route or replaces its allowlist. The operation's result has the public `port`. */
+  open(runtime: RuntimeRef, request: RouteRequest, attempt: Attempt): Started;
+  /** Releases the port. Closing a missing route succeeds. */
+  close(runtime: ResourceRef, attempt: Attempt): Started;
+}
+
 /** Methods throw BelayError. Changes are asynchronous operations, polled by id. */
 export interface Platform<L extends Listing = Listing> {
   readonly capabilities: Capabilities;
   readonly place: Observed['place'];
+  /** Required with the `publicRoutes` capability. */
+  readonly routes?: PublicRoutes;
 
   /**
    * Creates the runtime and volume, or reuses those with the same owner. A set `spec.volume.id` must exist, and the

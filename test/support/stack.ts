@@ -171,6 +171,7 @@ export class Stack {
       readonly binDir?: string;
       readonly address?: string;
       readonly portsFrom?: number;
+      readonly flags?: readonly string[];
       /** A command that runs the agent, such as `nsenter`. */
       readonly prefix?: readonly string[];
     } = {},
@@ -187,6 +188,7 @@ export class Stack {
       options.address ?? 'localhost',
       '--bin-dir',
       options.binDir ?? MONGODB_DIR,
+      ...(options.flags ?? []),
     ];
     let env = {};
     if (!this.#joined.has(name)) {

@@ -71,6 +71,7 @@ const essence = (config: ReplSetConfig): unknown =>
     hidden: member.hidden ?? false,
     secondaryDelaySecs: member.secondaryDelaySecs ?? 0,
     tags: member.tags ?? {},
+    horizons: member.horizons ?? {},
   }));
 
 /** Null: it does not say. */

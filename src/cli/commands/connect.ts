@@ -11,6 +11,7 @@ import { asText } from '../output.ts';
 
 interface Connection {
   readonly connectionString: string;
+  readonly publicConnectionString?: string;
   readonly tls: boolean;
   readonly caPem: string;
   readonly username?: string;
@@ -19,6 +20,7 @@ interface Connection {
 
 export interface ConnectOptions {
   readonly print: boolean;
+  readonly public?: boolean;
   readonly user: string | undefined;
   /** A file with the client's key and certificate. */
   readonly certificate?: string | undefined;
@@ -36,8 +38,10 @@ export async function connect(context: Context, word: string, options: ConnectOp
       ? await context.client.get<Connection>(base)
       : await context.client.request<Connection>('POST', base, { body: { user: options.user } });
   const uri =
-    withCa(connection, connection.tls ? keepCa(connection.caPem, context.io.env) : null) +
-    certificateOption(connection, options.certificate);
+    withCa(
+      options.public ? publicConnection(name, connection) : connection,
+      connection.tls ? keepCa(connection.caPem, context.io.env) : null,
+    ) + certificateOption(connection, options.certificate);
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
   else if (options.print) context.terminal.out(uri);
@@ -50,6 +54,15 @@ function certificateOption({ tls }: Connection, file: string | undefined): strin
   throw new BelayError('Usage', tls ? `${file} does not exist` : 'the database does not use TLS', {
     retry: 'never',
     fix: tls ? 'create it with belay certificate issue' : 'omit --certificate',
+  });
+}
+
+function publicConnection(name: string, connection: Connection): Connection {
+  const connectionString = connection.publicConnectionString;
+  if (connectionString !== undefined) return { ...connection, connectionString };
+  throw new BelayError('NotExposed', `${name} has no public address`, {
+    retry: 'never',
+    fix: `set spec.exposure, then check the Exposed condition: belay describe mongodb ${name}`,
   });
 }
 

@@ -120,6 +120,7 @@ function headLines(kind: string, object: ApiObject, status: StatusRow, now: numb
   if (status.now !== undefined && !status.now.endsWith(status.message ?? '–'))
     lines.push(pair('Now', status.now));
   if (status.connectionString) lines.push(pair('Connect', status.connectionString));
+  if (status.publicConnectionString) lines.push(pair('Public', status.publicConnectionString));
   lines.push(...runningLines(status), ...overrideLines(status));
   for (const warning of status.warnings ?? []) lines.push(pair('Warning', warning));
   return lines;

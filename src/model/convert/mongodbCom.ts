@@ -136,8 +136,7 @@ const IGNORED: Readonly<Record<string, string>> = {
   agent: AGENT,
   duplicateServiceObjects: KUBERNETES_ONLY,
   topology: KUBERNETES_ONLY,
-  externalAccess: `${KUBERNETES_ONLY}; clients connect to the addresses of the hosts`,
-  connectivity: 'has no effect: horizons are not supported; clients connect to the addresses of the hosts',
+  externalAccess: `${KUBERNETES_ONLY}; on hosts, use spec.exposure`,
   prometheus: 'has no effect: the control plane serves its metrics at /metrics',
 };
 
@@ -149,6 +148,7 @@ function convertMongodb(spec: Loose, conversion: Conversion, stored: unknown): v
   conversion.set('featureCompatibilityVersion', fcvOf(spec));
   conversion.set('persistent', spec['persistent']);
   convertMembers(spec, conversion);
+  convertHorizons(spec, conversion);
   for (const key of Object.keys(SPEC_EXTENSIONS)) conversion.set(key, spec[key]);
   const tls = convertConfig(spec['additionalMongodConfig'], 'additionalMongodConfig', conversion);
   const componentTls = convertSharded(spec, conversion);
@@ -157,6 +157,16 @@ function convertMongodb(spec: Loose, conversion: Conversion, stored: unknown): v
   for (const [key, reason] of Object.entries(IGNORED)) conversion.ignored(key, spec[key], reason);
   convertBackup(spec, conversion, stored);
   allowInterruption(spec, conversion);
+}
+
+function convertHorizons(spec: Loose, conversion: Conversion): void {
+  const path = 'connectivity.replicaSetHorizons';
+  const horizons = mapAt(spec, 'connectivity')['replicaSetHorizons'];
+  if (spec['type'] !== 'ReplicaSet')
+    conversion.ignored('connectivity', spec['connectivity'], 'applies only to type ReplicaSet');
+  // Horizons that operatorRules has refused are not reported twice.
+  else if (!conversion.problems.some((problem) => problem.path.startsWith(`spec.${path}`)))
+    conversion.set(path, horizons);
 }
 
 function convertVersion(spec: Loose, conversion: Conversion): void {

@@ -19,6 +19,7 @@ export const SPEC_EXTENSIONS = {
   port: extension,
   maintenance: extension,
   placement: extension,
+  exposure: extension,
   resources: extension,
   storage: extension,
   paused: extension,

@@ -3,6 +3,7 @@ import { DEFAULT_SERIES } from '../catalog.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
 import { envelope } from '../meta.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';
 import {
   backupSchema,
@@ -148,6 +149,9 @@ const replicaSetFields = {
     .array(memberConfigSchema)
     .default([])
     .describe('Settings by member index; members without an entry have one vote and priority 1.'),
+  connectivity: connectivitySchema
+    .optional()
+    .describe('Addresses that the replica set advertises to external clients.'),
 } as const;
 
 /** All of their members vote. */
@@ -192,6 +196,7 @@ export const anyMongodbSpecSchema = z.strictObject({
   type: z.enum(MONGODB_TYPES).describe(typeText),
   members: replicaSetFields.members.optional(),
   memberConfig: replicaSetFields.memberConfig,
+  connectivity: replicaSetFields.connectivity,
   shardCount: shardedFields.shardCount.optional(),
   mongodsPerShardCount: shardedFields.mongodsPerShardCount.optional(),
   configServerCount: shardedFields.configServerCount.optional(),

@@ -8,6 +8,7 @@ import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '.
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
 import { backupPolicyProblems } from './backupRules.ts';
+import { horizonProblems } from './horizons.ts';
 import { kubernetesProblems } from './kubernetes.ts';
 import {
   anyMongodbSpecSchema,
@@ -75,6 +76,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkAuthentication(spec, found.problems);
   checkRoles(spec, found.problems);
   checkExposure(spec, found);
+  found.problems.push(...horizonProblems(spec));
   checkWindows(spec, found.problems);
   checkSingles(spec, found);
   found.problems.push(...kubernetesProblems(document));
@@ -271,6 +273,8 @@ function checkAuthentication(spec: Loose, problems: Problem[]): void {
   }
 }
 
+const MAX_CIDRS = 256;
+
 function checkExposure(spec: Loose, found: Found): void {
   if (!isMap(spec['exposure'])) return;
   const cidrs = listAt(spec, 'exposure', 'cidrs');
@@ -281,6 +285,16 @@ function checkExposure(spec: Loose, found: Found): void {
       message: 'at least one CIDR range is required, such as "203.0.113.0/24"',
     });
   }
+  if (cidrs.length > MAX_CIDRS) {
+    found.problems.push({ path, message: `can have at most ${MAX_CIDRS} ranges; combine them` });
+    return;
+  }
+  const tls = textAt(spec, 'security', 'tls', 'mode') ?? 'requireTLS';
+  if (tls !== 'requireTLS' && booleanAt(spec, 'exposure', 'enabled') !== false)
+    found.warnings.push({
+      path: 'spec.exposure',
+      message: 'external clients can connect without encryption; set spec.security.tls.mode to requireTLS',
+    });
   for (const [index, cidr] of cidrs.entries()) {
     if (typeof cidr !== 'string') continue;
     if (cidrs.indexOf(cidr) < index)

@@ -20,7 +20,10 @@ export function userConnectionString(
   user: ConnectionUser,
 ): Secret<string> | null {
   const plain = connectionString(state, desired);
-  if (plain === null) return null;
+  return plain === null ? null : withCredentials(plain, user);
+}
+
+export function withCredentials(plain: string, user: ConnectionUser): Secret<string> {
   const name = encodeUserInfo(user.username);
   const login = user.password === null ? name : `${name}:${encodeUserInfo(user.password.reveal())}`;
   const source =

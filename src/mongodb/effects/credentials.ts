@@ -277,6 +277,7 @@ export function certificateNames(desired: Desired, member: MemberState): readonl
   const all = [
     hostname,
     ...requiredNames(desired, member),
+    ...(member.publicIps ?? []),
     'localhost',
     '127.0.0.1',
     '::1',

@@ -9,6 +9,7 @@ import type { Effect } from './effect.ts';
 import type { Observation } from './observe.ts';
 import { RESTORE_EFFECTS } from './restore/effects.ts';
 import { BOOTSTRAP_EFFECTS } from './steps/bootstrap.ts';
+import { EXPOSURE_EFFECTS } from './steps/exposure.ts';
 import { MEMBERSHIP_EFFECTS } from './steps/membership.ts';
 import { PROVISIONING_EFFECTS } from './steps/provisioning.ts';
 import { REMOVAL_EFFECTS } from './steps/removal.ts';
@@ -27,6 +28,7 @@ const EFFECTS: EffectTable<Step> = {
   ...ROLLOUT_EFFECTS,
   ...USER_EFFECTS,
   ...TLS_EFFECTS,
+  ...EXPOSURE_EFFECTS,
   ...SHARDING_EFFECTS,
   ...RESTORE_EFFECTS,
   ...REMOVAL_EFFECTS,

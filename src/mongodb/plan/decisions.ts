@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import type { BackupPlan, BackupStep } from './backup/types.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
+import type { ExposureStep } from './exposure/types.ts';
 import type { MembershipStep } from './membership/types.ts';
 import type { ProvisioningStep } from './provisioning/types.ts';
 import type { RemovalStep } from './removal/types.ts';
@@ -22,6 +23,7 @@ export type Step =
   | RolloutStep
   | UserStep
   | TlsStep
+  | ExposureStep
   | ShardingStep
   | RestoreStep
   | RemovalStep;
@@ -60,6 +62,7 @@ export type Reason =
   | 'Replacing'
   | 'Moving'
   | 'TlsChanged'
+  | 'ExposureChanged'
   | 'VersionChanged'
   | 'Restoring'
   | 'Resuming'
@@ -118,6 +121,7 @@ export type BlockReason =
   | 'DiskFull'
   | 'WouldInterrupt'
   | 'FcvTooOld'
+  | 'ExposureUnavailable'
   | 'RestoreFailed'
   | 'RestoreOutcomeUnknown'
   | 'LegacyRestoreUnproven'

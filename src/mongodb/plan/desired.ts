@@ -19,6 +19,7 @@ import { withMechanisms } from '../../model/mechanisms.ts';
 import { booleanAt, isMap, type Loose, textAt } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
 import { desiredBackup, keepsBackups } from './backup/desired.ts';
+import { desiredExposure } from './exposure/desired.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
 import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './types.ts';
 
@@ -81,6 +82,7 @@ export function desiredFrom(source: DesiredSource): Desired {
         ? null
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec),
+    ...desiredExposure(spec),
   };
 }
 
@@ -200,7 +202,12 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       path: 'spec.platform',
       message: `platform ${platform} is not supported in this version of Belay; use hosts`,
     });
-  if (isOn('exposure')) not('spec.exposure', 'external access on the hosts platform');
+  if (isOn('exposure') && spec['platform'] === 'kubernetes')
+    problems.push({
+      path: 'spec.exposure',
+      message:
+        'public routes are not supported on platform kubernetes; create Services and set spec.connectivity.replicaSetHorizons',
+    });
   if (isOn('dataAccess')) not('spec.dataAccess', 'data access for assistants');
   return problems;
 }

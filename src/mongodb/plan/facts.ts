@@ -6,6 +6,7 @@
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { TlsMode } from '../../model/index.ts';
 import type { PbmFacts } from './backup/pbm.ts';
+import type { ExposureFacts, Horizons } from './exposure/types.ts';
 
 /** The one process an agent supervises for a service. */
 export type ProcessFacts =
@@ -67,6 +68,7 @@ export interface ConfigMember {
   readonly hidden?: boolean;
   readonly arbiterOnly?: boolean;
   readonly buildIndexes?: boolean;
+  readonly horizons?: Horizons;
   readonly secondaryDelaySecs?: number;
   readonly tags?: Readonly<Record<string, string>>;
 }
@@ -178,6 +180,7 @@ export interface MemberFacts {
     readonly restartToken: string | null;
   };
   readonly pbm?: PbmFacts;
+  readonly exposure?: ExposureFacts;
 }
 
 /**
@@ -213,6 +216,8 @@ export interface HostFacts {
   readonly name: string;
   /** The address for peers and clients. A host name, except in a single local installation. */
   readonly address: string;
+  /** As in `ObservedHost`. Absent if the agent opens no public routes. */
+  readonly publicAddresses?: readonly string[];
   readonly agentVersion: string;
   readonly os: string;
   readonly cpus: number;

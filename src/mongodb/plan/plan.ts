@@ -5,6 +5,8 @@ import { planBackupCleanup } from './backup/cleanup.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
 import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
 import type { Decision, Plan } from './decisions.ts';
+import { planHorizons } from './exposure/planHorizons.ts';
+import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
 import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
 import { asMaintenance } from './maintenanceLocks.ts';
@@ -39,6 +41,7 @@ import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['pending', planPending],
   ['backup cleanup', planBackupCleanup],
+  ['routes', planRoutes],
   ['deletion', planDeletion],
   ['restore', planActiveRestore],
   ['suspension', planSuspension],
@@ -63,6 +66,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['users', planUsers],
   ['oplog', planOplog],
   ['membership', planMembership],
+  ['horizons', planHorizons],
   ['retirement', planRetirement],
   ['hand-over for maintenance', planStepDown],
   ['fcv', planFcv],
@@ -70,6 +74,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['balancer', planBalancer],
   ['rollout', planRollout],
   ['health', planHealth],
+  ['exposure', planExposureObstacles],
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

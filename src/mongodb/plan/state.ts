@@ -236,6 +236,8 @@ export function withFailure(
 
 const INFRASTRUCTURE: ReadonlySet<string> = new Set<InfrastructureAction>([
   'growVolume',
+  'openRoute',
+  'closeRoute',
   'import',
   'deploy',
   'upgrade',

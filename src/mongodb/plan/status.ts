@@ -6,6 +6,7 @@ import type { Condition, Phase } from '../../model/meta.ts';
 import { isBackupAction } from './backup/state.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
+import { exposedCondition, exposureStatus, publicEndpoints } from './exposure/status.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, quorumOf, stateOf, views } from './interpret.ts';
 import { ELECTION_GRACE, RETRY_KEEPS_FAILING } from './limits.ts';
 import { holderOf, maintenanceText } from './maintenanceLocks.ts';
@@ -87,7 +88,11 @@ export function status(input: StatusInput): MongoDBStatus {
     replicaSets: state.replicaSets.map((r) => replicaSetStatus(r, all)),
     ...(balancer === null ? {} : { balancer: balancer === 'off' ? ('off' as const) : ('on' as const) }),
     ...(state.balancer === null ? {} : { balancerBefore: state.balancer.wasEnabled ? 'on' : 'off' }),
-    endpoints: own.filter((v) => desired.sharded === null || isRouter(v.member)).flatMap((v) => endpoint(v)),
+    endpoints: [
+      ...own.filter((v) => desired.sharded === null || isRouter(v.member)).flatMap((v) => endpoint(v)),
+      ...publicEndpoints(state),
+    ],
+    ...exposureStatus({ ...input, all }),
     ...(uri === null ? {} : { connectionString: uri }),
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
@@ -291,7 +296,7 @@ function conditions(input: StatusInput, phase: Phase, all: readonly MemberView[]
     certificateCondition(input, all),
     { type: 'DiskSpace', ...spaceOf(all, input.observed) },
     backupCondition({ ...input, all }),
-    exposed(),
+    exposedCondition({ ...input, all }),
   ];
   return drafts.map((draft) => {
     const old = input.before?.conditions.find((c) => c.type === draft.type);
@@ -391,10 +396,3 @@ function systemUsers(input: StatusInput): Draft {
         message: 'system users are created after the replica set is initiated',
       };
 }
-
-const exposed = (): Draft => ({
-  type: 'Exposed',
-  status: 'False',
-  reason: 'Private',
-  message: 'reachable at the host addresses',
-});

@@ -4,6 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import { BACKUP_STEPS } from './backup/steps.ts';
 import { BOOTSTRAP_STEPS } from './bootstrap/steps.ts';
 import type { Step, StepOutcome } from './decisions.ts';
+import { EXPOSURE_STEPS } from './exposure/steps.ts';
 import { type Refusal, refuse } from './guard.ts';
 import { MEMBERSHIP_STEPS } from './membership/steps.ts';
 import type { Model } from './preview/model.ts';
@@ -26,6 +27,7 @@ export const STEPS: StepTable<Step> = {
   ...ROLLOUT_STEPS,
   ...USER_STEPS,
   ...TLS_STEPS,
+  ...EXPOSURE_STEPS,
   ...SHARDING_STEPS,
   ...RESTORE_STEPS,
   ...REMOVAL_STEPS,

@@ -232,7 +232,7 @@ function stringFor(state: State, desired: Desired): string | null {
 }
 
 /** Clients use TLS if all members accept it, and either the spec asks for it or a member still requires it. */
-function clientsUseTls(members: readonly MemberState[], desired: Desired): boolean {
+export function clientsUseTls(members: readonly MemberState[], desired: Desired): boolean {
   const wanted = desired.tlsMode === 'requireTLS' || desired.tlsMode === 'preferTLS';
   const modes = members.flatMap((m) => (m.activated === null ? [] : [m.activated.tlsMode]));
   if (modes.length === 0) return wanted;

@@ -5,6 +5,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
+import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
@@ -39,7 +40,7 @@ export interface DesiredShards {
 }
 
 /** The spec as the planner uses it, with all defaults applied. */
-export interface Desired {
+export interface Desired extends DesiredExposure {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
@@ -137,7 +138,7 @@ export type MemberStage =
   | 'upgrading'
   | 'removing';
 
-export interface MemberState {
+export interface MemberState extends MemberExposure {
   /** `orders-0`; also the member's service hostname. */
   readonly name: string;
   /** Increases monotonically and is never reused. */
@@ -212,6 +213,8 @@ export interface AssignedConfig {
 export interface AssignedCertificate extends CertificateOffer {
   /** The bundle contains a supplied CA. */
   readonly suppliedCa?: true;
+  /** The member's external names and addresses for which the certificate was issued or accepted. */
+  readonly publicNames?: readonly string[];
 }
 
 export type ReplicaSetStage = 'bootstrap' | 'users' | 'ready';
@@ -244,6 +247,8 @@ export type InfrastructureAction =
   | 'deploy'
   | 'upgrade'
   | 'growVolume'
+  | 'openRoute'
+  | 'closeRoute'
   | 'deleteRuntime'
   | 'deleteVolume';
 
@@ -298,7 +303,7 @@ export interface Goal {
   readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
 }
 
-export interface State {
+export interface State extends ExposureState {
   readonly schema: 1;
   readonly uid: string;
   readonly backupPrefix: string;
@@ -540,6 +545,8 @@ export interface ObservedHost {
   readonly connected: boolean;
   readonly labels?: Readonly<Record<string, string>>;
   readonly failureDomains?: Readonly<Record<string, string>>;
+  /** The name or IP address that external clients use, then any other addresses of the host's routes. */
+  readonly publicAddresses?: readonly string[];
   /** Identifies the underlying machine. */
   readonly fingerprint: string | null;
   /** The maintenance task that has locked the whole host. */
@@ -551,6 +558,8 @@ export interface ObservedHost {
 /** Platform features that planners depend on. */
 export interface Capabilities {
   readonly diskGrowth: boolean;
+  /** Public TCP routes with allowlists. */
+  readonly publicRoutes?: boolean;
   /** Each member has only one possible host, so it is placed without waiting for the others. */
   readonly fixedPlacement?: boolean;
   /** Volumes are directories, limited by their host's disk. */

@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import { updateBackups } from './backup/update.ts';
 import { goalOf } from './configInputs.ts';
+import { recordSuppliedNames, updateExposure } from './exposure/policy.ts';
 import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
@@ -57,7 +58,7 @@ import { newestRunOf } from './versions.ts';
 
 /** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
 export function advance(state: State, desired: Desired, observed: Observed, now: Millis): State {
-  let next = state;
+  let next = recordSuppliedNames(state, observed);
   // One update can enable another, so repeat until the state is stable.
   for (let turn = 0; turn < MAX_ROUNDS; turn++) {
     const updated = update(next, desired, observed, now);
@@ -86,6 +87,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updatePhase(next, desired, observed);
   next = trackRestores(next, desired, observed, now);
   next = updateOperations(next, desired, observed, now);
+  next = updateExposure(next, desired, observed, now);
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
   return pruneRemoved(updateScale(next, desired, observed), observed);

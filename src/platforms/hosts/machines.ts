@@ -3,6 +3,7 @@
 import type { Agents, HostReport } from '../../channel/agents.ts';
 import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
+import { FIRST_PORT } from '../../mongodb/plan/limits.ts';
 import type { HostQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';
 import type { Machine } from './placement/machine.ts';
@@ -31,6 +32,9 @@ export function observeMachines(
     ...unreported.map(({ metadata }) => declared(informer, metadata.name)),
   ];
 }
+
+export const firstPortOf = (informer: Informer, host: string): number =>
+  declared(informer, host).firstPort ?? FIRST_PORT;
 
 function declared(informer: Informer, name: string, defaultAddress = name): Machine {
   const host = informer.get({ kind: 'Host', namespace: 'default', name });
@@ -71,6 +75,7 @@ function reported(
     memberCount: runtimes.length,
     portsTaken: [...inUse, ...(placing?.reservedPorts(name) ?? [])],
     ...(facts.installable === undefined ? {} : { installable: facts.installable }),
+    ...(facts.publicAddresses === undefined ? {} : { publicAddresses: facts.publicAddresses }),
     ...(totalBytes > 0 ? { disk: { totalBytes, freeBytes } } : {}),
     ...(maintenance === null ? {} : { maintenance }),
   };

@@ -2,9 +2,9 @@ import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { Capabilities, ObservedHost } from '../../mongodb/plan/index.ts';
 import { AgentPlatform, type AgentPlatformDeps } from '../agentPlatform.ts';
-import type { HostQuery, Listing, Platform, ServiceQuery } from '../platform.ts';
+import type { HostQuery, Listing, Platform, PublicRoutes, ServiceQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';
-import { observeMachines } from './machines.ts';
+import { firstPortOf, observeMachines } from './machines.ts';
 import { placeAll } from './placement/place.ts';
 
 interface Deps extends AgentPlatformDeps {
@@ -17,8 +17,16 @@ interface HostsListing extends Listing {
 
 /** Machines that run an agent and are shared by databases. */
 export class HostsPlatform extends AgentPlatform implements Platform<HostsListing> {
-  readonly capabilities: Capabilities = { diskGrowth: true, volumesOnHostDisk: true };
+  readonly capabilities: Capabilities = { diskGrowth: true, volumesOnHostDisk: true, publicRoutes: true };
   readonly place = placeAll;
+  readonly routes: PublicRoutes = {
+    open: ({ id: serviceId, host, clusterUid }, request, { stepId: id, fence }) => {
+      const firstPort = firstPortOf(this.#deps.informer, host);
+      return this.start(host, { kind: 'openRoute', id, serviceId, clusterUid, ...request, firstPort }, fence);
+    },
+    close: ({ id: serviceId, host, clusterUid }, { stepId: id, fence }) =>
+      this.start(host, { kind: 'closeRoute', id, serviceId, clusterUid }, fence),
+  };
   readonly #deps: Deps;
 
   constructor(deps: Deps) {

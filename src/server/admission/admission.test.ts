@@ -26,9 +26,7 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     'spec.members',
     'spec.exposure.cidrs[0]',
     'spec.platform',
-    'spec.exposure',
     'spec.dataAccess',
-    'spec.placement.spread',
   ];
   expect(refused(orders(spec)).toSorted()).toEqual(all.toSorted());
   const oldVersion = { ...orders(spec), apiVersion: 'belay.dev/v0' };

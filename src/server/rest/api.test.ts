@@ -236,7 +236,7 @@ test('kinds of the language that nobody acts on yet are refused, read-only kinds
 });
 
 test.each([
-  ['spec.exposure', { exposure: { enabled: true, cidrs: ['10.0.0.0/8'] } }],
+  ['spec.exposure', { platform: 'kubernetes', exposure: { enabled: true, cidrs: ['10.0.0.0/8'] } }],
   ['spec.platform', { platform: 'zerops' }],
   ['spec.memberConfig[1].arbiterOnly', { memberConfig: [{}, { arbiterOnly: true }, {}] }],
 ])('A4.9 B1.2 what cannot be had here is refused at its field: %s', async (path, spec) => {

@@ -3,7 +3,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
-import { userConnectionString } from '../../mongodb/effects/connection.ts';
+import { userConnectionString, withCredentials } from '../../mongodb/effects/connection.ts';
 import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
 import { suppliedCaPem } from '../../mongodb/effects/tls/supplied.ts';
 import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/userObjects.ts';
@@ -18,6 +18,8 @@ import type { ApiDeps } from '../deps.ts';
 
 export interface Connection {
   readonly connectionString: string;
+  /** Present when the database has public routes or horizons. */
+  readonly publicConnectionString?: string;
   readonly tls: boolean;
   readonly caPem: string;
   /** With supplied certificates: the CA that Belay would issue from without them. */
@@ -48,11 +50,14 @@ export async function connectionOf(
   const supplied = await suppliedCaPem(deps.secrets, state);
   const cas = supplied === null ? { caPem: belayCaPem } : { caPem: supplied, belayCaPem };
   const tls = desired.tlsMode !== 'disabled';
-  if (user === undefined) return { connectionString: plain, tls, ...cas };
+  const external = knownStatus(object.status)?.publicConnectionString;
+  if (user === undefined)
+    return { connectionString: plain, ...(external && { publicConnectionString: external }), tls, ...cas };
   const login = await findLogin(deps, object, user);
   const uri = userConnectionString(state, desired, login);
   return {
     connectionString: uri?.reveal() ?? plain,
+    ...(external && { publicConnectionString: withCredentials(external, login).reveal() }),
     tls,
     ...cas,
     username: login.username,

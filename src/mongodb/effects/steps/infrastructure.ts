@@ -38,7 +38,7 @@ export async function deleteVolume(work: Work, name: string): Promise<Effect> {
 
 const platform = (work: Work): Platform => platformOf(work.platforms, work.desired);
 
-function resource(work: Work, name: string, field: 'serviceId' | 'volumeId'): ResourceRef {
+export function resource(work: Work, name: string, field: 'serviceId' | 'volumeId'): ResourceRef {
   const { [field]: id, host } = member(work, name);
   if (id === null || host === null) throw notPlaced(name);
   return { id, host, clusterUid: work.state.uid, member: name };

@@ -3,6 +3,7 @@
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
 import { optionsIn } from '../../plan/configInputs.ts';
+import { certifiedNames } from '../../plan/exposure/policy.ts';
 import {
   agentCredentialPhase,
   assignedConfig,
@@ -49,7 +50,11 @@ export async function publish(
   };
   await agents.publish(ref(target), snapshot, work.fence, proviso);
   await credentials.promote(state.uid, name, certificate);
-  return done({ snapshot: assignedConfig(state, desired, name, configVersion, certificate.given) });
+  // The names of a supplied certificate are recorded when it is observed.
+  const names = work.reading.certificates === undefined ? certifiedNames(target) : {};
+  return done({
+    snapshot: assignedConfig(state, desired, name, configVersion, { ...certificate.given, ...names }),
+  });
 }
 
 function tlsSettings(

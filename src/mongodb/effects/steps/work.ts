@@ -22,12 +22,14 @@ import type { Storages } from '../backup/storages.ts';
 import type { Credentials } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { Observation } from '../observe.ts';
+import type { PlatformDeps } from '../observePlatform.ts';
 import type { SuppliedCertificates } from '../tls/supplied.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
 export interface EffectDeps {
   readonly agents: Agents;
   readonly platforms: Platforms;
+  readonly portsKept?: PlatformDeps['portsKept'];
   readonly store: Store;
   readonly informer: Informer;
   readonly clock: Clock;

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../base/units.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
+import { withJoined } from '../exposure/horizons.ts';
 import type { ConfigMember, ReplSetConfig } from '../facts.ts';
 import {
   configOf,
@@ -203,7 +204,8 @@ function stepDown(
 }
 
 /** Adds all new members at once, since no vote changes. */
-function join({ state }: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function join(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+  const { state } = input;
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
@@ -220,7 +222,7 @@ function join({ state }: PlannerInput, members: readonly MemberView[], config: R
   if (rows.length === 0) return null;
   return {
     kind: 'reconfig',
-    members: [...config.members, ...rows],
+    members: withJoined(input, config.members, rows),
     change: `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`,
     ...copiesFrom(members, config),
     because: substitute?.member.replacement?.because ?? 'ScaleUp',

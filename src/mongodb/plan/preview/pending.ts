@@ -82,6 +82,8 @@ function stepOf(
       return { kind: action, member, version: version ?? desired.version };
     case 'growVolume':
       return { kind: action, member, sizeBytes: volumeBytes ?? 0 };
+    case 'openRoute':
+      return { kind: action, member, cidrs: desired.allowlist ?? [] };
     case 'import':
       return { kind: action, member, placement: places.get(member) ?? null };
     default:

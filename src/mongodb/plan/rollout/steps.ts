@@ -8,6 +8,7 @@ import {
   withoutConfigSent,
 } from '../configDelivery.ts';
 import type { StepOf } from '../decisions.ts';
+import { predictRebound } from '../exposure/steps.ts';
 import {
   guardMemberIdle,
   guardNoDowngrade,
@@ -72,7 +73,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     onSuccess: (state, step, result) =>
       withoutRetry(withConfigAccepted(state, step, result), 'rotateCertificate', step.member),
     predictResult: predictConfigResult,
-    predict: predictConfigApplied,
+    predict: (model, step) => predictRebound(predictConfigApplied(model, step), step.member),
     describe: describeRestart,
   },
   upgrade: {

@@ -1,12 +1,13 @@
 /** Decides which members need a new certificate, and whether they can load it without a restart. */
 import { DAY, type Millis } from '../../../base/units.ts';
+import { certifiedNames, lacksPublicName } from '../exposure/policy.ts';
 import type { MemberView } from '../interpret.ts';
 import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import { retryOf } from '../state.ts';
 import type { AssignedCertificate, MemberState, State } from '../types.ts';
 import { type CertificateObservation, certificateTarget } from './supplied.ts';
 
-/** `rotation`: requested. `issuer`: the CA changed. `trust`: the CA bundle changed. `renewal`: it expires soon. */
+/** `rotation`: requested, or a public name is missing. `issuer`: the CA changed. `trust`: the CA bundle changed. `renewal`: it expires soon. */
 export type CertificateNeed = 'rotation' | 'issuer' | 'trust' | 'renewal';
 
 /** The least lifetime that a renewal must add. A certificate cannot outlive its CA. */
@@ -27,7 +28,7 @@ export function certificateNeed(
     if (target?.replaces) return target.certificate.issuer === given?.issuer ? 'rotation' : 'issuer';
     return target?.changesTrust ? 'trust' : null;
   }
-  if (isAskedFor(state, member)) return 'rotation';
+  if (isAskedFor(state, member) || lacksPublicName(member)) return 'rotation';
   const { authority } = observed;
   if (authority === null) return null;
   // An unrecorded certificate counts as current unless the CA is being rotated.
@@ -90,6 +91,12 @@ export function modelCertificate(
     return certificateTarget(state, observed, member, now)?.certificate ?? null;
   if (member.activated !== null && certificateNeed(state, observed, member, now) === null) return has;
   const { issuer = '', trust = '', notAfter = Number.POSITIVE_INFINITY } = observed.authority ?? {};
-  return { fingerprint, notAfter: Math.min(notAfter, now + MODEL_LIFE), issuer, trust };
+  return {
+    fingerprint,
+    notAfter: Math.min(notAfter, now + MODEL_LIFE),
+    issuer,
+    trust,
+    ...certifiedNames(member),
+  };
 }
 const MODEL_LIFE: Millis = 365 * DAY;

@@ -1,0 +1,82 @@
+/** The agent's private and public addresses. */
+import { isIP, SocketAddress } from 'node:net';
+import { BelayError } from '../../base/error.ts';
+import { isDnsName } from '../../model/network.ts';
+
+export interface PublicSettings {
+  /** The name or IP address that external clients use. */
+  readonly address: string;
+  /** The local addresses at which their connections arrive. */
+  readonly ips: readonly string[];
+  readonly mode: 'auto' | 'nftables' | 'proxy';
+}
+
+export interface NetworkFlags {
+  readonly bindIp?: readonly string[];
+  readonly publicIp?: readonly string[];
+  readonly publicAddress?: string;
+  readonly routeMode?: PublicSettings['mode'];
+}
+
+export const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
+export const isWildcard = (ip: string): boolean => ip === '0.0.0.0' || ip === '::';
+export const isLoopbackIp = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
+
+const canonical = (address: string): string =>
+  new SocketAddress({ address, family: familyOf(address) }).address;
+
+/** The ranges of the address family of `ip`. An IPv6 range never admits an IPv4 client. */
+export function rangesFor(
+  ip: string,
+  cidrs: readonly string[],
+): readonly (readonly [address: string, prefix: number])[] {
+  return cidrs
+    .filter((cidr) => familyOf(cidr) === familyOf(ip))
+    .map((cidr) => cidr.split('/'))
+    .map(([address = '', prefix]) => [canonical(address), Number(prefix)]);
+}
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+
+function parseIps(flag: string, values: readonly string[] = []): readonly string[] {
+  const ips = values.flatMap((value) => value.split(','));
+  const invalid = ips.find((ip) => isIP(ip) === 0 || ip.includes('%') || canonical(ip).startsWith('::ffff:'));
+  if (invalid !== undefined)
+    throw usage(
+      `${flag} "${invalid}" is not a plain IP address`,
+      'use an address of this host, such as 10.0.0.5 or fd00::5',
+    );
+  return [...new Set(ips.map(canonical))];
+}
+
+/** Refuses settings under which members would listen on a public address. `address` is the host's private name. */
+export function networkOptions(
+  flags: NetworkFlags,
+  address: string,
+): { readonly bindIp?: readonly string[]; readonly public?: PublicSettings } {
+  const given = parseIps('--bind-ip', flags.bindIp);
+  const ips = parseIps('--public-ip', flags.publicIp);
+  if (ips[0] === undefined) {
+    if (flags.publicAddress !== undefined || flags.routeMode !== undefined)
+      throw usage(
+        '--public-address and --route-mode need --public-ip',
+        'add the local IP address at which external connections arrive',
+      );
+    return given.length === 0 ? {} : { bindIp: given };
+  }
+  const bindIp = given.length === 0 && address === 'localhost' ? ['127.0.0.1'] : given;
+  const shared = ips.some((ip) => ip === '127.0.0.1' || bindIp.includes(ip));
+  if (bindIp.length === 0 || shared || [...bindIp, ...ips].some(isWildcard))
+    throw usage(
+      'members would listen on the public address, where clients could bypass the allowlist',
+      "set --bind-ip to the host's private address and --public-ip to a different one; neither can be 0.0.0.0 or ::",
+    );
+  const name = flags.publicAddress?.toLowerCase() ?? ips[0];
+  if ((isIP(name) === 0 && !isDnsName(name)) || name.includes('%') || name === address.toLowerCase())
+    throw usage(
+      `--public-address "${name}" must be a DNS name or IP address other than --address`,
+      'use a name such as db1.example.com, without a port',
+    );
+  return { bindIp, public: { address: name, ips, mode: flags.routeMode ?? 'auto' } };
+}

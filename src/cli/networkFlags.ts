@@ -1,0 +1,16 @@
+import { type Command, Option } from 'commander';
+
+export const withNetworkFlags = (command: Command): Command =>
+  command
+    .option(
+      '--bind-ip <ip...>',
+      'private addresses that members listen on from their next start (default: all IPv4 addresses)',
+    )
+    .option('--public-ip <ip...>', 'local addresses for the public routes of exposed databases')
+    .option('--public-address <name>', 'hostname that external clients use (default: the first public IP)')
+    .addOption(
+      new Option(
+        '--route-mode <mode>',
+        'how public routes are forwarded and filtered (default: auto)',
+      ).choices(['auto', 'nftables', 'proxy']),
+    );
