@@ -159,13 +159,14 @@ class StoredAuthority implements ReplaceableAuthority {
   }
 
   async sign(csrPem: string, request: CertificateRequest): Promise<ReturnType<typeof plain>> {
-    const { certificate, key } = await this.#signer();
+    const { certificate, key } = await this.#signer(request.fromNewestCa);
     const publicKey = await publicKeyOf(csrPem);
     return plain(await certify(certificate, key, this.#complete(request), publicKey, this.#clock.now()));
   }
 
-  async #signer(): ReturnType<typeof readCa> {
-    const { keyPem, certificatePem } = await this.#current();
+  async #signer(newest = false): ReturnType<typeof readCa> {
+    const issuing = await this.#current();
+    const { keyPem, certificatePem } = newest ? (this.#next ?? issuing) : issuing;
     // The cause is dropped because it could quote the key.
     return readCa(keyPem, certificatePem).catch(() => Promise.reject(damaged(this.#secretName)));
   }

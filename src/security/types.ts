@@ -37,6 +37,8 @@ export interface CertificateRequest {
   readonly organizationalUnit?: string;
   /** Replaces the three attributes above. */
   readonly subject?: Subject;
+  /** For `sign`: use the new CA as soon as a rotation has introduced it. */
+  readonly fromNewestCa?: boolean;
   /** DNS names and IP addresses. */
   readonly names: readonly string[];
   readonly usages: readonly ('server' | 'client')[];

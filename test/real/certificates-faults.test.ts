@@ -64,6 +64,7 @@ test('A9.4 PBM backs up a sharded cluster with supplied and required certificate
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
+    maintenance,
     backup: { storage: 'main' },
     security: { tls: { ...tls, ca: 'company' }, authentication: { requireClientTLSAuthentication: true } },
   });

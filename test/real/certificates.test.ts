@@ -150,3 +150,28 @@ test('an X.509 user logs in with an issued certificate, and clients without one 
   await connect({ tlsCertificateKeyFile: file });
   expect(JSON.stringify(await live.status())).not.toContain('is not enforced');
 });
+
+test('during a CA rotation, client certificates come from the new CA and work at once', async () => {
+  await stack.run('rotate', 'ca', 'live', '--no-wait');
+  const route = '/api/v1/namespaces/default/mongodb/live/ca/rotation';
+  await stack.until(
+    async () => (await stack.server.api.get<{ waiting: number }>(route)).waiting === 0,
+    'the new CA is trusted',
+  );
+  const file = path.join(stack.dir, 'app.pem');
+  const issued = await stack.run(
+    'certificate',
+    'issue',
+    'live',
+    '--user',
+    'live-app',
+    '--out',
+    file,
+    '-o',
+    'json',
+  );
+  expect(new X509Certificate(JSON.parse(issued).certificatePem).issuer).not.toBe(
+    new X509Certificate(belayCa).subject,
+  );
+  await connect({ tlsCertificateKeyFile: file });
+});

@@ -225,3 +225,16 @@ test('S12 a host that is not connected is waited for by name, since it could not
   expect(await rotation.introduce()).toMatchObject({ phase: 'introduced' });
   rotation.close();
 });
+
+test('client certificates never come from the control-plane CA', async () => {
+  const { orders, start, follow, clock, databaseCa } = await installation();
+  const rotation = start();
+  expect(await rotation.dedicatedCa(orders)).toBeNull();
+  await rotation.introduce(orders);
+  await follow();
+  expect(await rotation.dedicatedCa(orders)).toBeNull();
+  await clock.advance(CA_PHASE_MINIMUM);
+  await rotation.switchOver(orders);
+  expect((await rotation.dedicatedCa(orders))?.authority).toEqual((await databaseCa()).authority);
+  rotation.close();
+});

@@ -220,10 +220,14 @@ export class CaRotation {
     };
   }
 
-  /** A database's CA; null while the control-plane CA still issues its certificates. */
+  /** A database's CA; null while the control-plane CA still issues its certificates. `NotReady` until a new CA is trusted. */
   async dedicatedCa(database: Database): Promise<ReplaceableAuthority | null> {
     const ca = await this.#caOf(database);
-    return this.#deps.ca.authority.trust.includes(ca.authority.issuer) ? null : ca;
+    if (this.#deps.ca.authority.trust.includes(ca.authority.issuer)) return null;
+    const status = await this.status(database);
+    if (status.phase === 'introduced' && status.waiting > 0)
+      throw waitingFor('the new CA is not yet trusted by', status, database);
+    return ca;
   }
 
   /** Starts a rotation unless one is in progress. `NotReady` (later). */

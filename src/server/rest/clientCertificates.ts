@@ -70,6 +70,7 @@ async function issue(
     commonName: username,
     subject,
     names: [],
+    fromNewestCa: true,
     usages: ['client'],
     validForMillis: days * DAY,
   });
