@@ -1,8 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { BelayError } from '../../src/base/error.ts';
+import { podHostName } from '../../src/channel/dedicatedHosts.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import { initialState, preview } from '../../src/mongodb/plan/index.ts';
 import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
+import { KubernetesPlatform } from '../../src/platforms/kubernetes/platform.ts';
 import { admitted, clusterKey, conditionOf, create, replicaSet, statusOf } from '../support/effects/rig.ts';
 import { freePort } from '../support/engine/freePort.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
@@ -55,6 +57,37 @@ describe('the hosts platform', () => {
     expect([listing.usable, listing.covers('db1'), listing.covers('db2')]).toEqual([true, true, false]);
     const placement = { host: 'db2', address: 'localhost', port: await freePort(), portFixed: false };
     await expect(member.create(placement)).rejects.toMatchObject({ retry: 'later' });
+  });
+});
+
+describe('the kubernetes platform', () => {
+  let site: Site;
+  let platform: KubernetesPlatform;
+  const inProject = async (project = 'shop') => {
+    const groups = [{ processes: [{ hostname: 'localhost', port: await freePort() }] }];
+    return { kubernetes: { project, groups, persistent: true, retained: false } };
+  };
+
+  beforeAll(async () => {
+    site = await openSite();
+    platform = new KubernetesPlatform(site.plane);
+    platform.watch();
+    await site.startAgent(podHostName('shop', 'localhost'));
+  });
+  afterAll(() => site.close());
+
+  testConformance(
+    () => platform,
+    () => site,
+    inProject,
+  );
+
+  test('B4.5 a pod gets no member of another project or platform', async () => {
+    await expect(new TestMember(platform, await inProject('other')).place()).rejects.toThrow(
+      'waiting for the agent',
+    );
+    const hosts = new HostsPlatform({ ...site.plane, informer: site.plane.engine.informer });
+    await expect(new TestMember(hosts).place()).rejects.toThrow('NoHosts');
   });
 });
 

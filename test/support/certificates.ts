@@ -1,4 +1,5 @@
 /** A user's own certificate authority. */
+import { isIP } from 'node:net';
 import 'reflect-metadata';
 import { KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -41,7 +42,10 @@ export async function makeCertificate(
     signingKey: issuer?.privateKey ?? privateKey,
     extensions: [
       new x509.BasicConstraintsExtension(names === undefined),
-      names && new x509.SubjectAlternativeNameExtension(names.map((value) => ({ type: 'dns', value }))),
+      names &&
+        new x509.SubjectAlternativeNameExtension(
+          names.map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value })),
+        ),
       usages && new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),
       keyUsage && new x509.KeyUsagesExtension(x509.KeyUsageFlags[keyUsage]),
     ].filter((extension) => extension !== undefined),

@@ -76,7 +76,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const places = new PlacementIndex();
   const returning = new ReconnectGrace(clock);
   const credentials = new Credentials(secrets, options.databaseCas);
-  const certificates = new SuppliedCertificates(secrets, credentials, clock);
+  const certificates = new SuppliedCertificates(secrets, credentials, clock, agents);
   const deps = {
     ...options,
     fenceOf: (uid: string) => leases.fence(uid),

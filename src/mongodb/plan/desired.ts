@@ -104,8 +104,10 @@ function placementOf({
   };
 }
 
-function certificatesOf({ security }: MongoDBSpec): Pick<Desired, 'suppliedCertificates'> {
-  const { mode, certsSecretPrefix: prefix, ca = null } = security.tls;
+function certificatesOf({ security, kubernetes }: MongoDBSpec): Pick<Desired, 'suppliedCertificates'> {
+  const { mode, certsSecretPrefix, ca = null } = security.tls;
+  // Files in pods take the place of Secrets.
+  const prefix = kubernetes?.caFile === undefined ? certsSecretPrefix : '';
   return prefix === undefined || mode === 'disabled' ? {} : { suppliedCertificates: { prefix, ca } };
 }
 

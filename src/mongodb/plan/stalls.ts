@@ -22,6 +22,9 @@ type Policy = Bound | 'retried' | 'scheduled';
 
 const CHECK_AGENTS = 'check with belay get hosts that the agents are connected, and read their logs';
 const CHECK_MEMBER = "read the member's mongod.log; if it cannot recover, use belay replace";
+const CHECK_PODS = 'check the pods with kubectl describe pod, kubectl logs and belay logs';
+/** Advice that does not apply to pods. */
+const ABOUT_HOSTS = /belay replace|hosts/;
 const direct = (limit: Millis, advice: string): Bound => ({ limit, advice });
 const indirect = (limit: Millis, advice: string): Bound => ({ limit, advice, indirect: true });
 
@@ -96,7 +99,8 @@ function timedWaits(input: StallInput): readonly TimedWait[] {
     const policy = POLICIES[wait.on];
     if (typeof policy === 'string' || holderOf(observed, wait.member ?? '') !== null) return [];
     if (policy.indirect && isExplained(input, wait)) return [];
-    return [{ ...wait, ...policy, since: sinceOf(input, wait) }];
+    const advice = input.desired.kubernetes && ABOUT_HOSTS.test(policy.advice) ? CHECK_PODS : policy.advice;
+    return [{ ...wait, ...policy, advice, since: sinceOf(input, wait) }];
   });
 }
 

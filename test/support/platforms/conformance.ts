@@ -31,10 +31,10 @@ export class TestMember {
   readonly spec: MemberSpec;
   readonly platform: Platform;
 
-  constructor(platform: Platform) {
+  constructor(platform: Platform, fields: Partial<Desired> = {}) {
     const uid = randomUUID();
     this.platform = platform;
-    this.desired = desired({ uid, name: `db-${uid.slice(0, 8)}`, version: MONGODB_8 }, 1);
+    this.desired = desired({ uid, name: `db-${uid.slice(0, 8)}`, version: MONGODB_8, ...fields }, 1);
     const hostname = `${this.desired.name}-0`;
     this.spec = {
       hostname,
@@ -95,10 +95,14 @@ export class TestMember {
   }
 }
 
-/** Registers the tests that every platform must pass. */
-export function testConformance(platform: () => Platform, site: () => Site): void {
+/** Registers the tests that every platform must pass. `fields` completes the spec of each new database. */
+export function testConformance(
+  platform: () => Platform,
+  site: () => Site,
+  fields = async (): Promise<Partial<Desired>> => ({}),
+): void {
   test('A4.3 a new member has an address, and a runtime and volume with its owner marker', async () => {
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const { runtime, volume } = await member.create();
     const { host, address, port, clusterUid } = runtime;
     const { owner } = member.spec;
@@ -115,7 +119,7 @@ export function testConformance(platform: () => Platform, site: () => Site): voi
   });
 
   test('A4.6 S10 a step is found by its id, and repeating it creates nothing more', async () => {
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const [placement, step] = [await member.place(), attempt()];
     const find = (): Promise<OperationFacts> => platform().findOperation(placement?.host ?? null, step);
     expect(await find()).toEqual({ kind: 'unknown' });
@@ -131,7 +135,7 @@ export function testConformance(platform: () => Platform, site: () => Site): voi
   });
 
   test('A4.8 A14.2 mongod serves at the address until its runtime is deleted, and its volume is reused', async () => {
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const { runtime, volume } = await member.create();
     await member.succeeds(platform().deploy(runtime, member.spec, attempt(), {}));
     const { agents } = site().plane;
@@ -152,7 +156,7 @@ export function testConformance(platform: () => Platform, site: () => Site): voi
   });
 
   test('A4.4 a missing volume is not replaced by an empty one', async () => {
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const spec = { ...member.spec, volume: { sizeBytes: null, id: 'vol-0123456789abcdef' } };
     expect((await member.outcome(platform().createMember(spec, await member.place(), attempt()))).kind).toBe(
       'failed',
@@ -163,7 +167,7 @@ export function testConformance(platform: () => Platform, site: () => Site): voi
     skip,
   }) => {
     if (!platform().capabilities.diskGrowth) skip();
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const { runtime, volume } = await member.create();
     const grow = (size: number, ref = volume): Started => platform().growVolume(ref, size, attempt());
     await member.succeeds(grow(2 * MIB));
@@ -176,7 +180,7 @@ export function testConformance(platform: () => Platform, site: () => Site): voi
   });
 
   test('S4 S10 only the owner deletes a runtime or volume, and deleting it again succeeds', async () => {
-    const member = new TestMember(platform());
+    const member = new TestMember(platform(), await fields());
     const { runtime, volume } = await member.create();
     const fails = async (started: Started): Promise<void> =>
       expect((await member.outcome(started)).kind).toBe('failed');

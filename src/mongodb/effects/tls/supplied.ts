@@ -2,11 +2,12 @@
  * Observes supplied certificates and prepares them for delivery. Every certificate and CA is copied to the database's
  * own secrets before a member gets it, so the member can keep it when the user's Secret is damaged or deleted.
  */
+
 import { createHash, X509Certificate } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
-import { HOUR, MINUTE, type Millis } from '../../../base/units.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { Secrets } from '../../../security/types.ts';
 import type { Desired, MemberState, Observed, State } from '../../plan/index.ts';
 import { trustOf } from '../../plan/tls/caRotation.ts';
@@ -23,6 +24,7 @@ import {
   fingerprintOf,
   handshakeFailure,
 } from './chain.ts';
+import { type PodFiles, readPodChains, usesPodFiles } from './podFiles.ts';
 import { invalidSecret, type MemberChain, type ReadSecret, readChains } from './sources.ts';
 
 const trustedCaSecret = (uid: string, fingerprint: string): string =>
@@ -63,11 +65,13 @@ export class SuppliedCertificates {
   readonly #secrets: Secrets;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
+  readonly #pods: PodFiles | undefined;
   readonly #entries = new Map<string, Entry>();
   /** The uids of the databases that have looked for a Secret. */
   readonly #readers = new Map<string, Set<string>>();
 
-  constructor(secrets: Secrets, credentials: Credentials, clock: Clock) {
+  constructor(secrets: Secrets, credentials: Credentials, clock: Clock, pods?: PodFiles) {
+    this.#pods = pods;
     this.#secrets = secrets;
     this.#credentials = credentials;
     this.#clock = clock;
@@ -138,6 +142,7 @@ export class SuppliedCertificates {
         requiredNames(desired, m),
         isLeaving(state, m),
         m.activated === null,
+        usesPodFiles(desired) && this.#pods?.host(m.host ?? '')?.connected,
       ]),
     ]);
   }
@@ -157,8 +162,9 @@ export class SuppliedCertificates {
     const entry: Entry = { key: this.#key(database), material: this.#read(database, watch), until: 0 };
     this.#entries.set(uid, entry);
     const material = await entry.material;
-    // A rejected certificate may only be too new.
-    const lifetime = Object.keys(material.problems).length > 0 ? MINUTE : HOUR;
+    // A rejected certificate may only be too new. No event announces a changed file in a pod.
+    const [retry, refresh] = usesPodFiles(database.desired) ? [2 * SECOND, MINUTE] : [MINUTE, HOUR];
+    const lifetime = Object.keys(material.problems).length > 0 ? retry : refresh;
     entry.until = Math.min(
       this.#clock.now() + lifetime,
       ...Object.values(material.offers).map((offer) => offer.notAfter),
@@ -172,7 +178,9 @@ export class SuppliedCertificates {
       watch(namedSecretPrefix(desired.namespace, name));
       return this.#secrets.get(namedSecret(desired.namespace, name, key));
     };
-    const all = await readChains(read, desired, state.members, this.#clock.now());
+    const all = usesPodFiles(desired)
+      ? await readPodChains(this.#pods, desired, state.members, this.#clock.now())
+      : await readChains(read, desired, state.members, this.#clock.now());
     const found = await Promise.all(
       all
         .filter(({ member, chain }) => chain.ok || !isLeaving(state, member))

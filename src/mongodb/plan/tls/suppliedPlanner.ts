@@ -1,15 +1,27 @@
 import type { Decision } from '../decisions.ts';
 import { guardNoRestart } from '../guard.ts';
 import { hasUnacknowledgedConfig } from '../interpret.ts';
-import { act, backingOff, blocked, type Planner, type PlannerInput, verdict } from '../planner.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import type { MemberState } from '../types.ts';
 import { hasExpired, nextVersion } from './certificates.ts';
 import { certificateTarget, usesTls } from './supplied.ts';
 
-function rejection({ observed }: PlannerInput, { name }: MemberState): Decision | null {
-  const problem = observed.certificates?.problems[name];
-  const fix = 'apply a Secret with a valid certificate, or remove spec.security.tls.certsSecretPrefix';
+function rejection(input: PlannerInput, { name, process }: MemberState): Decision | null {
+  const problem = input.observed.certificates?.problems[name];
+  // The kubelet updates a mounted Secret with a delay.
+  if (process !== undefined && problem?.reason === 'SecretMissing')
+    return wait('ObservationStale', soon(input), problem.message, name);
+  const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
   return problem === undefined ? null : blocked('InvalidCertificate', 'person', problem.message, fix);
 }
 
@@ -33,9 +45,9 @@ export const planSuppliedCertificates: Planner = (input) => {
       guardNoRestart({ member: member.name }, input) === null &&
       backingOff(input, 'rotateCertificate', member.name) === null,
   )?.member;
-  // A member that already has a supplied certificate satisfies the spec with it.
+  // A member that already has a supplied certificate satisfies the spec with it, unless the spec names a file.
   const waiting = state.members.filter(
-    (m) => usesTls(m) && m.activated?.certificate?.suppliedChain === undefined,
+    (m) => usesTls(m) && (m.process !== undefined || m.activated?.certificate?.suppliedChain === undefined),
   );
   return verdict(
     [next === undefined ? null : update(input, next), ...waiting.map((m) => rejection(input, m))],
