@@ -51,6 +51,7 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
     const spec = {
       type: 'ReplicaSet',
       members: 1,
+      port: 27_017,
       version: MONGODB_8,
       maintenance: { interruption: 'Allowed' },
     };
@@ -59,13 +60,14 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
     await orders.apply(exposedOn('db1'));
     expect(await orders.blocked('ExposureUnavailable')).toContain('host db1 has no public address');
     await startHost('db1', named('db1'));
+    await stack.apply({ apiVersion: 'belay.dev/v1', kind: 'Host', metadata: { name: 'db1' }, spec: {} });
     await expect
       .poll(() => orders.blocked('ExposureUnavailable'), { timeout: stack.patience })
       .toContain('belay restart orders');
     expect([stack.mongods(), await endpointsOf(orders, 'public')]).toEqual([pids, []]);
     await orders.operate({ type: 'Restart' });
     await orders.ready();
-    expect(await inside('write', await printedString(orders))).toContain(publicName('db1'));
+    expect(await inside('write', await printedString(orders))).toBe(`${publicName('db1')}:27018`);
     expect(await reached(outside, await endpointsOf(orders, 'private'))).toEqual([false, false]);
   });
 

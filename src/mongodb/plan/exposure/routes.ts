@@ -60,7 +60,9 @@ export const planRoutes: Planner = (input) => {
   for (const member of everyMember(state)) {
     const step = routeStep(input, member);
     if (step === null) continue;
-    const held = backingOff(input, step.kind, member.name) ?? awaitReport(input, member);
+    // A new allowlist does not wait out the backoff of the previous one.
+    const repeated = sameList(member.route?.cidrs, wantedCidrs(input, member));
+    const held = repeated ? (backingOff(input, step.kind, member.name) ?? awaitReport(input, member)) : null;
     if (held === null) steps.push(step);
     else waits.push(held);
   }

@@ -266,7 +266,8 @@ function choosePort(
   used: Used,
   lost: readonly number[],
 ): Result<number, PlacementError> {
-  const own = [...lost, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
+  const routes = input.state.members.filter((m) => m.host === host.name).map((m) => m.route?.port ?? null);
+  const own = [...lost, ...routes, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
   const taken = new Map(host.portsTaken.map((p) => [p.port, p.by]));
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
