@@ -159,6 +159,10 @@ test.each(
     ),
     'a directory of the hosts': document('BackupStorage', { type: 'Filesystem', path: '/mnt/backups' }),
     'a bucket with the identity of the hosts': document('BackupStorage', { type: 'S3', bucket: 'backups' }),
+    'the pods of a project': orders(
+      { platform: 'kubernetes', kubernetes: { project: 'p' } },
+      { name: 'pods', ...IN_SHOP },
+    ),
     'a file of the hosts': orders({ additionalMongodConfig: { auditLog: { path: '/mnt/a' } } }, IN_SHOP),
   }),
 )('apply, validate and plan refuse %s', async (_, body) => {
