@@ -20,6 +20,7 @@ export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, SignInFl
   readonly agentListen: string;
   readonly store?: string;
   readonly masterKeyFile?: string;
+  readonly opsManagerBootstrap?: string;
   readonly publicUrl?: readonly string[];
 }
 
@@ -33,6 +34,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
     agentListen: parseAddress(options.agentListen),
     ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
     ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
+    opsManagerBootstrap: options.opsManagerBootstrap,
     ...maintenanceOf(options),
     ...tlsOf(options),
     signIn: signInOf(options, process.env),

@@ -3,6 +3,7 @@
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { accessCommands, signInFlags } from './access/definitions.ts';
+import { apiKeyCommands } from './apiKeyCommands.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
 import { certificateCommand } from './certificateDefinition.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
@@ -96,6 +97,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   maintenanceVerbs(program, verb);
   program.commandsGroup('Access control:');
   accessVerbs(program, verb, io);
+  apiKeyCommands(program, verb);
   program.commandsGroup('Local commands:');
   localVerbs(program, verb, io);
   program.commandsGroup('Run:');
@@ -494,6 +496,10 @@ function processVerbs(program: Command, io: Io): void {
       'serve the API over TLS with this PEM certificate chain, reloaded when it changes',
     )
     .option('--tls-key-file <file>', 'private key for --tls-cert-file')
+    .option(
+      '--ops-manager-bootstrap <dir>',
+      'create an Ops Manager API key from the files orgId, publicKey and privateKey',
+    )
     .option(
       '--public-url <url...>',
       'URLs that agents use to reach this control plane (default: the listen address)',

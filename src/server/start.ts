@@ -25,6 +25,8 @@ import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import { HostMembers } from './hostMembers.ts';
 import { DatabaseMetrics } from './metrics/databases.ts';
 import { makeMetrics } from './metrics.ts';
+import { bootstrapKey } from './opsmanager/bootstrap.ts';
+import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi, type ServerFactory } from './rest/api.ts';
 
 export interface Address {
@@ -40,6 +42,8 @@ export interface ServerOptions {
   /** URLs advertised to joining agents. */
   readonly publicUrls?: readonly string[];
   readonly masterKeyFile?: string;
+  /** A directory with the first organisation and key of the Ops Manager API. */
+  readonly opsManagerBootstrap?: string | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
   /** Enables the gRPC maintenance endpoint. */
@@ -134,6 +138,8 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
   const { listen, log } = options;
   const { caPem } = controlPlane.ca;
   const deps = apiDeps(options, controlPlane);
+  if (options.opsManagerBootstrap !== undefined) await bootstrapKey(deps, options.opsManagerBootstrap);
+  reconcileProjects(deps, controlPlane.engine);
   const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
   const caFile = path.join(options.dataDir, 'ca.pem');
   await atomicWriteFile(caFile, caPem, 0o644);

@@ -23,6 +23,7 @@ import { existingNames } from './existingNames.ts';
 import { heldNodeProblems } from './heldNodes.ts';
 import { refuseInUse } from './inUse.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
+import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblems } from './managed.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
@@ -50,6 +51,8 @@ export interface Conditions {
   readonly dryRun: boolean;
   /** The caller; null is unrestricted. */
   readonly by: Identity | null;
+  /** The Ops Manager project or organisation that owns the object. */
+  readonly manager?: string;
   /** `If-Match`: a resourceVersion or `*`. A mismatch is `PreconditionFailed`. */
   readonly ifMatch?: string | undefined;
   /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
@@ -136,10 +139,12 @@ async function applyOver(
   conditions: Conditions,
 ): Promise<Applied> {
   authorizeDocument(conditions, given, current);
+  checkManager(current, conditions.manager);
   const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
   const { document } = versioned;
   const clashes = [
     ...(versioned.problems ?? []),
+    ...platformProblems(document, conditions.manager),
     ...(await nameClashes(deps, document)),
     ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
@@ -180,7 +185,7 @@ async function applyOver(
   };
   if (conditions.dryRun) return told(dryRunResult(found, current));
   try {
-    return told(await write(deps, found, current));
+    return told(await write(deps, withManager(found, conditions), current));
   } catch (error) {
     const code = error instanceof BelayError ? error.code : '';
     throw ['Conflict', 'AlreadyExists', 'NotFound'].includes(code)
@@ -227,6 +232,11 @@ const withVersionNotes = (
   annotations: { ...admitted.annotations, ...annotations },
   warnings: [...warnings, ...admitted.warnings],
 });
+
+const withManager = (admitted: AdmittedObject, { manager }: Conditions): AdmittedObject =>
+  manager === undefined
+    ? admitted
+    : { ...admitted, annotations: { ...admitted.annotations, [MANAGER_ANNOTATION]: manager } };
 
 /** Warn at creation, while the name is easy to change. */
 async function withNames(
@@ -370,10 +380,12 @@ export async function deleteObject(
     readonly keepBackups?: boolean;
     readonly ifMatch?: string | undefined;
     readonly by?: string;
+    readonly manager?: string;
   },
 ): Promise<StoredObject | null> {
   return untilSettled(async () => {
     const object = await getObject(deps, key);
+    checkManagedDeletion(object, options.manager);
     if (options.ifMatch !== undefined)
       checkIfMatch(`${key.kind} ${key.namespace}/${key.name}`, object, options.ifMatch);
     const change = options.keepVolumes

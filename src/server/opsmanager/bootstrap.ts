@@ -2,20 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
+import type { ApiDeps } from '../deps.ts';
 import { keyDigest } from './digest.ts';
-import {
-  createOrganization,
-  isPublicKey,
-  type KeyDeps,
-  listKeys,
-  readKey,
-  revokeKey,
-  saveKey,
-} from './keys.ts';
+import { createOrganization, isPublicKey, listKeys, readKey, revokeKey, saveKey } from './keys.ts';
 import { isId } from './records.ts';
 
-/** Revokes the previous bootstrap key. Returns the public key if it was created or changed. */
-export async function bootstrapKey(deps: KeyDeps, directory: string): Promise<string | null> {
+/** Revokes the previous bootstrap key. */
+export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<void> {
   const read = (name: string): Promise<string> =>
     readFile(path.join(directory, name), 'utf8').then((text) => text.trim());
   const required = async (
@@ -52,5 +45,13 @@ export async function bootstrapKey(deps: KeyDeps, directory: string): Promise<st
   if (!unchanged) await saveKey(deps, { ...key, bootstrap: true }, privateKey);
   for (const other of await listKeys(deps.store))
     if (other.bootstrap && other.publicKey !== publicKey) await revokeKey(deps, other.publicKey);
-  return unchanged ? null : publicKey;
+  if (!unchanged)
+    await deps.audit.record({
+      api: 'ops-manager',
+      type: 'change',
+      actor: null,
+      address: 'local',
+      action: 'bootstrapApiKey',
+      target: `ApiKey/${publicKey}`,
+    });
 }

@@ -10,7 +10,7 @@ import { derivedId, isId, listObjects, recordKey } from './records.ts';
 const ORGANIZATION = 'OpsManagerOrganization';
 const KEY = 'OpsManagerKey';
 
-export type KeyDeps = Pick<ApiDeps, 'store' | 'secrets'>;
+type KeyDeps = Pick<ApiDeps, 'store' | 'secrets'>;
 
 export interface Organization {
   readonly id: string;

@@ -1,5 +1,6 @@
 /** Organisations, projects and keys are stored as objects of internal kinds, which the REST API does not serve. */
 import { createHash, randomBytes } from 'node:crypto';
+import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import type { ListQuery, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 
@@ -23,3 +24,8 @@ export async function listObjects(store: Store, query: ListQuery): Promise<reado
   }
   return items;
 }
+
+/** A name or description. */
+export const shortText = z.string().refine((text) => /^[^\p{Cc}\p{Surrogate}]{1,200}$/u.test(text), {
+  error: 'must be 1 to 200 characters without control characters',
+});

@@ -9,6 +9,8 @@ import { BelayError } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
+import { addOpsManagerApi, normalizeUrl } from '../opsmanager/api.ts';
+import { apiKeyRoutes } from '../opsmanager/keyRoutes.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
 import { accessRoutes } from './accessRoutes.ts';
 import { identityOf } from './authorize.ts';
@@ -32,6 +34,7 @@ export function apiRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] 
   const routes: Route[] = [
     ...accessRoutes(deps, caPem),
     registerRoute(deps),
+    ...apiKeyRoutes(deps),
     ...maintenanceRoutes(deps),
     ...monitorRoutes(deps),
     ...objectRoutes(deps),
@@ -51,6 +54,7 @@ export function buildApi(
     bodyLimit: BODY_LIMIT,
     genReqId: () => randomUUID(),
     trustProxy: deps.signIn?.trustedProxies?.join(',') ?? false,
+    rewriteUrl: ({ url = '/' }) => normalizeUrl(url),
     forceCloseConnections: true,
     ...(serverFactory === null
       ? {}
@@ -73,6 +77,7 @@ export function buildApi(
     if (request.method !== 'GET' && request.method !== 'HEAD') logRequest(deps, request, reply.statusCode);
   });
   for (const route of apiRoutes(deps, caPem)) addRoute(app, deps, route);
+  addOpsManagerApi(app, deps);
   return app;
 }
 

@@ -1,5 +1,5 @@
 import { BelayError } from '../../base/error.ts';
-import type { StoredObject } from '../../engine/store.ts';
+import type { NewObject, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type Operation } from '../../model/index.ts';
 import {
   CANCEL_ANNOTATION,
@@ -55,7 +55,10 @@ function refuseKeyChange(document: unknown, namespace: string): void {
   });
 }
 
-function newOperation({ operation, cluster }: AdmittedOperation, who: string) {
+export function newOperation(
+  { operation, cluster }: AdmittedOperation,
+  who: string,
+): NewObject & Pick<Operation, 'spec'> {
   const { metadata, spec, kind } = operation;
   const { annotations } = annotationsOf(operation, [], null);
   const status: NonNullable<Operation['status']> = {

@@ -1,0 +1,423 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import {
+  type Document,
+  OpsManagerClient,
+  PUBLIC_API,
+  replicaSetConfig,
+  shardedConfig,
+} from '../../../test/support/opsManager.ts';
+import { app, orders } from '../../../test/support/server/rig.ts';
+import { secret } from '../../base/secret.ts';
+import { MINUTE } from '../../base/units.ts';
+import { type RunningServer, startServer } from '../start.ts';
+import { PUBLIC_ROUTES } from './api.ts';
+import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts';
+import { PROJECT_KIND, verifyAgentKey } from './projects.ts';
+
+const orgId = 'a'.repeat(24);
+const PRIVATE_KEY = 'a-private-key-of-the-test';
+const dir = mkdtempSync(path.join(os.tmpdir(), 'belay-ops-manager-'));
+let server: RunningServer;
+let om: OpsManagerClient;
+
+async function start(publicKey: string, privateKey = PRIVATE_KEY): Promise<void> {
+  const opsManagerBootstrap = path.join(dir, 'bootstrap');
+  mkdirSync(opsManagerBootstrap, { recursive: true });
+  for (const [name, text] of Object.entries({ orgId, publicKey, privateKey }))
+    writeFileSync(path.join(opsManagerBootstrap, name), `${text}\n`);
+  const listen = { host: '127.0.0.1', port: 0 };
+  const log = { debug() {}, info() {}, warn() {}, error() {} };
+  server = await startServer({
+    dataDir: dir,
+    listen,
+    agentListen: listen,
+    tls: false,
+    version: '1.2.3',
+    log,
+    opsManagerBootstrap,
+  });
+  om = new OpsManagerClient(server.url, publicKey, privateKey);
+}
+beforeAll(() => start('first'));
+afterAll(async () => {
+  await server.close();
+  rmSync(dir, { recursive: true });
+});
+
+async function rest(method: string, url: string, body?: unknown): Promise<Document> {
+  const authorization = `Bearer ${readFileSync(server.tokenFile, 'utf8').trim()}`;
+  const answer = await fetch(`${server.url}/api/v1${url}`, {
+    method,
+    headers: { authorization, ...(body !== undefined && { 'content-type': 'application/json' }) },
+    ...(body !== undefined && { body: JSON.stringify(body) }),
+  });
+  return JSON.parse((await answer.text()) || '{}');
+}
+
+async function clientFor(settings: object): Promise<OpsManagerClient> {
+  const { publicKey, privateKey } = await rest('POST', '/api-keys', { description: 'test', ...settings });
+  return new OpsManagerClient(server.url, publicKey, privateKey);
+}
+
+const endpoints = (count: number) =>
+  Array.from({ length: count }, (_, i) => ({ hostname: `db${i}.test`, port: 27017 }));
+const config = (members = 3): Document => replicaSetConfig('orders', endpoints(members));
+const user = (more: object = {}): Document => ({
+  user: 'app',
+  db: 'admin',
+  initPwd: 'user-password',
+  ...more,
+});
+const applied = (id: string) => om.until(id, ({ belay }) => belay.reason !== 'ApplyConfig', 20_000);
+const specOf = async (namespace: string): Promise<Document> =>
+  (await rest('GET', `/namespaces/${namespace}/mongodb/orders`)).spec;
+const auditOf = async (query: string): Promise<readonly string[]> =>
+  (await rest('GET', `/audit?${query}`)).items
+    .map((item: Document) => `${item.type} ${item.action}`)
+    .reverse();
+
+async function project(
+  name: string,
+  document?: Document,
+): Promise<{ id: string; at: string; agentApiKey: string }> {
+  const created = await om.call('POST', '/groups', { name, orgId });
+  const at = `/groups/${created.id}`;
+  if (document !== undefined) await om.call('PUT', `${at}/automationConfig`, document);
+  await applied(created.id);
+  return { ...created, at };
+}
+
+test('B4.1 the digest matches the example of RFC 2617, and nonces expire', () => {
+  const fields = parseDigest(
+    'Digest username="Mufasa", realm="testrealm@host.com", nonce="dcd98b7102dd2f0e8b11d0f600bfb0c093", uri="/dir/index.html", qop=auth, nc=00000001, cnonce="0a4f113b", response="6629fae49393a05397450978507c4ef1"',
+  )!;
+  const key = secret('939e7578ed9e3c518a452acee763bce9');
+  expect(['GET', 'PUT'].map((method) => verifyDigest(fields, key, method))).toEqual([true, false]);
+  const { nonce = '' } = parseDigest(challenge(key, 0, false))!;
+  expect([4, 6].map((minutes) => isFreshNonce(key, nonce, minutes * MINUTE))).toEqual([true, false]);
+  expect(isFreshNonce(secret('another'), nonce, 0)).toBe(false);
+});
+
+test('B4.6 accepts doubled and trailing slashes, empty bodies and repeated nonce counts', async () => {
+  const { at } = await project('quirks');
+  const slashed = new OpsManagerClient(`${server.url}/`, om.publicKey, om.privateKey);
+  const versions = await slashed.send('GET', '/softwareComponents/versions/');
+  expect(versions.body.automationVersion).toBe('1.2.3');
+  expect(versions.headers.get('x-mongodb-service-version')).toMatch(/versionString=8\.0/);
+  expect(await om.call('POST', `${at}/automationConfig/updateAgentVersions`)).toEqual({
+    automationAgentVersion: '1.2.3',
+  });
+  const headers = { authorization: await om.authorization('GET', '/orgs') };
+  const statuses = ['/orgs', '/orgs', '/groups'].map(
+    async (url) => (await fetch(server.url + PUBLIC_API + url, { headers })).status,
+  );
+  expect(await Promise.all(statuses)).toEqual([200, 200, 401]);
+  expect((await om.send('GET', '/unknown')).body).toMatchObject({
+    error: 404,
+    reason: 'Not Found',
+    errorCode: 'RESOURCE_NOT_FOUND',
+  });
+  for (const body of ['{"initPwd": "x', '[]', undefined])
+    expect((await om.send('PUT', `${at}/automationConfig`, body)).status).toBe(400);
+});
+
+test('B4.1 projects are unique, paged and tagged, and agent keys can be revoked', async () => {
+  const global = await clientFor({ organization: null });
+  const first = await global.call('POST', '/groups', { name: 'Web Shop' });
+  expect((await global.call('GET', '/orgs?name=Web')).results).toEqual([
+    { id: first.orgId, name: 'Web Shop' },
+  ]);
+  const racing = await Promise.all(
+    [1, 2].map(() => global.send('POST', '/groups', { name: 'b', orgId: first.orgId })),
+  );
+  expect(racing.map(({ status }) => status).sort()).toEqual([201, 409]);
+  const groups = `/orgs/${first.orgId}/groups`;
+  const pages = await Promise.all(
+    [1, 2].map((n) => global.call('GET', `${groups}?itemsPerPage=1&pageNum=${n}`)),
+  );
+  expect(pages.map((page) => [page.totalCount, page.links.at(-1).rel])).toEqual([
+    [2, 'next'],
+    [2, 'previous'],
+  ]);
+  expect(pages.map((page) => page.results[0].name).sort()).toEqual(['Web Shop', 'b']);
+  const at = `/groups/${first.id}`;
+  await global.call('PATCH', at, { ...first, tags: ['SHOP'] });
+  expect((await global.call('GET', `${groups}?name=Web+Shop`)).results).toMatchObject([{ tags: ['SHOP'] }]);
+  expect((await global.call('GET', '/groups/byName/Web%20Shop')).id).toBe(first.id);
+  const { store } = server.controlPlane;
+  const { id, key } = await global.call('POST', `${at}/agentapikeys`, { desc: 'second' });
+  expect(await verifyAgentKey(store, first.id, key)).toMatchObject({ keyId: id });
+  await global.call('DELETE', `${at}/agentapikeys/${id}`);
+  expect(await verifyAgentKey(store, first.id, key)).toBeNull();
+  await global.call('DELETE', at);
+  expect((await global.call('POST', '/groups', { name: 'Web Shop' })).id).not.toBe(first.id);
+  expect((await global.send('GET', at)).body.errorCode).toBe('GROUP_NOT_FOUND');
+});
+
+test('B4.1 OPS-06 every route enforces the scope of the key, and denials name their cause', async () => {
+  const { id, at } = await project('scoped');
+  const outsiders = [await clientFor({ organization: 'other' }), await clientFor({ namespaces: ['other'] })];
+  const reader = await clientFor({ readOnly: true });
+  for (const route of PUBLIC_ROUTES) {
+    const denied = [
+      ...(route.path.includes(':groupId') ? outsiders : []),
+      ...(route.method !== 'GET' || route.secret ? [reader] : []),
+    ];
+    for (const client of denied)
+      expect((await client.send(route.method, route.path.replace(/:\w+/g, id))).status, route.path).toBe(403);
+  }
+  for (const client of outsiders) {
+    expect((await client.call('GET', '/groups')).results).toEqual([]);
+    expect((await client.send('POST', '/groups', { name: 'scoped/x', orgId })).status).toBe(403);
+  }
+  expect((await om.send('GET', `/orgs/${'b'.repeat(24)}`)).body.detail).toContain(
+    `belongs to organisation ${orgId}`,
+  );
+  expect((await om.send('POST', '/groups', { name: 'x' })).body.errorCode).toBe('API_KEY_CANNOT_CREATE_ORG');
+  await reader.call('GET', `${at}/automationStatus`);
+  await rest('DELETE', `/api-keys/${reader.publicKey}`);
+  for (const client of [reader, new OpsManagerClient(server.url, om.publicKey, 'wrong')])
+    expect((await client.send('GET', at)).body).toMatchObject({ error: 401, errorCode: 'INVALID_API_KEY' });
+  expect(await auditOf('type=denial&limit=3')).toEqual([
+    `denial POST ${PUBLIC_API}/groups`,
+    ...Array(2).fill(`denial GET ${PUBLIC_API}${at}`),
+  ]);
+});
+
+test('B4.2 keeps unknown fields, fills defaults, stores no plain secret and counts only changes', async () => {
+  const document = { ...config(), cpsModules: [{ a: null }] };
+  Object.assign(document.auth, {
+    usersWanted: [user({ note: 1 })],
+    autoPwd: 'agent-password',
+    autoAuthMechanisms: ['SCRAM-SHA-256'],
+  });
+  document.processes[0].note = 2;
+  document.replicaSets[0].members[0].note = 3;
+  const { at, agentApiKey } = await project('round-trip', document);
+  const url = `${at}/automationConfig`;
+  const read = await om.call('GET', url);
+  expect(read).toMatchObject({
+    ...document,
+    version: 2,
+    sharding: [],
+    auth: {
+      autoAuthMechanism: 'SCRAM-SHA-256',
+      usersWanted: [{ note: 1, scramSha256Creds: { iterationCount: 15_000 } }],
+    },
+  });
+  expect(read.replicaSets[0].members[1]).toMatchObject({
+    votes: 1,
+    priority: 1,
+    hidden: false,
+    buildIndexes: true,
+  });
+  expect(JSON.stringify(read)).not.toContain('user-password');
+  for (const same of [document, { ...read, version: 1 }])
+    expect((await om.call('PUT', url, same)).version).toBe(2);
+  expect((await om.send('GET', url, undefined, { 'if-none-match': '"2"' })).status).toBe(304);
+  expect(await auditOf('namespace=round-trip')).toEqual([
+    'change createProject',
+    'change updateAutomationConfig',
+    'secret-read getAutomationConfig',
+  ]);
+  const racing = await Promise.all(
+    [1, 2, 3].map((n) => om.send('PUT', url, { ...read, n }, { 'if-match': '"2"' })),
+  );
+  expect(racing.map(({ status }) => status).sort()).toEqual([200, 412, 412]);
+  await om.call('PUT', `${url}/monitoringAgentConfig`, { username: 'monitor' });
+  expect(await om.call('GET', `${url}/monitoringAgentConfig`)).toEqual({ username: 'monitor' });
+  const files = readdirSync(dir, { withFileTypes: true }).filter((entry) => entry.isFile());
+  // Another process reads them: closing a file here would release SQLite's locks.
+  const stored = execFileSync(
+    'cat',
+    files.map(({ name }) => name),
+    { cwd: dir, maxBuffer: 2 ** 28 },
+  );
+  expect(stored.includes('round-trip')).toBe(true);
+  for (const text of [
+    'agent-password',
+    PRIVATE_KEY,
+    agentApiKey,
+    read.auth.usersWanted[0].scramSha256Creds.storedKey,
+  ])
+    expect(stored.includes(text), text).toBe(false);
+});
+
+test('B4.2 B4.3 refuses a bad document at its own path and changes nothing', async () => {
+  const { at } = await project('refusals', config());
+  const each = (edit: (process: Document) => unknown) => (c: Document) => c.processes.forEach(edit);
+  const set = Object.assign;
+  const cases: readonly (readonly [string, (config: Document) => unknown])[] = [
+    ['processes', (c) => set(c, { processes: 5 })],
+    ['processes[1].hostname', (c) => set(c.processes[1], { hostname: 'db0.test' })],
+    ['processes[1].hostname', (c) => set(c.processes[1], { hostname: 'no spaces' })],
+    ['processes[2].args2_6.net.port', (c) => set(c.processes[2].args2_6.net, { port: 70_000 })],
+    ['processes[1].version', (c) => set(c.processes[1], { version: '8.0.4' })],
+    ['processes[0].version', each((p) => set(p, { version: '4.4.0' }))],
+    ['processes[0].featureCompatibilityVersion', each((p) => set(p, { featureCompatibilityVersion: '7.0' }))],
+    ['processes[0].args2_6.net.bindIp', each((p) => set(p.args2_6.net, { bindIp: '127.0.0.1' }))],
+    [
+      'processes[1].args2_6.systemLog.verbosity',
+      (c) => set(c.processes[1].args2_6.systemLog, { verbosity: 1 }),
+    ],
+    ['processes[2]', (c) => c.replicaSets[0].members.pop()],
+    ['replicaSets[0].members[2].host', (c) => c.processes.pop()],
+    ['replicaSets[0].members[2].arbiterOnly', (c) => set(c.replicaSets[0].members[2], { arbiterOnly: true })],
+    ['replicaSets[0].members[2].priority', (c) => set(c.replicaSets[0].members[2], { hidden: true })],
+    ['replicaSets[0]._id', (c) => set(c, replicaSetConfig('renamed', endpoints(3)))],
+    ['auth.deploymentAuthMechanisms[1]', (c) => c.auth.deploymentAuthMechanisms.push('PLAIN')],
+    ['auth.deploymentAuthMechanisms', (c) => c.auth.deploymentAuthMechanisms.push('MONGODB-X509')],
+    ['auth.usersWanted[0]', (c) => c.auth.usersWanted.push(user({ initPwd: null }))],
+    ['auth.usersWanted[1]', (c) => c.auth.usersWanted.push(user(), user())],
+    ['auth.usersWanted[0].user', (c) => c.auth.usersWanted.push(user({ user: 'userAdmin' }))],
+    ['auth.usersWanted[0].initPwd', (c) => c.auth.usersWanted.push(user({ initPwd: 'user-password\n' }))],
+    [
+      'auth.usersWanted[0].scramSha1Creds.salt',
+      (c) => c.auth.usersWanted.push(user({ scramSha1Creds: { salt: 'user-password' } })),
+    ],
+    ['roles[0].db', (c) => set(c, { roles: [{ role: 'r' }] })],
+    ['belay.spec.platform', (c) => set(c, { belay: { spec: { platform: 'hosts' } } })],
+    ['belay.deleteData', (c) => set(c, { belay: { deleteData: true } })],
+  ];
+  for (const [field, edit] of cases) {
+    const document = config();
+    edit(document);
+    const { body } = await om.send('PUT', `${at}/automationConfig`, document);
+    expect.soft(body.parameters, body.detail).toContain(field);
+    expect.soft(body.detail).not.toContain('user-password');
+  }
+  expect((await om.call('GET', `${at}/automationConfig`)).version).toBe(2);
+});
+
+test('B4.3 B4.4 translates each topology, and reports no process at its goal without an agent', async () => {
+  const four = config(4);
+  four.auth.disabled = true;
+  const status = await applied((await project('even', four)).id);
+  expect((await specOf('even')).memberConfig.map((member: Document) => member.votes)).toEqual([1, 1, 1, 0]);
+  expect((await specOf('even')).maintenance.interruption).toBe('Never');
+  expect(status.processes.map((process) => process.lastGoalVersionAchieved)).toEqual([-1, -1, -1, -1]);
+  expect(status.belay).toMatchObject({
+    ready: false,
+    databaseReady: false,
+    message: expect.stringContaining('db0.test'),
+  });
+  expect(status.belay.warnings.join()).toMatch(/always enables authentication.*orders-3 does not vote/);
+  await project('single', { processes: [{ ...config().processes[0], name: 'orders', args2_6: {} }] });
+  expect(await specOf('single')).toMatchObject({
+    type: 'Standalone',
+    maintenance: { interruption: 'Allowed' },
+  });
+  const { at } = await project('sharded', shardedConfig('orders', endpoints(4)));
+  expect(await specOf('sharded')).toMatchObject({ shardCount: 2, configServerCount: 1, mongosCount: 1 });
+  const { results } = await om.call('GET', `${at}/clusters`);
+  expect(results.map((cluster: Document) => cluster.shardName ?? cluster.typeName)).toEqual([
+    'SHARDED_REPLICA_SET',
+    'CONFIG_SERVER_REPLICA_SET',
+    'orders-0',
+    'orders-1',
+  ]);
+  expect((await om.send('PATCH', `${at}/backupConfigs/${results[2].id}`, {})).body.errorCode).toBe(
+    'CANNOT_MODIFY_SHARD_BACKUP_CONFIG',
+  );
+});
+
+test('TEN-07 a database has one owner, and stays until it is deleted explicitly', async () => {
+  const document = config();
+  document.auth.usersWanted.push(user());
+  const { id, at } = await project('owned/a', document);
+  await rest('POST', '/namespaces/native/mongodb', orders());
+  for (const name of ['owned/b', 'native'])
+    await expect(project(name, config())).rejects.toThrow(/400 .*already exists outside this project/);
+  const database = '/namespaces/owned/mongodb/orders';
+  const users = '/namespaces/owned/mongodbusers';
+  const { name } = (await rest('GET', users)).items[0].metadata;
+  for (const answer of [
+    await rest('PUT', database, orders()),
+    await rest('DELETE', database),
+    await rest('PUT', `${users}/${name}`, app({}, { name })),
+  ])
+    expect(answer.detail).toContain(`managed by Ops Manager project ${id}`);
+  expect(
+    (await rest('POST', '/namespaces/copy/mongodb', orders(await specOf('owned')))).errors,
+  ).toMatchObject([{ path: 'spec.platform' }]);
+  await om.call('PUT', `${at}/automationConfig`, {});
+  expect((await om.until(id, ({ belay }) => belay.ready, 20_000)).processes).toEqual([]);
+  expect((await specOf('owned')).suspend).toBe(true);
+  expect((await om.send('DELETE', at)).status).toBe(409);
+  await rest('DELETE', database);
+  await expect.poll(async () => (await rest('GET', users)).items, { timeout: 20_000 }).toEqual([]);
+  expect((await om.send('DELETE', at)).status).toBe(202);
+});
+
+test('B4.1 TEN-01 backup settings become a policy, and use only the storages of the project', async () => {
+  const { id, at } = await project('backups/a', config());
+  const spec = { type: 'Filesystem', path: '/backups' };
+  await rest('POST', '/namespaces/backups/backupstorages', {
+    apiVersion: 'belay.dev/v1',
+    kind: 'BackupStorage',
+    metadata: { name: 'native' },
+    spec,
+  });
+  const storages = `${at}/belay/backupstorages`;
+  expect((await om.send('PUT', `${storages}/native`, { spec })).status).toBe(409);
+  expect((await om.send('DELETE', `${storages}/native`)).status).toBe(404);
+  await expect(
+    om.edit(id, (c) => Object.assign(c, { belay: { spec: { backup: { storage: 'native' } } } })),
+  ).rejects.toThrow('belay.spec.backup.storage');
+  const s3 = {
+    type: 'S3',
+    bucket: 'bucket',
+    endpointUrl: server.url,
+    credentialsSecretRef: { name: 'native' },
+  };
+  expect((await om.send('PUT', `${storages}/default`, { spec: s3 })).status).toBe(400);
+  const settings = `${at}/backupConfigs/${(await om.call('GET', `${at}/backupConfigs`)).results[0].clusterId}`;
+  expect((await om.send('PATCH', settings, { statusName: 'STARTED' })).body.errorCode).toBe(
+    'CANNOT_START_BACKUP_INVALID_STATE',
+  );
+  const storage = await om.call('PUT', `${storages}/default`, {
+    spec: s3,
+    credentials: { accessKeyId: 'a', secretAccessKey: 'b' },
+  });
+  expect(storage.spec.credentialsSecretRef.name).toMatch(/^storage-/);
+  await om.call('PATCH', settings, {
+    statusName: 'STARTED',
+    excludedNamespaces: [],
+    includedNamespaces: null,
+  });
+  await om.call('PATCH', `${settings}/snapshotSchedule`, {
+    snapshotIntervalHours: 12,
+    referenceHourOfDay: 14,
+  });
+  await applied(id);
+  expect((await specOf('backups')).backup.schedules[0]).toMatchObject({ cron: '0 2,14 * * *', keep: 4 });
+  const backup = await om.call('PUT', `${at}/belay/backups/one`, {
+    spec: { mongodbResourceRef: { name: 'other' } },
+  });
+  expect(backup.spec.mongodbResourceRef).toEqual({ name: 'orders' });
+  expect((await om.send('PUT', `${at}/belay/backups/two`, { spec: { storage: 'native' } })).status).toBe(400);
+  expect(
+    (await om.send('PUT', `${at}/belay/restores/one`, { spec: { backup: 'one', backupNamespace: 'native' } }))
+      .body.detail,
+  ).toContain('in namespace backups');
+  expect((await om.call('GET', `${(await project('backups/b')).at}/belay/backups`)).results).toEqual([]);
+  expect((await om.call('PATCH', settings, { statusName: 'STOPPED' })).statusName).toBe('STOPPED');
+  expect((await om.call('PATCH', settings, { statusName: 'TERMINATING' })).statusName).toBe('INACTIVE');
+});
+
+test('B4.3 a restart carries out an accepted config and replaces the bootstrap key', async () => {
+  const { id, at } = await project('restart');
+  server.controlPlane.engine.add({ kind: PROJECT_KIND, reconcile: async () => null, drop() {} });
+  await om.call('PUT', `${at}/automationConfig`, config());
+  expect(await specOf('restart')).toBeUndefined();
+  await server.close();
+  await expect(start('second', 'short')).rejects.toThrow(/privateKey is not valid/);
+  await start('second');
+  await applied(id);
+  expect((await specOf('restart')).members).toBe(3);
+  expect((await new OpsManagerClient(server.url, 'first', PRIVATE_KEY).send('GET', at)).status).toBe(401);
+});

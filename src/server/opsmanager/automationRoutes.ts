@@ -1,0 +1,123 @@
+/** The automation config, its sub-resources and its status. */
+import { z } from 'zod';
+import { isMap, type Loose } from '../../model/paths.ts';
+import { ApiError, invalidRequest, parse } from './errors.ts';
+import { type Published, type PublishResult, publish, readLatest } from './publish.ts';
+import type { ProjectCall, ProjectRoute } from './route.ts';
+import { automationStatus, observeProject } from './status.ts';
+
+const amount = z.number().min(0).optional();
+const rotationSchema = z.object({
+  sizeThresholdMB: amount,
+  timeThresholdHrs: amount,
+  numUncompressed: amount,
+  numTotal: amount,
+  percentOfDiskspace: amount,
+});
+const agentSchema = z.object({ username: z.string().optional(), logRotate: rotationSchema.optional() });
+
+/** Clients read these back. They configure Ops Manager's own agent, and have no effect on Belay's. */
+const RESOURCES: Readonly<Record<string, z.ZodType>> = {
+  monitoringAgentConfig: agentSchema,
+  backupAgentConfig: agentSchema,
+  systemLogRotateConfig: rotationSchema,
+  auditLogRotateConfig: rotationSchema,
+};
+
+const etag = (version: number): string => `"${version}"`;
+
+function bodyOf({ body }: ProjectCall): Loose {
+  if (isMap(body)) return body;
+  throw invalidRequest([{ path: '', message: 'the body must be a JSON object' }]);
+}
+
+/** Publishes a change, honouring If-Match. */
+export async function editConfig(
+  { deps, project, request, reply, audit }: ProjectCall,
+  edit: (current: Published) => Published,
+): Promise<PublishResult> {
+  const { 'if-match': expected = '*' } = request.headers;
+  const result = await publish(deps, project.id, (current, { goal }) => {
+    if (expected === '*' || expected === etag(goal.version)) return edit(current);
+    const detail = `the automation config is at version ${goal.version}; read it again`;
+    throw new ApiError(412, 'AUTOMATION_CONFIG_CONCURRENT_MODIFICATION', detail);
+  });
+  Object.assign(audit, { changed: result.changed, detail: `version ${result.version}` });
+  reply.header('etag', etag(result.version));
+  return result;
+}
+
+export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
+  {
+    method: 'GET',
+    path: '/automationConfig',
+    action: 'getAutomationConfig',
+    secret: true,
+    handle: async ({ deps, project, request, reply }) => {
+      if (request.headers['if-none-match'] === etag(project.goal.version)) {
+        reply.status(304).header('etag', etag(project.goal.version));
+        return undefined;
+      }
+      const { config, version } = await readLatest(deps, project);
+      reply.header('etag', etag(version));
+      return { version, ...config };
+    },
+  },
+  {
+    method: 'PUT',
+    path: '/automationConfig',
+    action: 'updateAutomationConfig',
+    handle: async (call) => {
+      const { config, version } = await editConfig(call, ({ resources }) => ({
+        config: bodyOf(call),
+        resources,
+      }));
+      return { version, ...config };
+    },
+  },
+  {
+    method: 'POST',
+    path: '/automationConfig/updateAgentVersions',
+    action: 'updateAgentVersions',
+    // Agents are upgraded with their image, so this only reports the current version.
+    handle: ({ deps, audit }) => {
+      audit.changed = false;
+      return { automationAgentVersion: deps.version };
+    },
+  },
+  ...Object.entries(RESOURCES).flatMap(([name, schema]) => resourceRoutes(name, schema)),
+  {
+    method: 'GET',
+    path: '/automationStatus',
+    action: 'getAutomationStatus',
+    handle: async ({ deps, project }) => automationStatus(await observeProject(deps.store, project)),
+  },
+];
+
+function resourceRoutes(name: string, schema: z.ZodType): readonly ProjectRoute[] {
+  const path = `/automationConfig/${name}`;
+  const title = name.replace(/^./, (letter) => letter.toUpperCase());
+  return [
+    {
+      method: 'GET',
+      path,
+      action: `get${title}`,
+      ...(schema === agentSchema && { secret: true }),
+      handle: async ({ deps, project }) => (await readLatest(deps, project)).resources[name] ?? {},
+    },
+    {
+      method: 'PUT',
+      path,
+      action: `update${title}`,
+      handle: async (call) => {
+        const body = bodyOf(call);
+        parse(schema, body);
+        await editConfig(call, ({ config, resources }) => ({
+          config,
+          resources: { ...resources, [name]: body },
+        }));
+        return body;
+      },
+    },
+  ];
+}

@@ -1,0 +1,158 @@
+/** A project's BackupStorages, Backups and Restores, for clients that have only an Ops Manager key. */
+import { z } from 'zod';
+import { secret } from '../../base/secret.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { someText } from '../../model/fields.ts';
+import { API_VERSION, isDnsName } from '../../model/index.ts';
+import { type Loose, textAt } from '../../model/paths.ts';
+import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
+import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import { applyDocument, deleteObject } from '../admission/objects.ts';
+import { applySecret } from '../admission/secretDocuments.ts';
+import { presentObject } from '../rest/present.ts';
+import type { Json } from '../rest/routes.ts';
+import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
+import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
+import { derivedId, listObjects } from './records.ts';
+import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+
+const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
+const storageSchema = jobSchema.extend({
+  credentials: z.strictObject({ accessKeyId: someText(), secretAccessKey: someText() }).optional(),
+});
+/** Strict, so that a misspelt option deletes no files. */
+const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
+
+export const BACKUP_ROUTES: readonly ProjectRoute[] = ['BackupStorage', 'Backup', 'Restore'].flatMap(
+  routesOf,
+);
+
+function routesOf(kind: string): readonly ProjectRoute[] {
+  const list = `/belay/${kind.toLowerCase()}s`;
+  const path = `${list}/:name`;
+  return [
+    {
+      method: 'GET',
+      path: list,
+      action: `list${kind}s`,
+      handle: async (call) => {
+        const all = await listObjects(call.deps.store, { kind, namespace: call.project.namespace });
+        return page(call, (await visible(call, all)).map(presentObject));
+      },
+    },
+    {
+      method: 'GET',
+      path,
+      action: `get${kind}`,
+      handle: async (call) => presentObject(await find(call, kind)),
+    },
+    {
+      method: 'PUT',
+      path,
+      action: `apply${kind}`,
+      handle: (call) => (kind === 'BackupStorage' ? applyStorage(call) : applyJob(call, kind)),
+    },
+    { method: 'DELETE', path, action: `delete${kind}`, handle: (call) => remove(call, kind) },
+  ];
+}
+
+/** The project's own objects, and the scheduled backups of its database. */
+async function visible(
+  { deps, project }: ProjectCall,
+  objects: readonly StoredObject[],
+): Promise<readonly StoredObject[]> {
+  const database = await databaseOf(deps.store, project);
+  return objects.filter(
+    (object) =>
+      owns(project, object) ||
+      (object.kind === 'Backup' && database !== null && isBackupOf(object, database)),
+  );
+}
+
+function nameOf({ param }: ProjectCall): string {
+  if (isDnsName(param('name'))) return param('name');
+  throw invalidRequest([{ path: 'name', message: 'must be a lower-case DNS name' }]);
+}
+
+async function find(call: ProjectCall, kind: string): Promise<StoredObject> {
+  const name = nameOf(call);
+  const stored = await call.deps.store.get({ kind, namespace: call.project.namespace, name });
+  const [object] = await visible(call, stored === null ? [] : [stored]);
+  if (object === undefined) throw notFound(`${kind} ${name}`);
+  return object;
+}
+
+async function apply(call: ProjectCall, kind: string, spec: Loose, dryRun = false): Promise<Json | null> {
+  const { deps, project, audit } = call;
+  const name = nameOf(call);
+  const document = { apiVersion: API_VERSION, kind, metadata: { name }, spec };
+  const conditions = { dryRun, by: null, manager: managerFor(project, kind) };
+  const { object, outcome } = await applyDocument(deps, document, project.namespace, conditions);
+  Object.assign(audit, { changed: outcome !== 'unchanged', target: `${kind}/${name}` });
+  return object && presentObject(object);
+}
+
+const credentialsName = (call: ProjectCall): string =>
+  `storage-${derivedId(call.project.orgId, nameOf(call))}`;
+
+async function applyStorage(call: ProjectCall): Promise<Json | null> {
+  const { spec: given, credentials } = parse(storageSchema, call.body);
+  const name = credentialsName(call);
+  if (credentials === undefined && given['credentialsSecretRef'] !== undefined)
+    throw invalidRequest([
+      { path: 'credentials', message: 'is required instead of spec.credentialsSecretRef' },
+    ]);
+  if (credentials === undefined) return apply(call, 'BackupStorage', given);
+  const spec = { ...given, credentialsSecretRef: { name } };
+  await apply(call, 'BackupStorage', spec, true);
+  const values = {
+    accessKeyId: secret(credentials.accessKeyId),
+    secretAccessKey: secret(credentials.secretAccessKey),
+  };
+  const outcome = await applySecret(call.deps, { namespace: call.project.namespace, name, values }, false);
+  const object = await apply(call, 'BackupStorage', spec);
+  call.audit.changed ||= outcome !== 'unchanged';
+  return object;
+}
+
+async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
+  const { deps, project } = call;
+  const { spec } = parse(jobSchema, call.body);
+  // The spec of an existing job is immutable, and its references may be gone.
+  if ((await ownObject(deps.store, project, kind, nameOf(call))) === null) {
+    if (
+      project.status.appliedVersion !== project.goal.version ||
+      (await databaseOf(deps.store, project)) === null
+    )
+      throw new ApiError(
+        409,
+        'DEPLOYMENT_NOT_READY',
+        'the deployment does not exist or its config is not applied yet',
+      );
+    const problems = [
+      ...(await storageProblems(deps.store, project, 'spec.storage', textAt(spec, 'storage'))),
+      ...(await sourceProblems(
+        deps.store,
+        project,
+        'spec.backup',
+        textAt(spec, 'backup'),
+        textAt(spec, 'backupNamespace'),
+      )),
+    ];
+    if (problems.length > 0) throw invalidRequest(problems);
+  }
+  return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
+}
+
+async function remove(call: ProjectCall, kind: string): Promise<Json | undefined> {
+  const { deps, project, audit } = call;
+  const keepBackups = parse(deletionSchema, call.query).keepFiles === 'true';
+  const object = await find(call, kind);
+  const left = await deleteObject(deps, keyOf(object), { keepVolumes: false, keepBackups });
+  if (kind === 'BackupStorage')
+    await deps.secrets.delete(namedSecretPrefix(project.namespace, credentialsName(call)));
+  audit.target = `${kind}/${object.metadata.name}`;
+  audit.changed = left?.metadata.resourceVersion !== object.metadata.resourceVersion;
+  return left === null ? undefined : presentObject(left);
+}

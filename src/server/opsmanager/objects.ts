@@ -1,0 +1,87 @@
+/** The Belay objects that belong to a project. A namespace can also contain objects that the project must not use. */
+import type { Problem } from '../../base/error.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
+import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { managerOf } from '../admission/managed.ts';
+import type { Project } from './projects.ts';
+import { listObjects } from './records.ts';
+
+/** For selecting. Only the manager annotation proves ownership. */
+export const PROJECT_LABEL = 'belay.dev/project';
+
+export type Owner = Pick<Project, 'id' | 'orgId' | 'namespace'>;
+
+/** An organisation's projects share their storages, so that one can restore another's backups. */
+export const managerFor = ({ id, orgId }: Owner, kind: string): string =>
+  kind === 'BackupStorage' ? `organisation ${orgId}` : `project ${id}`;
+
+export const owns = (owner: Owner, object: StoredObject): boolean =>
+  managerOf(object) === managerFor(owner, object.kind);
+
+export const metadataFor = ({ id, namespace }: Owner, name: string): Loose => ({
+  name,
+  namespace,
+  labels: { [PROJECT_LABEL]: id },
+});
+
+export async function ownObject(
+  store: Pick<Store, 'get'>,
+  owner: Owner,
+  kind: string,
+  name: string | null,
+): Promise<StoredObject | null> {
+  const object = name === null ? null : await store.get({ kind, namespace: owner.namespace, name });
+  return object !== null && owns(owner, object) ? object : null;
+}
+
+export const databaseOf = (store: Pick<Store, 'get'>, project: Project): Promise<StoredObject | null> =>
+  ownObject(store, project, 'MongoDB', project.database);
+
+export async function ownObjects(store: Store, owner: Owner, kind: string): Promise<readonly StoredObject[]> {
+  const query = { kind, namespace: owner.namespace, labelSelector: `${PROJECT_LABEL}=${owner.id}` };
+  return (await listObjects(store, query)).filter((object) => owns(owner, object));
+}
+
+export async function storageProblems(
+  store: Store,
+  owner: Owner,
+  path: string,
+  name: string | undefined,
+): Promise<readonly Problem[]> {
+  if (name === undefined || (await ownObject(store, owner, 'BackupStorage', name)) !== null) return [];
+  return [{ path, message: `BackupStorage ${name} does not exist in this project; create it first` }];
+}
+
+/** A project can restore the backups on its storages. */
+export async function sourceProblems(
+  store: Store,
+  owner: Owner,
+  path: string,
+  name: string | undefined,
+  namespace = owner.namespace,
+): Promise<readonly Problem[]> {
+  if (name === undefined) return [];
+  if (namespace !== owner.namespace)
+    return [{ path, message: `must be a Backup in namespace ${owner.namespace}` }];
+  const backup = await store.get({ kind: 'Backup', namespace, name });
+  const storage = await ownObject(store, owner, 'BackupStorage', textAt(backup, 'status', 'storage') ?? null);
+  return storage === null ? [{ path, message: `Backup ${name} is not on a storage of this project` }] : [];
+}
+
+/** The backup of a clone is needed only at its creation. */
+export async function referenceProblems(
+  store: Store,
+  owner: Owner,
+  spec: unknown,
+  isNew: boolean,
+): Promise<readonly Problem[]> {
+  const source = isNew ? textAt(spec, 'dataSource', 'backup') : undefined;
+  const found = await Promise.all([
+    storageProblems(store, owner, 'spec.backup.storage', textAt(spec, 'backup', 'storage')),
+    ...listAt(spec, 'backup', 'schedules').map((schedule, i) =>
+      storageProblems(store, owner, `spec.backup.schedules[${i}].storage`, textAt(schedule, 'storage')),
+    ),
+    sourceProblems(store, owner, 'spec.dataSource.backup', source, textAt(spec, 'dataSource', 'namespace')),
+  ]);
+  return found.flat();
+}

@@ -1,0 +1,191 @@
+/**
+ * Validates and stores a project's automation config. Each version is encrypted under a new name, and one conditional
+ * write of the project makes it current. The project's reconciler then writes the objects.
+ */
+import { equalValues } from '../../base/equal.ts';
+import { BelayError, type Problem } from '../../base/error.ts';
+import { secret } from '../../base/secret.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { seriesOf } from '../../model/index.ts';
+import { type Loose, textAt } from '../../model/paths.ts';
+import { admit } from '../admission/admission.ts';
+import { applyDocument } from '../admission/objects.ts';
+import type { ApiDeps } from '../deps.ts';
+import { configSchema, withDefaults } from './config.ts';
+import { ApiError, invalidConfig, parse, problemText } from './errors.ts';
+import { managerFor, ownObject, referenceProblems } from './objects.ts';
+import {
+  type Goal,
+  type Project,
+  projectNotFound,
+  projectSecrets,
+  readProject,
+  updateProject,
+} from './projects.ts';
+import { hasCode, randomId } from './records.ts';
+import { atOrigin, type Translation, translate } from './translate.ts';
+import { LOG_ROTATION } from './unsupported.ts';
+import { withHashedPasswords } from './users.ts';
+
+export interface Published {
+  readonly config: Loose;
+  /** Sub-resources by name, such as monitoringAgentConfig. */
+  readonly resources: Readonly<Record<string, Loose>>;
+}
+
+const configSecret = (id: string, { version, revision }: Goal): string =>
+  `${projectSecrets(id)}${version}-${revision}`;
+
+/** Throws `Conflict` if a newer version has replaced the project's. */
+export async function readPublished({ secrets }: ApiDeps, { id, goal }: Project): Promise<Published> {
+  if (goal.revision === null) return { config: withDefaults({}), resources: {} };
+  const stored = await secrets.get(configSecret(id, goal));
+  if (stored === null) throw new BelayError('Conflict', 'the automation config was changed concurrently');
+  return JSON.parse(stored.reveal());
+}
+
+export async function readLatest(
+  deps: ApiDeps,
+  project: Project,
+): Promise<Published & { readonly version: number }> {
+  try {
+    return { ...(await readPublished(deps, project)), version: project.goal.version };
+  } catch (error) {
+    const latest = await readProject(deps.store, project.id);
+    if (latest === null) throw projectNotFound(project.id);
+    if (latest.goal.version === project.goal.version) throw error;
+    return readLatest(deps, latest);
+  }
+}
+
+/** Deletes replaced versions and those that lost a race. A higher version may be about to become current. */
+export async function pruneConfigs({ secrets }: ApiDeps, { id, goal }: Project): Promise<void> {
+  const prefix = projectSecrets(id);
+  for (const name of await secrets.list(prefix))
+    if (name !== configSecret(id, goal) && Number.parseInt(name.slice(prefix.length), 10) <= goal.version)
+      await secrets.delete(name);
+}
+
+export interface PublishResult extends Published {
+  readonly version: number;
+  readonly changed: boolean;
+}
+
+/** `edit` runs again after a concurrent change. An unchanged or refused document causes no write. */
+export async function publish(
+  deps: ApiDeps,
+  id: string,
+  edit: (current: Published, project: Project) => Published,
+): Promise<PublishResult> {
+  let result = { config: {}, resources: {}, changed: false };
+  const updated = await updateProject(deps.store, id, async (project) => {
+    const current = await readPublished(deps, project);
+    const { config: input, resources } = edit(current, project);
+    const users = (config: Loose) => parse(configSchema, config, invalidConfig).auth.usersWanted;
+    const next = {
+      config: withDefaults(await withHashedPasswords(input, users(input), users(current.config))),
+      resources,
+    };
+    result = { ...next, changed: !equalValues(next, current) };
+    if (!result.changed) return {};
+    const translation = translate(next.config, project);
+    if (translation !== null) await checkAdmission(deps, project, translation);
+    const goal = nextGoal(project, translation, next);
+    await deps.secrets.put(configSecret(id, goal), secret(JSON.stringify(next)));
+    return { goal, database: translation?.name ?? project.database };
+  });
+  return { ...result, version: updated.goal.version };
+}
+
+function nextGoal(
+  { goal, status }: Project,
+  translation: Translation | null,
+  { resources }: Published,
+): Goal {
+  const { processes = [], warnings = [], featureCompatibilityVersion = null } = translation ?? {};
+  const former = [...goal.processes, ...(status.achieved.version === goal.version ? [] : goal.removed)];
+  const rotations = Object.keys(resources).filter((name) => name.endsWith('LogRotateConfig'));
+  return {
+    version: goal.version + 1,
+    revision: randomId(),
+    processes,
+    removed: former.filter(
+      (old) => !processes.some((p) => p.hostname === old.hostname && p.port === old.port),
+    ),
+    featureCompatibilityVersion,
+    warnings: [
+      ...warnings.map(problemText),
+      ...rotations.map((name) => `${name}: has no effect: ${LOG_ROTATION}`),
+    ],
+  };
+}
+
+async function checkAdmission(deps: ApiDeps, project: Project, translation: Translation): Promise<void> {
+  const { name, document, origins, users } = translation;
+  const current = await ownObject(deps.store, project, 'MongoDB', name);
+  checkSequence(project, translation, current);
+  const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB') };
+  // Admission would describe another tenant's backup, so references come first.
+  const references = await referenceProblems(deps.store, project, document['spec'], current === null);
+  const refused =
+    references.length > 0
+      ? references
+      : await problemsOf(() => applyDocument(deps, document, project.namespace, conditions));
+  const problems = [
+    ...refused.map((p) => atOrigin(origins, p)),
+    ...fcvProblems(project.goal, translation, current),
+  ];
+  // The names of users derive from the database's.
+  for (const user of refused.some(({ path }) => path === 'metadata.name') ? [] : users) {
+    const found = await problemsOf(() => admit(user.document, null, deps.clock.now()));
+    problems.push(
+      ...found.map((p) => atOrigin({ spec: user.path, 'spec.username': `${user.path}.user` }, p)),
+    );
+  }
+  if (problems.length > 0) throw invalidConfig(problems);
+}
+
+/** The reconciler carries out only the latest version, so a removal must be applied before another deployment follows. */
+function checkSequence(
+  { goal, status, database }: Project,
+  { name, origins }: Translation,
+  current: StoredObject | null,
+): void {
+  if (goal.processes.length > 0 && database !== name) {
+    const message = `this project runs ${database}; remove its processes first, or create another project`;
+    throw invalidConfig([atOrigin(origins, { path: 'metadata.name', message })]);
+  }
+  const removing = database !== null && goal.processes.length === 0 && status.appliedVersion !== goal.version;
+  if (removing || current?.metadata.deletionTimestamp)
+    throw new ApiError(409, 'DEPLOYMENT_BEING_REMOVED', `${database} is being removed; retry shortly`);
+}
+
+async function problemsOf(check: () => unknown): Promise<readonly Problem[]> {
+  try {
+    await check();
+    return [];
+  } catch (error) {
+    if (error instanceof BelayError && error.problems.length > 0) return error.problems;
+    if (!hasCode(error, 'AlreadyExists')) throw error;
+    return [{ path: 'metadata.name', message: `${error.message}; ${error.fix}` }];
+  }
+}
+
+function fcvProblems(goal: Goal, translation: Translation, current: StoredObject | null): readonly Problem[] {
+  const path = 'processes[0].featureCompatibilityVersion';
+  const wanted = translation.featureCompatibilityVersion;
+  const series = /^\d+\.\d+/.exec(textAt(translation.document, 'spec', 'version') ?? '')?.[0];
+  if (wanted === null || series === undefined || wanted === series) return [];
+  const actual =
+    textAt(current, 'status', 'featureCompatibilityVersion') ??
+    seriesOf(textAt(current, 'spec', 'version') ?? '');
+  if (Number(wanted) < Number(series) && [actual, goal.featureCompatibilityVersion].includes(wanted))
+    return [];
+  const accepted = [...new Set([actual ?? series, series])].join(' or ');
+  return [
+    {
+      path,
+      message: `must be ${accepted}: it starts at the series of the version, and cannot be lowered or exceed it`,
+    },
+  ];
+}

@@ -1,0 +1,194 @@
+/** Writes the objects of each project's automation config. The lease holder does it, so a crash loses no accepted PUT. */
+import { equalValues } from '../../base/equal.ts';
+import { BelayError } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import type { Engine } from '../../engine/engine.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { booleanAt, type Loose, textAt } from '../../model/paths.ts';
+import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import { clusterKeyOf } from '../../mongodb/effects/userObjects.ts';
+import { applyDocument, deleteObject } from '../admission/objects.ts';
+import { admitOperation, completed } from '../admission/operationDocuments.ts';
+import { applySecret } from '../admission/secretDocuments.ts';
+import type { ApiDeps } from '../deps.ts';
+import { ignoring } from '../drills/objects.ts';
+import { newOperation } from '../rest/operationHandlers.ts';
+import { ApiError, problemText } from './errors.ts';
+import { databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
+import {
+  PROJECT_KIND,
+  type Project,
+  type ProjectStatus,
+  projectKey,
+  projectOf,
+  readProject,
+} from './projects.ts';
+import { pruneConfigs, readPublished } from './publish.ts';
+import { derivedId, hasCode } from './records.ts';
+import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
+import { type Translation, translate } from './translate.ts';
+
+const RETRY_REFUSED: Millis = 30 * SECOND;
+
+interface Work {
+  readonly deps: ApiDeps;
+  readonly project: Project;
+  /** Object writes are not fenced, so this is called before each. */
+  readonly checkLease: () => void;
+}
+
+/** The engine must cache PROJECT_KIND. A project that has reached its goal costs no read. */
+export function reconcileProjects(deps: ApiDeps, engine: Engine): void {
+  /** Projects whose database was deleted, which leaves its users behind. */
+  const orphaned = new Set<string>();
+  engine.add({
+    kind: PROJECT_KIND,
+    drop: () => {},
+    reconcile: (uid) => reconcile(deps, engine, uid, orphaned.delete(uid)),
+  });
+  engine.informer.onChange(({ before, after }) => {
+    const id = (after ?? before)?.metadata.labels[PROJECT_LABEL];
+    const uid = id && engine.informer.get(projectKey(id))?.metadata.uid;
+    if (!uid) return;
+    if (after === null && before?.kind === 'MongoDB') orphaned.add(uid);
+    engine.wake(PROJECT_KIND, uid);
+  });
+  for (const { metadata } of engine.informer.all(PROJECT_KIND)) engine.wake(PROJECT_KIND, metadata.uid);
+}
+
+async function reconcile(
+  deps: ApiDeps,
+  engine: Engine,
+  uid: string,
+  orphaned: boolean,
+): Promise<Millis | null> {
+  const cached = engine.informer.byUid(uid);
+  const fence = engine.leases.fence(uid);
+  if (cached === null || fence === null) return null;
+  const known = projectOf(cached);
+  if (orphaned) await deleteOrphanedUsers(deps, known);
+  if (known.status.achieved.version === known.goal.version) return null;
+  const project = await readProject(deps.store, known.id);
+  if (project === null) return null;
+  const checkLease = (): void => {
+    if (!equalValues(engine.leases.fence(uid), fence))
+      throw new BelayError('LeaseLost', `the lease of project ${project.id} was lost`);
+  };
+  const status = await advance({ deps, project, checkLease }).catch((error) => afterFailure(project, error));
+  if (!equalValues(status, project.status))
+    await deps.store.commit({ fence, status: [{ key: keyOf(cached), uid, value: status }] });
+  const unfinished = status.failure !== null || status.appliedVersion !== project.goal.version;
+  return unfinished ? deps.clock.now() + RETRY_REFUSED : null;
+}
+
+/** Admission can refuse a document that it accepted at the PUT, if the database has changed since. */
+function afterFailure({ goal, status }: Project, error: unknown): ProjectStatus {
+  const failed = (...parts: readonly (string | undefined)[]): ProjectStatus => ({
+    ...status,
+    failure: { version: goal.version, message: parts.filter(Boolean).join('; ') },
+  });
+  if (error instanceof ApiError) return failed(error.message);
+  if (error instanceof BelayError && error.retry === 'never' && error.code !== 'Conflict')
+    return failed(error.message, ...error.problems.map(problemText), error.fix);
+  if (hasCode(error, 'Conflict')) return status;
+  throw error;
+}
+
+async function advance(work: Work): Promise<ProjectStatus> {
+  const { deps, project } = work;
+  const { version, processes } = project.goal;
+  const applied = project.status.appliedVersion === version ? {} : await applyConfig(work);
+  const status = { ...project.status, ...applied, failure: null };
+  const observation = await observeProject(deps.store, { ...project, status });
+  const { ready, reason } = automationStatus(observation).belay;
+  if (reason === RAISE_FCV && observation.database !== null) await raiseFcv(work, observation.database);
+  return ready ? { ...status, achieved: { version, processes: processes.map(({ name }) => name) } } : status;
+}
+
+async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
+  const { deps, project } = work;
+  const { config } = await readPublished(deps, project);
+  await pruneConfigs(deps, project);
+  const translation = translate(config, project);
+  if (translation !== null) return applyDeployment(work, translation);
+  const database = await databaseOf(deps.store, project);
+  work.checkLease();
+  if (database?.metadata.deletionTimestamp === null)
+    await deleteObject(deps, keyOf(database), {
+      keepVolumes: booleanAt(config, 'belay', 'deleteData') !== true,
+      keepBackups: true,
+      manager: managerFor(project, 'MongoDB'),
+    });
+  return { appliedVersion: project.goal.version, users: [] };
+}
+
+async function applyDeployment(
+  { deps, project, checkLease }: Work,
+  translation: Translation,
+): Promise<Partial<ProjectStatus>> {
+  const { namespace } = project;
+  const apply = async (document: Loose): Promise<void> => {
+    checkLease();
+    const manager = managerFor(project, 'MongoDB');
+    await applyDocument(deps, document, namespace, { dryRun: false, by: null, manager });
+  };
+  await apply(translation.document);
+  const stored = (await ownObjects(deps.store, project, 'MongoDBUser')).filter(
+    (user) => clusterKeyOf(user).name === translation.name,
+  );
+  const wanted = new Set(translation.users.map(({ name }) => name));
+  // A user that is added again is recreated once its deletion has finished.
+  const returning = stored.flatMap(({ metadata: m }) =>
+    m.deletionTimestamp && wanted.has(m.name) ? m.name : [],
+  );
+  for (const { name, document, secretValues: values } of translation.users) {
+    if (returning.includes(name)) continue;
+    checkLease();
+    await applySecret(deps, { namespace, name, values }, false);
+    await apply(document);
+  }
+  const removed = stored.filter(({ metadata }) => !wanted.has(metadata.name));
+  for (const user of removed) {
+    checkLease();
+    await deleteUser(deps, user);
+  }
+  const users = [...wanted, ...removed.map(({ metadata }) => metadata.name)];
+  return { users, ...(returning.length === 0 && { appliedVersion: project.goal.version }) };
+}
+
+async function deleteUser({ store, secrets }: ApiDeps, user: StoredObject): Promise<void> {
+  await secrets.delete(namedSecretPrefix(user.metadata.namespace, user.metadata.name));
+  await store.update(keyOf(user), { delete: true }).catch(ignoring('NotFound'));
+}
+
+export async function deleteOrphanedUsers(deps: ApiDeps, project: Project): Promise<void> {
+  for (const user of await ownObjects(deps.store, project, 'MongoDBUser'))
+    if ((await ownObject(deps.store, project, 'MongoDB', clusterKeyOf(user).name)) === null)
+      await deleteUser(deps, user);
+}
+
+/** Creates one Operation per config version. */
+async function raiseFcv({ deps, project, checkLease }: Work, { metadata }: StoredObject): Promise<void> {
+  const { namespace, goal } = project;
+  const name = `${metadata.name}-raise-fcv-${derivedId(metadata.uid, goal.version).slice(0, 6)}`;
+  const existing = await deps.store.get({ kind: 'Operation', namespace, name });
+  if (['Failed', 'Cancelled'].includes(textAt(existing, 'status', 'state') ?? ''))
+    throw new BelayError(
+      'Refused',
+      `operation ${name} did not succeed: ${textAt(existing, 'status', 'message')}`,
+      {
+        retry: 'never',
+        fix: `run belay raise-fcv ${metadata.name}`,
+      },
+    );
+  if (existing !== null) return;
+  const spec = {
+    type: RAISE_FCV,
+    mongodbResourceRef: { name: metadata.name },
+    version: goal.featureCompatibilityVersion,
+  };
+  const admitted = await admitOperation(deps, completed({ metadata: { name }, spec }, namespace));
+  checkLease();
+  await deps.store.create(newOperation(admitted, managerFor(project, 'Operation')));
+}

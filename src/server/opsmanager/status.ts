@@ -1,0 +1,191 @@
+/** The automation status, computed from stored objects so that every control plane gives the same answer. */
+import type { Store, StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
+import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { numberAt, textAt } from '../../model/paths.ts';
+import { userSpec } from '../../mongodb/effects/userObjects.ts';
+import { knownStatus } from '../../mongodb/plan/index.ts';
+import { databaseOf, ownObject } from './objects.ts';
+import type { ProcessAddress, Project } from './projects.ts';
+
+export interface ProjectObservation {
+  readonly project: Project;
+  readonly database: StoredObject | null;
+  readonly users: readonly StoredObject[];
+}
+
+/** Why the goal is not reached. */
+interface Obstacle {
+  readonly reason: string;
+  readonly message: string;
+  readonly blocked: boolean;
+}
+
+interface ProcessStatus {
+  readonly name: string;
+  readonly hostname: string;
+  readonly lastGoalVersionAchieved: number;
+  readonly plan: readonly string[];
+  readonly errorCode: number;
+  readonly errorString: string;
+}
+
+interface UserStatus {
+  readonly user: string;
+  readonly db: string;
+  readonly ready: boolean;
+  readonly message: string;
+}
+
+export interface AutomationStatus {
+  readonly goalVersion: number;
+  readonly processes: readonly ProcessStatus[];
+  readonly belay: Obstacle &
+    Pick<MongoDBStatus, 'phase' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'warnings'> & {
+      readonly ready: boolean;
+      /** The goal is reached, apart from users. */
+      readonly databaseReady: boolean;
+      readonly users: readonly UserStatus[];
+    };
+}
+
+export const RAISE_FCV = 'RaiseFCV';
+
+/** The objects are read after the project, so they are at least as new as its applied version. */
+export async function observeProject(store: Store, project: Project): Promise<ProjectObservation> {
+  const users = await Promise.all(
+    project.status.users.map((name) => ownObject(store, project, 'MongoDBUser', name)),
+  );
+  return {
+    project,
+    database: await databaseOf(store, project),
+    users: users.filter((user) => user !== null),
+  };
+}
+
+const waiting = (reason: string, message: string): Obstacle => ({ reason, message, blocked: false });
+const APPLYING = waiting('ApplyConfig', 'applying the new automation config');
+const REACHED = waiting('GoalReached', 'the deployment matches the automation config');
+
+const isApplied = ({ goal, status }: Project): boolean => status.appliedVersion === goal.version;
+const isObserved = ({ metadata, status }: StoredObject): boolean =>
+  numberAt(status, 'observedGeneration') === metadata.generation;
+const isStopped = (database: StoredObject | null): boolean =>
+  database === null || (database.spec as MongoDBSpec).suspend;
+
+export const memberOf = (
+  database: StoredObject | null,
+  { hostname, port }: ProcessAddress,
+): MemberStatus | undefined =>
+  knownStatus(database?.status)?.members.find((member) => member.host === hostname && member.port === port);
+
+export function automationStatus(observation: ProjectObservation): AutomationStatus {
+  const { project, database } = observation;
+  const status = knownStatus(database?.status);
+  const users = observation.users.map((user) => userStatus(project, user));
+  const ofDatabase = databaseObstacle(project, database);
+  const obstacle = ofDatabase ?? (isStopped(database) ? null : userObstacle(users));
+  const observed = isApplied(project) && (database === null || isObserved(database));
+  const leaving = project.goal.removed.filter(
+    (process) => ofDatabase !== null && (!observed || memberOf(database, process) !== undefined),
+  );
+  return {
+    goalVersion: project.goal.version,
+    processes: [
+      ...project.goal.processes.map((process) =>
+        processStatus(project, process, processObstacle(observation, process, obstacle)),
+      ),
+      ...leaving.map((process) => ({ ...processStatus(project, process, obstacle), plan: ['RemoveMember'] })),
+    ],
+    belay: {
+      ready: obstacle === null,
+      databaseReady: ofDatabase === null,
+      ...(obstacle ?? REACHED),
+      warnings: [...project.goal.warnings, ...(status?.warnings ?? [])],
+      phase: status?.phase,
+      version: status?.version,
+      featureCompatibilityVersion: status?.featureCompatibilityVersion,
+      backup: status?.backup,
+      users,
+    },
+  };
+}
+
+function databaseObstacle(project: Project, database: StoredObject | null): Obstacle | null {
+  const { goal } = project;
+  const { failure } = project.status;
+  if (failure?.version === goal.version)
+    return { reason: 'Refused', message: failure.message, blocked: true };
+  if (!isApplied(project)) return APPLYING;
+  if (database === null) return goal.processes.length === 0 ? null : APPLYING;
+  const status = knownStatus(database.status);
+  // A clone reports generation 0 while it restores.
+  if (status === null || !(isObserved(database) || status.observedGeneration === 0)) return APPLYING;
+  const settled = isObserved(database) && database.metadata.deletionTimestamp === null;
+  if (!settled || status.phase !== (isStopped(database) ? 'Suspended' : 'Ready'))
+    return plannerObstacle(status);
+  return isStopped(database) ? null : fcvObstacle(goal.featureCompatibilityVersion, status);
+}
+
+const fcvObstacle = (wanted: string | null, status: MongoDBStatus): Obstacle | null =>
+  wanted === null || Number(status.featureCompatibilityVersion) >= Number(wanted)
+    ? null
+    : waiting(RAISE_FCV, `raising the feature compatibility version to ${wanted}`);
+
+function plannerObstacle({ conditions, phase = 'Pending', message = '', now }: MongoDBStatus): Obstacle {
+  const active = (type: string) => conditions.find((c) => c.type === type && c.status === 'True');
+  const block = active('Blocked');
+  if (block !== undefined) return { reason: block.reason, message: block.message, blocked: true };
+  const detail = phase === 'Degraded' && now !== undefined ? `${message}; ${now}` : message;
+  return waiting(active('Progressing')?.reason ?? phase, detail);
+}
+
+function userStatus(project: Project, object: StoredObject): UserStatus {
+  const { username: user, db } = userSpec(object);
+  const phase = textAt(object.status, 'phase');
+  const current =
+    isApplied(project) &&
+    isObserved(object) &&
+    (object.metadata.deletionTimestamp === null || phase === 'Deleting');
+  const message = (current && textAt(object.status, 'message')) || APPLYING.message;
+  return { user, db, ready: current && phase === 'Ready', message };
+}
+
+function userObstacle(users: readonly UserStatus[]): Obstacle | null {
+  const pending = users.find(({ ready }) => !ready);
+  return pending ? waiting('UpdateAuth', `user ${pending.db}.${pending.user}: ${pending.message}`) : null;
+}
+
+/**
+ * Processes reach a version together, because the planner decides one step at a time and cannot tell earlier that it is
+ * finished with a member. Afterwards only an unhealthy process falls behind.
+ */
+function processObstacle(
+  { project, database }: ProjectObservation,
+  process: ProcessAddress,
+  obstacle: Obstacle | null,
+): Obstacle | null {
+  if (isStopped(database)) return obstacle;
+  const member = memberOf(database, process);
+  if (member?.health !== 'healthy')
+    return obstacle ?? waiting('WaitingForMember', `${process.name} is not healthy`);
+  return project.status.achieved.version === project.goal.version && member.stage === 'active'
+    ? null
+    : obstacle;
+}
+
+function processStatus(
+  { goal, status: { achieved } }: Project,
+  { name, hostname }: ProcessAddress,
+  obstacle: Obstacle | null,
+): ProcessStatus {
+  const earlier = achieved.processes.includes(name) ? Math.min(achieved.version, goal.version - 1) : -1;
+  return {
+    name,
+    hostname,
+    lastGoalVersionAchieved: obstacle === null ? goal.version : earlier,
+    plan: obstacle === null ? [] : [obstacle.reason],
+    errorCode: obstacle?.blocked ? 1 : 0,
+    errorString: obstacle?.blocked ? obstacle.message : '',
+  };
+}

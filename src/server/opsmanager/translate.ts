@@ -1,0 +1,282 @@
+/** Translates an automation config into a MongoDB document. Pure; admission validates the result. */
+import { equalValues } from '../../base/equal.ts';
+import type { Problem } from '../../base/error.ts';
+import { API_VERSION, memberSettings } from '../../model/index.ts';
+import { type Loose, textAt } from '../../model/paths.ts';
+import { type Config, configSchema } from './config.ts';
+import { type Deployment, type Process, type ProcessGroup, readDeployment } from './deployment.ts';
+import { invalidConfig, parse } from './errors.ts';
+import { metadataFor, type Owner } from './objects.ts';
+import type { ProcessAddress } from './projects.ts';
+import { ignoredSettings, refusedSettings } from './unsupported.ts';
+import { type TranslatedUser, translateUsers } from './users.ts';
+
+/** Maps field paths of a generated document to the automation config. The longest prefix applies. */
+export type Origins = Readonly<Record<string, string>>;
+
+export interface Translation {
+  readonly name: string;
+  readonly document: Loose;
+  readonly origins: Origins;
+  readonly users: readonly TranslatedUser[];
+  readonly processes: readonly ProcessAddress[];
+  readonly featureCompatibilityVersion: string | null;
+  readonly warnings: readonly Problem[];
+}
+
+interface Context {
+  readonly config: Config;
+  readonly problems: Problem[];
+  readonly warnings: Problem[];
+  readonly origins: Record<string, string>;
+}
+
+/** Null for a config without processes. Throws an ApiError that lists the problems. */
+export function translate(input: Loose, owner: Owner): Translation | null {
+  const config = parse(configSchema, input, invalidConfig);
+  const problems = refusedSettings(input);
+  const deployment = readDeployment(config, problems);
+  if (deployment !== null && config.belay.deleteData)
+    problems.push({ path: 'belay.deleteData', message: 'is allowed only in a config without processes' });
+  if (problems.length > 0) throw invalidConfig(problems);
+  if (deployment === null) return null;
+  const { name, namePath, groups } = deployment;
+  const origins = { ...ORIGINS, 'metadata.name': namePath };
+  const context: Context = { config, problems, origins, warnings: ignoredSettings(input) };
+  const processes = groups.flatMap((group) => group.processes);
+  const spec = specOf(context, deployment, owner);
+  const users = translateUsers(config.auth.usersWanted, owner, name, problems);
+  const withFcv = processes.filter((p) => p.featureCompatibilityVersion !== undefined);
+  const fcv = common(context, withFcv, 'featureCompatibilityVersion', (p) => p.featureCompatibilityVersion);
+  if (problems.length > 0) throw invalidConfig(problems);
+  return {
+    name,
+    document: {
+      apiVersion: API_VERSION,
+      kind: 'MongoDB',
+      metadata: metadataFor(owner, name),
+      spec: plain(spec),
+    },
+    origins,
+    users,
+    processes: processes.map((p) => ({ name: p.name, hostname: p.hostname, port: p.port })),
+    featureCompatibilityVersion: fcv ?? null,
+    warnings: context.warnings,
+  };
+}
+
+/** Removes undefined fields. */
+const plain = (value: Loose): Loose => JSON.parse(JSON.stringify(value));
+
+const ORIGINS: Origins = {
+  spec: 'belay.spec',
+  'spec.type': 'processes',
+  'spec.version': 'processes[0].version',
+  'spec.shardCount': 'sharding[0].shards',
+  'spec.mongosCount': 'processes',
+  'spec.kubernetes.groups': 'processes',
+  'spec.kubernetes.caFile': 'tls.CAFilePath',
+  'spec.security.roles': 'roles',
+  'spec.security.tls': 'processes[0].args2_6.net.tls',
+  'spec.security.authentication.modes': 'auth.deploymentAuthMechanisms',
+  'spec.security.authentication.requireClientTLSAuthentication': 'tls.clientCertificateMode',
+};
+
+export function atOrigin(origins: Origins, { path, message }: Problem): Problem {
+  const [prefix] = Object.keys(origins)
+    .filter((known) => path.startsWith(known) && /^($|[.[])/.test(path.slice(known.length)))
+    .sort((a, b) => b.length - a.length);
+  return { path: prefix === undefined ? path : origins[prefix] + path.slice(prefix.length), message };
+}
+
+/** The value of a setting that must be equal in all items. Errors omit the values, which may be secrets. */
+function common<Item extends { readonly path: string }, Value>(
+  { problems }: Context,
+  [first, ...rest]: readonly Item[],
+  field: string,
+  read: (item: Item) => Value,
+): Value | undefined {
+  if (first === undefined) return undefined;
+  const value = read(first);
+  const other = rest.find((item) => !equalValues(read(item), value));
+  if (other !== undefined)
+    problems.push({ path: `${other.path}.${field}`, message: `must match ${first.path}.${field}` });
+  return value;
+}
+
+function specOf(context: Context, { type, groups }: Deployment, owner: Owner): Loose {
+  const { belay, tls, ssl, roles } = context.config;
+  const processes = groups.flatMap((group) => group.processes);
+  const mode = common(context, processes, 'args2_6.net.tls.mode', tlsMode);
+  const caFile = common(context, processes, 'args2_6.net.tls.CAFile', (p) => p.args['net.tls.CAFile']);
+  const usesTls = mode !== 'disabled';
+  const required = [tls, ssl].some((section) => section.clientCertificateMode === 'REQUIRE');
+  return {
+    ...belay.spec,
+    type,
+    platform: 'kubernetes',
+    version: common(context, processes, 'version', (p) => p.version),
+    ...(common(context, processes, 'disabled', (p) => p.disabled) && { suspend: true }),
+    ...(common(context, processes, 'manualMode', (p) => p.manualMode) && { paused: true }),
+    ...(type === 'ShardedCluster' ? shardedFields(context, groups) : unshardedFields(context, groups[0]!)),
+    maintenance: {
+      ...(groups.some(lacksRedundancy) && { interruption: 'Allowed' }),
+      ...belay.spec.maintenance,
+    },
+    security: {
+      tls: { mode },
+      authentication: {
+        modes: authModes(context),
+        ...(required && { requireClientTLSAuthentication: true }),
+      },
+      roles,
+    },
+    kubernetes: {
+      project: owner.id,
+      ...(usesTls && { caFile: caFile || tls.CAFilePath || ssl.CAFilePath || undefined }),
+      groups: groups.map((group, i) => groupOf(context, group, `spec.kubernetes.groups[${i}]`, usesTls)),
+    },
+  };
+}
+
+function tlsMode({ args }: Process): unknown {
+  return textAt(args, 'net.tls.mode')?.replace(/SSL$/, 'TLS') ?? args['net.tls.mode'] ?? 'disabled';
+}
+
+/** Such a group could never be updated without an interruption. */
+function lacksRedundancy({ members, processes }: ProcessGroup): boolean {
+  if (members.length === 0) return processes.length === 1;
+  return members.filter((m) => m.votes === 1).length < 3 || members.filter((m) => m.priority > 0).length < 2;
+}
+
+function groupOf({ origins }: Context, group: ProcessGroup, at: string, usesTls: boolean): Loose {
+  origins[at] = group.path;
+  origins[`${at}.replicaSet`] = `${group.path}._id`;
+  const processes = group.processes.map(({ path, hostname, port, args }, i) => {
+    origins[`${at}.processes[${i}]`] = path;
+    origins[`${at}.processes[${i}].port`] = `${path}.args2_6.net.port`;
+    origins[`${at}.processes[${i}].certificateKeyFile`] = `${path}.args2_6.net.tls.certificateKeyFile`;
+    return { hostname, port, ...(usesTls && { certificateKeyFile: args['net.tls.certificateKeyFile'] }) };
+  });
+  return { replicaSet: group.replicaSet, processes };
+}
+
+const MECHANISMS: ReadonlyMap<string, string> = new Map([
+  ['SCRAM-SHA-256', 'SCRAM-SHA-256'],
+  ['SCRAM-SHA-1', 'SCRAM-SHA-1'],
+  ['MONGODB-CR', 'SCRAM-SHA-1'],
+  ['MONGODB-X509', 'X509'],
+]);
+
+function authModes({ config, problems }: Context): readonly string[] | undefined {
+  const message = `is not supported; use ${[...MECHANISMS.keys()].join(', ')}`;
+  const modes = config.auth.deploymentAuthMechanisms.flatMap((name, i) => {
+    if (!MECHANISMS.has(name)) problems.push({ path: `auth.deploymentAuthMechanisms[${i}]`, message });
+    return MECHANISMS.get(name) ?? [];
+  });
+  return modes.length === 0 ? undefined : [...new Set(modes)].sort();
+}
+
+/** Options that become other fields, or that the agent sets itself. */
+const CONSUMED_OPTIONS: ReadonlySet<string> = new Set([
+  'net.port',
+  'net.tls.mode',
+  'net.tls.certificateKeyFile',
+  'net.tls.CAFile',
+  'net.tls.clusterFile',
+  'processManagement.fork',
+  'processManagement.pidFilePath',
+  'processManagement.timeZoneInfo',
+  'replication.replSetName',
+  'security.clusterAuthMode',
+  'sharding.clusterRole',
+  'storage.dbPath',
+  'systemLog.destination',
+  'systemLog.logAppend',
+  'systemLog.logRotate',
+  'systemLog.path',
+]);
+/** Managed options are accepted with the value that Belay uses. */
+const FIXED_OPTIONS: Loose = {
+  'net.bindIp': '0.0.0.0',
+  'net.bindIpAll': true,
+  'security.authorization': 'enabled',
+  'storage.engine': 'wiredTiger',
+};
+
+const isOwnOption = ([key, value]: readonly [string, unknown]): boolean =>
+  !CONSUMED_OPTIONS.has(key) && FIXED_OPTIONS[key] !== value && !equalValues(value, {});
+
+function optionsOf(context: Context, groups: readonly ProcessGroup[], at: string): Loose {
+  const processes = groups.flatMap((group) => group.processes);
+  context.origins[`${at}.additionalMongodConfig`] = `${processes[0]?.path}.args2_6`;
+  const keys = new Set(
+    processes.flatMap(({ args }) =>
+      Object.entries(args)
+        .filter(isOwnOption)
+        .map(([key]) => key),
+    ),
+  );
+  const options = [...keys].map((key) => [
+    key,
+    common(context, processes, `args2_6.${key}`, (p) => p.args[key]),
+  ]);
+  return { additionalMongodConfig: Object.fromEntries(options) };
+}
+
+/** Clients scale through even member counts, which admission refuses, so the last voter of lowest priority loses its vote. */
+function memberConfig({ problems, warnings }: Context, { members, path }: ProcessGroup): readonly Loose[] {
+  const voters = members.filter(({ votes }) => votes === 1);
+  const spare =
+    voters.length % 2 === 0 ? voters.toSorted((a, b) => b.priority - a.priority).at(-1) : undefined;
+  return members.map((member, i) => {
+    const at = `${path}.members[${i}]`;
+    if (!member.buildIndexes) problems.push({ path: `${at}.buildIndexes`, message: 'must be true' });
+    if (member === spare)
+      warnings.push({
+        path: at,
+        message: `${member.host} does not vote, because the number of voters must be odd`,
+      });
+    const { votes, priority, hidden, tags } =
+      member === spare ? { ...member, votes: 0, priority: 0 } : member;
+    return {
+      votes,
+      priority,
+      hidden,
+      tags,
+      secondaryDelaySecs: member.secondaryDelaySecs ?? member.slaveDelay ?? 0,
+    };
+  });
+}
+
+function unshardedFields(context: Context, group: ProcessGroup): Loose {
+  const options = optionsOf(context, [group], 'spec');
+  if (group.members.length === 0) return options;
+  context.origins['spec.members'] = `${group.path}.members`;
+  context.origins['spec.memberConfig'] = `${group.path}.members`;
+  return { ...options, members: group.members.length, memberConfig: memberConfig(context, group) };
+}
+
+function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose {
+  const [configServers, shards, routers] = [groups[0]!, groups.slice(1, -1), groups.at(-1)!];
+  const { spec } = context.config.belay;
+  context.origins['spec.configServerCount'] = `${configServers.path}.members`;
+  context.origins['spec.mongodsPerShardCount'] = `${shards[0]?.path}.members`;
+  for (const group of groups) refuseMemberSettings(context, group);
+  return {
+    shardCount: shards.length,
+    mongodsPerShardCount: common(context, shards, 'members.length', (shard) => shard.members.length),
+    configServerCount: configServers.members.length,
+    mongosCount: routers.processes.length,
+    shard: { ...spec.shard, ...optionsOf(context, shards, 'spec.shard') },
+    configSrv: { ...spec.configSrv, ...optionsOf(context, [configServers], 'spec.configSrv') },
+    mongos: { ...spec.mongos, ...optionsOf(context, [routers], 'spec.mongos') },
+  };
+}
+
+function refuseMemberSettings(context: Context, group: ProcessGroup): void {
+  if (memberConfig(context, group).every((member) => equalValues(member, memberSettings(undefined)))) return;
+  const message =
+    'a replica set of a sharded cluster must have 1, 3, 5 or 7 members with the default settings';
+  context.problems.push({ path: `${group.path}.members`, message });
+}
