@@ -1,0 +1,167 @@
+/** Queues reconciles when a resource or anything that it read changes, and writes their outcome to the status. */
+import type { Clock } from '../../base/clock.ts';
+import { equalValues } from '../../base/equal.ts';
+import { BelayError } from '../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { WorkQueue } from '../../engine/queue.ts';
+import { listAt, valueAt } from '../../model/paths.ts';
+import { ApiError, hasStatus, messageOf } from '../http.ts';
+import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
+import { KubeError } from '../kubernetes/client.ts';
+import type { Metrics } from '../metrics.ts';
+import { Multimap } from '../multimap.ts';
+import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
+import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
+import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
+import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
+import type { Context } from './reader.ts';
+import { Scope } from './scope.ts';
+import { reconcileUser, removeUser } from './user.ts';
+
+interface Controller {
+  readonly reconcile: (scope: Scope) => Promise<Outcome>;
+  /** The finalizer is removed when this returns. */
+  readonly finalize: (scope: Scope) => Promise<void>;
+}
+
+const CONTROLLERS: Partial<Record<Kind, Controller>> = {
+  MongoDB: { reconcile: reconcileMongoDB, finalize: finalizeMongoDB },
+  MongoDBUser: { reconcile: reconcileUser, finalize: removeUser },
+  BackupStorage: { reconcile: reconcileStorage, finalize: finalizeStorage },
+  Backup: { reconcile: reconcileJob, finalize: finalizeJob },
+  Restore: { reconcile: reconcileJob, finalize: finalizeJob },
+};
+
+/** Bursts of watch events become one reconcile. */
+const DEBOUNCE: Millis = 200;
+
+/** The project cannot be watched, so it is polled: often after a change, and less often as nothing happens. */
+function pollDelay({ ready, phase, reason }: Outcome, quietFor: Millis): Millis {
+  if (ready || reason === 'InvalidSpec') return MINUTE * (1 - Math.random() / 4);
+  if (phase === 'Failed') return Math.min(MINUTE, 2 * SECOND + quietFor);
+  return Math.min(reason === 'RollingUpdate' ? 10 * SECOND : MINUTE, 500 + quietFor / 5);
+}
+
+/** Another writer came first; the next reconcile sees its result. */
+const isRace = (error: unknown): boolean =>
+  hasStatus(error, 412) || (error instanceof KubeError && error.status === 409);
+
+function outcomeOf(error: unknown): Outcome {
+  if (error instanceof Halt) return error.outcome;
+  if (isRace(error)) throw error;
+  // Server-side apply answers 500 for a field that the schema does not have.
+  const refused =
+    error instanceof BelayError ||
+    hasStatus(error, 400, 403, 404, 413, 422) ||
+    (error instanceof ApiError && error.message.includes('typed patch object'));
+  return refused ? failed('Refused', messageOf(error)) : pending('Retrying', messageOf(error));
+}
+
+const inputsOf = ({ metadata }: KubeObject): readonly unknown[] => [
+  metadata.uid,
+  metadata.generation,
+  metadata.annotations,
+  metadata.deletionTimestamp,
+];
+
+export class Manager {
+  readonly #context: Context;
+  readonly #metrics: Metrics;
+  readonly #queue: WorkQueue;
+  readonly #dependents = new Multimap();
+  readonly #dependencies = new Multimap();
+  readonly #changedAt = new Map<string, Millis>();
+
+  constructor(context: Context, metrics: Metrics, clock: Clock) {
+    this.#context = context;
+    this.#metrics = metrics;
+    this.#queue = new WorkQueue({
+      clock,
+      parallelism: 8,
+      // Slow reconciles only wait for the network, and one unreachable server must not take all their slots.
+      slowParallelism: 1_000,
+      work: (key) => this.#work(key),
+      onFailure: (resource, error) =>
+        context.log.warn('reconcile failed', { resource, error: messageOf(error) }),
+    });
+    context.cache.onChange = (object, previous, deleted) => {
+      const key = keyOf(object);
+      if (previous !== undefined && (deleted || previous.metadata.uid !== object.metadata.uid))
+        for (const byUid of [context.sessions, context.accepted]) byUid.delete(previous.metadata.uid);
+      if (
+        object.kind in CONTROLLERS &&
+        (deleted || !equalValues(inputsOf(object), previous && inputsOf(previous)))
+      )
+        this.#wake(key);
+      for (const changed of [key, ...indexKeysOf(object), ...indexKeysOf(previous)])
+        for (const dependent of this.#dependents.get(changed)) if (dependent !== key) this.#wake(dependent);
+    };
+  }
+
+  reconcileAll(): void {
+    for (const object of this.#context.cache.all()) if (object.kind in CONTROLLERS) this.#wake(keyOf(object));
+  }
+
+  close(): Promise<void> {
+    return this.#queue.close();
+  }
+
+  #wake(key: string): void {
+    this.#changedAt.set(key, Date.now());
+    this.#queue.addAt(key, Date.now() + DEBOUNCE);
+  }
+
+  async #work(key: string): Promise<Millis | null> {
+    for (const dependency of this.#dependencies.get(key)) {
+      this.#dependents.delete(dependency, key);
+      this.#dependencies.delete(key, dependency);
+    }
+    const kind = key.slice(0, key.indexOf('/')) as Kind;
+    const resource = this.#context.cache.get(kind, key.slice(kind.length + 1));
+    const controller = CONTROLLERS[kind];
+    if (resource === undefined || controller === undefined || !this.#context.election.isLeader) {
+      this.#changedAt.delete(key);
+      return null;
+    }
+    const scope = new Scope(this.#context, resource, (dependency) => {
+      this.#dependents.add(dependency, key);
+      this.#dependencies.add(key, dependency);
+    });
+    const stopTimer = this.#metrics.reconciles.startTimer({ kind });
+    try {
+      const outcome = await run(controller, scope).catch(outcomeOf);
+      if (outcome !== undefined && (await report(scope, outcome))) this.#changedAt.set(key, Date.now());
+      stopTimer({ result: outcome?.phase ?? 'Deleted' });
+      return outcome === undefined
+        ? null
+        : Date.now() + pollDelay(outcome, Date.now() - (this.#changedAt.get(key) ?? 0));
+    } catch (error) {
+      stopTimer({ result: 'Error' });
+      if (isRace(error)) return Date.now() + DEBOUNCE + Math.random() * SECOND;
+      throw error;
+    }
+  }
+}
+
+async function run(controller: Controller, scope: Scope): Promise<Outcome | undefined> {
+  if (!isDeleting(scope.resource)) return controller.reconcile(scope);
+  if (scope.hasFinalizer) await controller.finalize(scope);
+  await scope.setFinalizer(false);
+  return undefined;
+}
+
+/** Writes the status and Events for what is new. Returns whether the phase or reason changed. */
+async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
+  const before = scope.resource.status;
+  const { phase, reason, message = `Phase is ${phase}` } = outcome;
+  const warnings = [...new Set(scope.warnings)];
+  await scope.saveStatus(
+    statusOf(scope.resource, outcome, { ...scope.status, warnings: unlessEmpty(warnings) }, Date.now()),
+  );
+  const changed = before?.['phase'] !== phase || valueAt(before, ['conditions', 0, 'reason']) !== reason;
+  if (changed)
+    await scope.event(phase === 'Failed' || phase === 'Unsupported' ? 'Warning' : 'Normal', reason, message);
+  const added = warnings.filter((warning) => !listAt(before, 'warnings').includes(warning));
+  if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
+  return changed;
+}

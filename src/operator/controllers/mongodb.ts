@@ -1,0 +1,230 @@
+/** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
+import { randomBytes } from 'node:crypto';
+import type { MongoDB } from '../../model/index.ts';
+import { listAt, numberAt, textAt, withoutNulls } from '../../model/paths.ts';
+import type { Project } from '../opsmanager/project.ts';
+import {
+  BELAY_FIELDS,
+  hostnamesOf,
+  otherDeployment,
+  roleId,
+  withoutDeployment,
+} from '../plan/automationConfig.ts';
+import { filesOf } from '../plan/certificates.ts';
+import { type Database, describeDatabase } from '../plan/database.ts';
+import { type Action, nextConfig, type Observed, planWorkloads, type Restart } from '../plan/next.ts';
+import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
+import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
+import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { changeProblems } from '../plan/volumes.ts';
+import { connect, reconnect } from './connect.ts';
+import { decodeSecret, type Reader } from './reader.ts';
+import { readCertificates, readRoles, resolveBackup } from './references.ts';
+import { encodeSecret, refuse, type Scope } from './scope.ts';
+
+const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
+
+/** Excludes objects that others control, such as those of a deleted MongoDB of the same name. */
+export function owned(
+  reader: Reader,
+  kind: 'StatefulSet' | 'Service',
+  database: KubeObject,
+): readonly KubeObject[] {
+  return reader
+    .related(kind, idOf(database))
+    .filter((object) => controllerOf(object)?.uid === database.metadata.uid);
+}
+
+export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
+  const { resource, context } = scope;
+  const database = describeDatabase(resource, scope.validated<MongoDB>().spec, context.clusterDomain);
+  refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
+  const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
+  const { isBelay } = project;
+  if (!verifyCertificate)
+    scope.warnings.push(
+      'sslRequireValidMMSServerCertificates: has no effect on agents; set sslMMSCAConfigMap',
+    );
+  for (const field of isBelay ? [] : BELAY_FIELDS)
+    if (field in database.spec) scope.warnings.push(`spec.${field}: has no effect with Ops Manager`);
+
+  const stored = await project.read();
+  const other = otherDeployment(stored.config, resource);
+  if (other !== undefined)
+    return failed(
+      'ProjectInUse',
+      `Cannot have more than 1 MongoDB Cluster per project: project ${project.name} contains ${other}; change or remove projectName in the project ConfigMap`,
+    );
+  const certificates = await readCertificates(scope, database);
+  const roles = readRoles(scope, database);
+  const backup = await resolveBackup(scope, project, database, stored.config);
+  const generated = {
+    password: randomBytes(48).toString('base64'),
+    key: randomBytes(384).toString('base64'),
+  };
+
+  await scope.setFinalizer(true);
+  await ensureAgentKey(scope, project);
+  // Earlier certificates stay mounted until every process has switched.
+  for (const group of certificates === undefined ? [] : database.groups) {
+    const mounted = decodeSecret(await scope.content('Secret', `${scope.namespace}/${pemSecret(group)}`));
+    await scope.writeSecret(pemSecret(group), { ...mounted, ...filesOf(certificates, group) });
+  }
+  let observed = await observe(scope, project, stored.config);
+  const config = nextConfig(database, { isBelay, certificates, roles, backup, generated }, observed);
+  if (config !== undefined) {
+    // Recorded first, so that a role is still removed later if the operator stops right after publishing.
+    const configuredRoles = [
+      ...new Set([...listAt(resource.status, 'configuredRoles'), ...roles.map(roleId)]),
+    ];
+    if (roles.length > 0) await scope.saveStatus({ configuredRoles });
+    await scope.asLeader(project).publish(config, stored);
+    observed = await observe(scope, project, config);
+  }
+
+  const plan = planWorkloads(
+    database,
+    context.pods,
+    { isBelay, projectId: project.id, baseUrl, caConfigMap },
+    observed,
+  );
+  scope.warnings.push(...(observed.goal.belay?.warnings ?? []));
+  Object.assign(scope.status, {
+    projectId: project.id,
+    link: isBelay ? baseUrl : `${baseUrl}/v2/${project.id}`,
+    resourcesNotReady: unlessEmpty(plan.notReady),
+    pvc: unlessEmpty(
+      plan.resizing.map((statefulsetName) => ({ phase: 'PVC Resize - PVC Is Resizing', statefulsetName })),
+    ),
+    backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
+  });
+  for (const action of plan.actions) await perform(scope, action);
+  // The maintenance service can only choose the order if it is told about all outdated pods.
+  const rollout =
+    plan.restarts.length > 0 && plan.actions.length === 0
+      ? await restart(scope, project, plan.restarts)
+      : undefined;
+  if (!plan.outcome.ready) {
+    const hasCause = plan.outcome.phase === 'Failed' || plan.notReady.some(({ errors }) => errors.length > 0);
+    return (await creationFailure(scope, observed)) ?? (hasCause ? undefined : rollout) ?? plan.outcome;
+  }
+  for (const group of database.groups)
+    await scope.writeSecret(pemSecret(group), filesOf(certificates, group));
+  Object.assign(scope.status, achieved(database, observed), {
+    configuredRoles: unlessEmpty(roles.map(roleId)),
+  });
+  return plan.outcome;
+}
+
+async function observe(scope: Scope, project: Project, config: Observed['config']): Promise<Observed> {
+  const { resource } = scope;
+  return {
+    config,
+    accepted: scope.context.accepted,
+    goal: await project.goal(),
+    agents: project.isBelay ? 'any' : await project.agents(),
+    statefulSets: owned(scope, 'StatefulSet', resource),
+    services: owned(scope, 'Service', resource),
+    pods: scope.related('Pod', idOf(resource)),
+    claims: scope.related('PersistentVolumeClaim', idOf(resource)),
+  };
+}
+
+/** The Secret has no owner: like the project, it outlives the resource. */
+async function ensureAgentKey(scope: Scope, project: Project): Promise<void> {
+  const metadata = {
+    namespace: scope.namespace,
+    name: agentKeySecret(project.id),
+    labels: ownerLabels(scope.resource.metadata.name),
+  };
+  if (scope.get('Secret', `${metadata.namespace}/${metadata.name}`) !== undefined) return;
+  await project.issueAgentKey(async (agentApiKey) => {
+    scope.context.cache.record(
+      await scope.writer.create({
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata,
+        data: encodeSecret({ agentApiKey }),
+      }),
+    );
+  });
+}
+
+async function perform(scope: Scope, action: Action): Promise<void> {
+  const subject = `${action.object.kind} ${action.object.metadata.name}`;
+  switch (action.type) {
+    case 'apply':
+      return scope.apply(action.object);
+    case 'expand': {
+      const patch = { spec: { resources: { requests: { storage: action.size } } } };
+      scope.context.cache.record(await scope.writer.patch(action.object, patch));
+      return scope.event('Normal', 'VolumeResizing', `Expanding ${subject} to ${action.size}`);
+    }
+    case 'orphan':
+      await scope.writer.delete(action.object, 'Orphan');
+      return scope.event('Normal', 'VolumeResizing', `Recreating ${subject} without restarting its pods`);
+    case 'delete':
+      await scope.writer.delete(action.object);
+      return scope.event('Normal', 'Deleted', `Deleted outdated ${subject}`);
+  }
+}
+
+async function restart(scope: Scope, project: Project, restarts: readonly Restart[]): Promise<Outcome> {
+  const { granted, message } = await scope.asLeader(project).requestDisruption('update', restarts);
+  for (const { pod } of granted) await perform(scope, { type: 'delete', object: pod });
+  const names = (list: readonly Restart[]): string => list.map(({ pod }) => pod.metadata.name).join(', ');
+  return pending(
+    'RollingUpdate',
+    granted.length > 0 ? `Replacing ${names(granted)}` : `Waiting to replace ${names(restarts)}: ${message}`,
+  );
+}
+
+/** A quota, a missing ServiceAccount or an admission policy shows only in the Events of the StatefulSet. */
+async function creationFailure(scope: Scope, { statefulSets }: Observed): Promise<Outcome | undefined> {
+  const set = statefulSets.find(
+    ({ spec, status }) => (numberAt(status, 'replicas') ?? 0) < (numberAt(spec, 'replicas') ?? 0),
+  );
+  if (set === undefined) return undefined;
+  let message: string | undefined;
+  // Events of one object are listed in the order of their creation.
+  await scope.context.client.list(
+    'Event',
+    scope.namespace,
+    { fieldSelector: `involvedObject.uid=${set.metadata.uid}` },
+    (event) => {
+      message = event['reason'] === 'FailedCreate' ? textAt(event, 'message') : undefined;
+    },
+  );
+  return message === undefined
+    ? undefined
+    : pending('StatefulSetNotReady', `StatefulSet not ready: ${message}`);
+}
+
+function achieved({ model, spec }: Database, { goal, config }: Observed): Record<string, unknown> {
+  const versions = {
+    version: goal.belay?.version ?? spec['version'],
+    featureCompatibilityVersion:
+      goal.belay?.featureCompatibilityVersion ??
+      textAt(listAt(config, 'processes')[0], 'featureCompatibilityVersion'),
+  };
+  if (model.type !== 'ShardedCluster') return { ...versions, members: hostnamesOf(config).length };
+  const { shardCount, mongodsPerShardCount, configServerCount, mongosCount } = model;
+  return { ...versions, shardCount, mongodsPerShardCount, configServerCount, mongosCount };
+}
+
+/** Frees the project. Garbage collection removes the StatefulSets, Services and Secrets afterwards. */
+export async function finalizeMongoDB(scope: Scope): Promise<void> {
+  const { resource } = scope;
+  const claims = scope.related('PersistentVolumeClaim', idOf(resource));
+  const deleteVolumes = resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
+  const deleteData = deleteVolumes || (resource.spec?.['persistent'] === false && claims.length === 0);
+  await scope.cleanUp(async () => {
+    const project = await reconnect(scope, resource);
+    const stored = await project.read();
+    if (hostnamesOf(stored.config).length > 0 && otherDeployment(stored.config, resource) === undefined)
+      await scope
+        .asLeader(project)
+        .publish(withoutDeployment(stored.config, project.isBelay && deleteData), stored);
+  });
+  if (deleteVolumes) for (const claim of claims) await scope.writer.delete(claim);
+}

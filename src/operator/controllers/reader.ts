@@ -1,0 +1,113 @@
+/** Reads from the cache and records what was read, so that a change to it starts another reconcile. */
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Log } from '../../base/log.ts';
+import { isDnsName } from '../../model/network.ts';
+import { mapAt } from '../../model/paths.ts';
+import { type Cache, indexKey, objectKey } from '../kubernetes/cache.ts';
+import type { KubeClient } from '../kubernetes/client.ts';
+import type { Project } from '../opsmanager/project.ts';
+import type { Kind, KubeObject, StringMap } from '../plan/objects.ts';
+import type { PodDefaults } from '../plan/statefulSet.ts';
+import { Halt, pending } from '../plan/status.ts';
+
+export interface Session {
+  readonly project: Project;
+  readonly baseUrl: string;
+  readonly caConfigMap: string | undefined;
+  readonly verifyCertificate: boolean;
+  /** Hash of the settings that it was opened with. */
+  readonly fingerprint: string;
+}
+
+/** Shared by the reconcilers and webhooks. */
+export interface Context {
+  readonly client: KubeClient;
+  readonly cache: Cache;
+  readonly log: Log;
+  readonly election: { readonly isLeader: boolean };
+  readonly pods: PodDefaults;
+  readonly clusterDomain: string;
+  readonly clusterRoles: boolean;
+  readonly secretsDir: string | undefined;
+  /** By the UID of the resource. */
+  readonly sessions: Map<string, Session>;
+  /** See `isApplied`. */
+  readonly accepted: Map<string, string>;
+}
+
+export const decodeSecret = (secret: KubeObject | undefined): StringMap =>
+  Object.fromEntries(
+    Object.entries(mapAt(secret, 'data')).map(([key, value]) => [
+      key,
+      Buffer.from(String(value), 'base64').toString(),
+    ]),
+  );
+
+/** The files of DIRECTORY/NAMESPACE/NAME, each without its final newline. */
+export async function readSecretFiles(
+  directory: string,
+  namespace: string,
+  name: string,
+): Promise<StringMap | undefined> {
+  if (!isDnsName(namespace) || !isDnsName(name)) return undefined;
+  const folder = join(directory, namespace, name);
+  const entries = await readdir(folder, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+  });
+  if (entries === undefined) return undefined;
+  const keys = entries
+    .filter((entry) => !entry.isDirectory() && !entry.name.startsWith('..'))
+    .map((entry) => entry.name);
+  return Object.fromEntries(
+    await Promise.all(
+      keys.map(async (key) => [key, (await readFile(join(folder, key), 'utf8')).replace(/\r?\n$/, '')]),
+    ),
+  );
+}
+
+export class Reader {
+  readonly context: Context;
+  readonly #dependOn: (key: string) => void;
+
+  constructor(context: Context, dependOn: (key: string) => void = () => {}) {
+    this.context = context;
+    this.#dependOn = dependOn;
+  }
+
+  get(kind: Kind, id: string): KubeObject | undefined {
+    this.#dependOn(objectKey(kind, id));
+    return this.context.cache.get(kind, id);
+  }
+
+  related(kind: Kind, parent: string): readonly KubeObject[] {
+    this.#dependOn(indexKey(kind, parent));
+    return this.context.cache.related(kind, parent);
+  }
+
+  content(kind: 'Secret' | 'ConfigMap', id: string): Promise<KubeObject | undefined> {
+    this.#dependOn(objectKey(kind, id));
+    return this.context.cache.content(kind, id);
+  }
+
+  /** Mounted files take precedence over the Secret of the same name. */
+  async data(kind: 'Secret' | 'ConfigMap', namespace: string, name: string): Promise<StringMap | undefined> {
+    const { secretsDir } = this.context;
+    const files =
+      kind === 'Secret' && secretsDir !== undefined
+        ? await readSecretFiles(secretsDir, namespace, name)
+        : undefined;
+    if (files !== undefined) return files;
+    const object = await this.content(kind, `${namespace}/${name}`);
+    return object && (kind === 'Secret' ? decodeSecret(object) : (mapAt(object, 'data') as StringMap));
+  }
+
+  /** Halts the reconcile if the object or its key is missing. */
+  async value(kind: 'Secret' | 'ConfigMap', namespace: string, name: string, key: string): Promise<string> {
+    const data = await this.data(kind, namespace, name);
+    const value = data?.[key];
+    if (typeof value === 'string' && value !== '') return value;
+    const problem = data === undefined ? 'does not exist' : `has no value for the key ${key}`;
+    throw new Halt(pending(`${kind}Missing`, `${kind} ${namespace}/${name} ${problem}`));
+  }
+}

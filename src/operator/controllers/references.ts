@@ -1,0 +1,73 @@
+/** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
+import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { messageOf } from '../http.ts';
+import type { Project } from '../opsmanager/project.ts';
+import { storageNames } from '../plan/backups.ts';
+import { type Certificates, certificateProblem, certificateSecret } from '../plan/certificates.ts';
+import type { Database } from '../plan/database.ts';
+import { Halt, pending } from '../plan/status.ts';
+import { check } from '../plan/validate.ts';
+import { publishStorage } from './backups.ts';
+import { refuse, type Scope } from './scope.ts';
+
+export async function readCertificates(scope: Scope, database: Database): Promise<Certificates | undefined> {
+  if (database.model.security.tls.mode === 'disabled') return undefined;
+  const secrets = await Promise.all(
+    database.groups.map(async (group) => ({
+      group,
+      data: await scope.data('Secret', scope.namespace, certificateSecret(database, group)),
+    })),
+  );
+  const problems = secrets.flatMap(({ group, data }) => certificateProblem(database, group, data) ?? []);
+  if (problems.length > 0) throw new Halt(pending('InvalidCertificate', problems.join('. ')));
+  const named = textAt(database.spec, 'security', 'tls', 'ca');
+  const configMap = named || `${database.name}-ca`;
+  const bundled = [...new Set(secrets.flatMap(({ data }) => data?.['ca.crt'] || []))].join('\n');
+  const useBundled =
+    !named && bundled !== '' && scope.get('ConfigMap', `${scope.namespace}/${configMap}`) === undefined;
+  return {
+    ca: useBundled ? bundled : await scope.value('ConfigMap', scope.namespace, configMap, 'ca-pem'),
+    byGroup: Object.fromEntries(
+      secrets.map(({ group, data }) => [
+        group.name,
+        `${data?.['tls.crt']?.trim()}\n${data?.['tls.key']?.trim()}\n`,
+      ]),
+    ),
+  };
+}
+
+export function readRoles(scope: Scope, { spec, model }: Database): readonly Loose[] {
+  const referenced = listAt(spec, 'security', 'roleRefs').map((ref) => {
+    if (!scope.context.clusterRoles)
+      refuse([
+        {
+          path: 'spec.security.roleRefs',
+          message: 'the operator runs with --no-cluster-roles; use spec.security.roles',
+        },
+      ]);
+    const name = textAt(ref, 'name');
+    const role = scope.get('ClusterMongoDBRole', `/${name}`);
+    if (role === undefined)
+      throw new Halt(pending('RoleMissing', `ClusterMongoDBRole ${name} does not exist`));
+    refuse(check(role).problems, `ClusterMongoDBRole ${name}: `);
+    return role.spec ?? {};
+  });
+  return [...model.security.roles, ...referenced];
+}
+
+/** The backup policy to publish. While a storage is unusable the previous policy stays, and other changes go ahead. */
+export async function resolveBackup(
+  scope: Scope,
+  project: Project,
+  { model, resource }: Database,
+  config: Loose,
+): Promise<unknown> {
+  if (model.backup === undefined) return undefined;
+  try {
+    for (const name of storageNames(resource)) await publishStorage(scope, project, name);
+    return model.backup;
+  } catch (error) {
+    scope.warnings.push(`spec.backup: is not applied: ${messageOf(error)}`);
+    return valueAt(config, ['belay', 'spec', 'backup']);
+  }
+}

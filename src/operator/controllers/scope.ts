@@ -1,0 +1,167 @@
+/** One reconcile of one resource: its writes to Kubernetes and the status that it collects. */
+import { randomUUID } from 'node:crypto';
+import { equalValues } from '../../base/equal.ts';
+import type { Problem } from '../../base/error.ts';
+import { formatMoment, MINUTE } from '../../base/units.ts';
+import type { BelayObject } from '../../model/index.ts';
+import { type Loose, mapAt } from '../../model/paths.ts';
+import { ApiError, messageOf } from '../http.ts';
+import type { KubeClient } from '../kubernetes/client.ts';
+import { ownershipConflict, specHash, stamped } from '../plan/apply.ts';
+import {
+  controllerOf,
+  idOf,
+  isDeleting,
+  type KubeObject,
+  type Manifest,
+  OPERATOR,
+  ownedBy,
+  type StringMap,
+} from '../plan/objects.ts';
+import { failed, Halt } from '../plan/status.ts';
+import { check, describeProblem } from '../plan/validate.ts';
+import { type Context, decodeSecret, Reader } from './reader.ts';
+
+/** How long a deletion waits for an unreachable project. */
+const CLEANUP_LIMIT = 2 * MINUTE;
+
+export function refuse(problems: readonly Problem[], prefix = ''): void {
+  if (problems.length > 0)
+    throw new Halt(failed('InvalidSpec', prefix + problems.map(describeProblem).join('; ')));
+}
+
+export const encodeSecret = (data: StringMap): StringMap =>
+  Object.fromEntries(
+    Object.entries(data).map(([key, value]) => [key, Buffer.from(value).toString('base64')]),
+  );
+
+export class Scope extends Reader {
+  resource: KubeObject;
+  /** Fields to change in the status; undefined removes one. */
+  readonly status: Record<string, unknown> = {};
+  readonly warnings: string[] = [];
+
+  constructor(context: Context, resource: KubeObject, dependOn: (key: string) => void) {
+    super(context, dependOn);
+    this.resource = resource;
+  }
+
+  get namespace(): string {
+    return this.resource.metadata.namespace;
+  }
+
+  /** The resource in belay.dev/v1 form. Halts if it is invalid. */
+  validated<T extends BelayObject>(): T {
+    const { object, problems, warnings } = check(this.resource);
+    this.warnings.push(...warnings.map(describeProblem));
+    refuse(problems);
+    return object as T;
+  }
+
+  /** Returns the client for a write, unless leadership was lost during the reconcile. */
+  asLeader<T>(client: T): T {
+    if (!this.context.election.isLeader) throw new ApiError(412, 'This replica is no longer the leader');
+    return client;
+  }
+
+  get writer(): KubeClient {
+    return this.asLeader(this.context.client);
+  }
+
+  async apply(desired: Manifest): Promise<void> {
+    const { kind, metadata } = desired;
+    // The cache does not hold objects that others created.
+    const stored = await this.context.client.get(kind, metadata.namespace, metadata.name);
+    const conflict = stored && ownershipConflict(stored, desired);
+    if (conflict !== undefined) throw new Halt(conflict);
+    const applied = this.context.cache.record(await this.writer.apply(stamped(desired)));
+    this.context.accepted.set(applied.metadata.uid, specHash(applied));
+  }
+
+  /** Sets the whole content of a Secret that the resource owns. Empty data deletes it. */
+  async writeSecret(name: string, data: StringMap): Promise<void> {
+    const stored = await this.content('Secret', `${this.namespace}/${name}`);
+    const own = stored !== undefined && controllerOf(stored)?.uid === this.resource.metadata.uid;
+    if (Object.keys(data).length === 0) return own ? this.writer.delete(stored) : undefined;
+    if (own && equalValues(decodeSecret(stored), data)) return;
+    const desired = { ...ownedBy(this.resource, 'Secret', name), data: encodeSecret(data) };
+    const conflict = stored && ownershipConflict(stored, desired);
+    if (conflict !== undefined) throw new Halt(conflict);
+    const removed = Object.fromEntries(Object.keys(mapAt(stored, 'data')).map((key) => [key, null]));
+    const metadata = { ...desired.metadata, resourceVersion: stored?.metadata.resourceVersion };
+    this.context.cache.record(
+      await (stored === undefined
+        ? this.writer.create(desired)
+        : this.writer.patch(stored, { metadata, data: { ...removed, ...desired.data } })),
+    );
+  }
+
+  get #finalizer(): string {
+    return this.resource.kind === 'MongoDBUser' ? 'mongodb.com/v1.userRemovalFinalizer' : 'belay.dev/cleanup';
+  }
+
+  get hasFinalizer(): boolean {
+    return this.resource.metadata.finalizers?.includes(this.#finalizer) === true;
+  }
+
+  async setFinalizer(present: boolean): Promise<void> {
+    if (present === this.hasFinalizer) return;
+    const { finalizers = [], resourceVersion } = this.resource.metadata;
+    const next = present
+      ? [...finalizers, this.#finalizer]
+      : finalizers.filter((name) => name !== this.#finalizer);
+    this.resource = await this.writer.patch(this.resource, {
+      metadata: { resourceVersion, finalizers: next },
+    });
+    if (!isDeleting(this.resource)) this.context.cache.record(this.resource);
+  }
+
+  /** Writes status fields now. Returns whether they changed. */
+  async saveStatus(fields: Loose): Promise<boolean> {
+    const status = { ...this.resource.status, ...fields };
+    if (equalValues(status, this.resource.status)) return false;
+    this.resource = this.context.cache.record(
+      await this.writer.replace({ ...this.resource, status }, '/status'),
+    );
+    return true;
+  }
+
+  /** Runs the cleanup of a deleted resource, and gives up after a while so that its namespace can be deleted. */
+  async cleanUp(work: () => Promise<unknown>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (Date.now() - Date.parse(this.resource.metadata.deletionTimestamp ?? '') < CLEANUP_LIMIT)
+        throw error;
+      await this.event(
+        'Warning',
+        'CleanupSkipped',
+        `The resource was not removed from its project: ${messageOf(error)}`,
+      );
+    }
+  }
+
+  /** Logs and records an Event. A failure to record it does not fail the reconcile. */
+  async event(type: 'Normal' | 'Warning', reason: string, message: string): Promise<void> {
+    const { apiVersion, kind, metadata } = this.resource;
+    const { name, namespace, uid } = metadata;
+    const { log } = this.context;
+    const now = formatMoment(Date.now());
+    log[type === 'Warning' ? 'warn' : 'info'](message, { kind, resource: idOf(this.resource), reason });
+    await this.writer
+      .create({
+        apiVersion: 'v1',
+        kind: 'Event',
+        metadata: { namespace, name: randomUUID() },
+        involvedObject: { apiVersion, kind, namespace, name, uid },
+        source: { component: OPERATOR },
+        type,
+        reason,
+        message: message.slice(0, 1_000),
+        firstTimestamp: now,
+        lastTimestamp: now,
+        count: 1,
+      })
+      .catch((error) => log.warn('cannot record an Event', { error: messageOf(error) }));
+  }
+}

@@ -1,0 +1,143 @@
+/** Kubernetes API calls on plain JSON. The generated clients drop fields that they do not know, which pod templates may have. */
+import https from 'node:https';
+import { KubeConfig, Watch } from '@kubernetes/client-node';
+import { BelayError } from '../../base/error.ts';
+import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { ApiError, ignoreNotFound, messageOf, requestJson } from '../http.ts';
+import {
+  type Kind,
+  type KubeObject,
+  type Manifest,
+  OPERATOR,
+  RESOURCES,
+  type StringMap,
+} from '../plan/objects.ts';
+
+function pathOf(kind: Kind, namespace: string, name?: string): string {
+  const [version, plural] = RESOURCES[kind];
+  const scope = namespace === '' ? '' : `/namespaces/${encodeURIComponent(namespace)}`;
+  const item = name === undefined ? '' : `/${encodeURIComponent(name)}`;
+  return `/${version === 'v1' ? 'api' : 'apis'}/${version}${scope}/${plural}${item}`;
+}
+
+const objectPath = ({ kind, metadata }: Manifest): string => pathOf(kind, metadata.namespace, metadata.name);
+
+/** Uses the given file or the pod's service account, and never the kubeconfig of the current user. */
+function loadConfig(file: string | undefined): KubeConfig {
+  const config = new KubeConfig();
+  try {
+    if (file !== undefined) config.loadFromFile(file);
+    else if (process.env['KUBERNETES_SERVICE_HOST'] !== undefined) config.loadFromCluster();
+    else throw new Error('the operator is not running in a pod');
+    if (config.getCurrentCluster() === null) throw new Error('the kubeconfig has no current context');
+    return config;
+  } catch (error) {
+    // Further lines of a YAML error quote the file, which contains credentials.
+    throw new BelayError('Usage', `no Kubernetes cluster to connect to: ${messageOf(error).split('\n')[0]}`, {
+      retry: 'never',
+      fix: 'pass a kubeconfig file with --kubeconfig',
+    });
+  }
+}
+
+export class KubeClient {
+  readonly #config: KubeConfig;
+  readonly #agent = new https.Agent({ keepAlive: true });
+
+  constructor(kubeconfig: string | undefined) {
+    this.#config = loadConfig(kubeconfig);
+  }
+
+  get namespace(): string {
+    return this.#config.getContextObject(this.#config.getCurrentContext())?.namespace ?? 'default';
+  }
+
+  get(kind: Kind, namespace: string, name: string): Promise<KubeObject | undefined> {
+    return this.#send('GET', pathOf(kind, namespace, name)).catch(ignoreNotFound);
+  }
+
+  /** Visits the objects page by page and returns the resource version of the list. */
+  async list(
+    kind: Kind,
+    namespace: string,
+    selector: StringMap,
+    visit: (object: KubeObject) => void,
+  ): Promise<string> {
+    const query = new URLSearchParams({ ...selector, limit: '50' });
+    for (;;) {
+      const page = await this.#send('GET', `${pathOf(kind, namespace)}?${query}`);
+      for (const item of listAt(page, 'items'))
+        visit({ ...(item as KubeObject), kind, apiVersion: RESOURCES[kind][0] });
+      const next = textAt(page, 'metadata', 'continue');
+      if (!next) return page.metadata.resourceVersion;
+      query.set('continue', next);
+    }
+  }
+
+  /** Resolves when the watch ends and can be resumed. Rejects if the objects must be listed again. */
+  async watch(
+    kind: Kind,
+    namespace: string,
+    query: StringMap,
+    signal: AbortSignal,
+    onEvent: (type: string, object: KubeObject) => void,
+  ): Promise<void> {
+    const ended = Promise.withResolvers<unknown>();
+    const request = await new Watch(this.#config).watch(
+      pathOf(kind, namespace),
+      // Shorter than the client's inactivity timeout, so that the server ends the watch with a bookmark.
+      { ...query, allowWatchBookmarks: true, timeoutSeconds: 25 },
+      (type, object: KubeObject) =>
+        type === 'ERROR' ? ended.resolve(new Error(textAt(object, 'message'))) : onEvent(type, object),
+      ended.resolve,
+    );
+    const stop = (): void => ended.resolve(null);
+    signal.addEventListener('abort', stop);
+    const error = signal.aborted ? null : await ended.promise;
+    signal.removeEventListener('abort', stop);
+    request.abort();
+    if (error) throw error;
+  }
+
+  create(object: Manifest): Promise<KubeObject> {
+    return this.#send('POST', pathOf(object.kind, object.metadata.namespace), object);
+  }
+
+  replace(object: KubeObject, subresource: '' | '/status' = ''): Promise<KubeObject> {
+    return this.#send('PUT', objectPath(object) + subresource, object);
+  }
+
+  /** Server-side apply: fields of an earlier apply that the object no longer has are removed. */
+  apply(object: Manifest): Promise<KubeObject> {
+    const path = `${objectPath(object)}?fieldManager=${OPERATOR}&force=true`;
+    return this.#send('PATCH', path, object, 'application/apply-patch+yaml');
+  }
+
+  patch(object: Manifest, patch: Loose): Promise<KubeObject> {
+    return this.#send('PATCH', objectPath(object), patch, 'application/merge-patch+json');
+  }
+
+  /** Never deletes a newer object of the same name. */
+  async delete(object: KubeObject, propagationPolicy: 'Background' | 'Orphan' = 'Background'): Promise<void> {
+    const options = { preconditions: { uid: object.metadata.uid }, propagationPolicy };
+    await this.#send('DELETE', objectPath(object), options).catch(ignoreNotFound);
+  }
+
+  async #send(method: string, path: string, body?: unknown, type = 'application/json'): Promise<KubeObject> {
+    const cluster = this.#config.getCurrentCluster();
+    const url = new URL(cluster?.server.replace(/\/$/, '') + path);
+    const options: https.RequestOptions = {
+      method,
+      headers: { accept: 'application/json', 'content-type': type, 'user-agent': OPERATOR },
+    };
+    await this.#config.applyToHTTPSOptions(options);
+    // The library's agent opens a connection per request.
+    if (url.protocol === 'https:' && !cluster?.proxyUrl) options.agent = this.#agent;
+    const response = await requestJson(url, options, body);
+    if (response.status < 300) return response.body as KubeObject;
+    const message = textAt(response.body, 'message') ?? `status ${response.status}`;
+    throw new KubeError(response.status, `Kubernetes API: ${message}`);
+  }
+}
+
+export class KubeError extends ApiError {}

@@ -1,0 +1,93 @@
+/** Leader election on a Lease. Expiry is measured on the local clock from the last observed change, so clock skew is harmless. */
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Log } from '../../base/log.ts';
+import { SECOND } from '../../base/units.ts';
+import { numberAt, textAt } from '../../model/paths.ts';
+import { hasStatus, messageOf } from '../http.ts';
+import { RESOURCES } from '../plan/objects.ts';
+import type { KubeClient } from './client.ts';
+
+const LEASE_DURATION = 15 * SECOND;
+/** The leader stops writing this long after its last renewal, before another replica can take over. */
+const RENEW_DEADLINE = 10 * SECOND;
+const RETRY_PERIOD = 2.5 * SECOND;
+
+export class LeaderElection {
+  readonly #client: KubeClient;
+  readonly #lease: { readonly namespace: string; readonly name: string };
+  readonly #log: Log;
+  readonly #identity = `${hostname()}_${randomUUID()}`;
+  #observed = { version: '', at: 0 };
+  #leadsUntil = 0;
+
+  constructor(client: KubeClient, namespace: string, name: string, log: Log) {
+    this.#client = client;
+    this.#lease = { namespace, name };
+    this.#log = log;
+  }
+
+  get isLeader(): boolean {
+    return performance.now() < this.#leadsUntil;
+  }
+
+  /** Acquires and renews the Lease until the signal, then releases it. `onElected` also follows a lapse. */
+  async run(signal: AbortSignal, onElected: () => void): Promise<void> {
+    const warn = (error: unknown): false => {
+      if (!hasStatus(error, 409)) this.#log.warn('cannot update the Lease', { error: messageOf(error) });
+      return false;
+    };
+    while (!signal.aborted) {
+      const started = performance.now();
+      if (await this.#acquire().catch(warn)) {
+        const wasLeader = this.isLeader;
+        this.#leadsUntil = started + RENEW_DEADLINE;
+        if (!wasLeader) {
+          this.#log.info('elected leader', { identity: this.#identity });
+          onElected();
+        }
+      }
+      await sleep(RETRY_PERIOD, undefined, { signal }).catch(() => {});
+    }
+    if (this.isLeader) await this.#release().catch(warn);
+  }
+
+  async #acquire(): Promise<boolean> {
+    const lease = await this.#client.get('Lease', this.#lease.namespace, this.#lease.name);
+    const now = new Date().toISOString().replace('Z', '000Z');
+    const spec = {
+      holderIdentity: this.#identity,
+      leaseDurationSeconds: LEASE_DURATION / SECOND,
+      acquireTime: now,
+      renewTime: now,
+      leaseTransitions: (numberAt(lease?.spec, 'leaseTransitions') ?? -1) + 1,
+    };
+    if (lease === undefined) {
+      await this.#client.create({
+        apiVersion: RESOURCES.Lease[0],
+        kind: 'Lease',
+        metadata: this.#lease,
+        spec,
+      });
+      return true;
+    }
+    const version = lease.metadata.resourceVersion;
+    if (version !== this.#observed.version) this.#observed = { version, at: performance.now() };
+    const holder = textAt(lease.spec, 'holderIdentity');
+    const own = holder === this.#identity;
+    if (holder && !own && performance.now() - this.#observed.at < LEASE_DURATION) {
+      this.#leadsUntil = 0;
+      return false;
+    }
+    await this.#client.replace({ ...lease, spec: own ? { ...lease.spec, renewTime: now } : spec });
+    return true;
+  }
+
+  async #release(): Promise<void> {
+    this.#leadsUntil = 0;
+    const lease = await this.#client.get('Lease', this.#lease.namespace, this.#lease.name);
+    if (lease?.spec?.['holderIdentity'] === this.#identity)
+      await this.#client.replace({ ...lease, spec: { ...lease.spec, holderIdentity: '' } });
+  }
+}

@@ -1,0 +1,155 @@
+/** The calls that the operator makes on one project. */
+import { equalValues } from '../../base/equal.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { ApiError, ignoreNotFound } from '../http.ts';
+import { type Goal, goalSchema } from '../plan/automationConfig.ts';
+import type { Restart } from '../plan/next.ts';
+import { failed, Halt } from '../plan/status.ts';
+import type { OpsManagerClient } from './client.ts';
+
+interface StoredConfig {
+  readonly config: Loose;
+  readonly etag: string | undefined;
+}
+
+export class Project {
+  readonly id: string;
+  readonly name: string;
+  readonly #client: OpsManagerClient;
+  /** The agent key that came with a new project, or that was created and may not be stored yet. */
+  #agentKey: string | undefined;
+  #publishing: Promise<unknown> = Promise.resolve();
+  readonly #storages = new Map<string, Loose>();
+
+  constructor(client: OpsManagerClient, group: unknown) {
+    this.#client = client;
+    this.id = textAt(group, 'id') ?? '';
+    this.name = textAt(group, 'name') ?? '';
+    this.#agentKey = textAt(group, 'agentApiKey');
+  }
+
+  get isBelay(): boolean {
+    return this.#client.isBelay;
+  }
+
+  async call(method: string, path: string, body?: unknown): Promise<Loose> {
+    return mapAt((await this.#client.send(method, this.#path(path), body)).body);
+  }
+
+  /** Passes a new agent key to `store`, and the same key again after a failure. */
+  async issueAgentKey(store: (key: string) => Promise<void>): Promise<void> {
+    this.#agentKey ??= String(
+      (await this.call('POST', 'agentapikeys', { desc: 'Kubernetes operator' }))['key'],
+    );
+    await store(this.#agentKey);
+    this.#agentKey = undefined;
+  }
+
+  async read(): Promise<StoredConfig> {
+    const { body, headers } = await this.#client.send('GET', this.#path('automationConfig'));
+    if (!Array.isArray(mapAt(body)['processes']))
+      throw new Error('The automationConfig response is malformed');
+    return { config: mapAt(body), etag: headers.etag };
+  }
+
+  /** Fails with 412 if the config has changed since `base` was read. */
+  async publish(config: Loose, base: StoredConfig): Promise<void> {
+    if (equalValues(config, base.config)) return;
+    const put = async (): Promise<void> => {
+      // Ops Manager has no conditional PUT, so only the operator's own writes are kept apart.
+      if (base.etag === undefined && (await this.read()).config['version'] !== base.config['version'])
+        throw new ApiError(412, 'The automation config has changed');
+      await this.#client.send(
+        'PUT',
+        this.#path('automationConfig'),
+        config,
+        base.etag === undefined ? {} : { 'if-match': base.etag },
+      );
+    };
+    this.#publishing = this.#publishing.then(put, put);
+    await this.#publishing;
+  }
+
+  async goal(): Promise<Goal> {
+    const goal = goalSchema.safeParse(await this.call('GET', 'automationStatus'));
+    if (!goal.success) throw new Error('The automationStatus response is malformed');
+    return goal.data;
+  }
+
+  async agents(): Promise<readonly string[]> {
+    const hostnames: string[] = [];
+    for (let page = 1; page <= 100; page++) {
+      const body = await this.call('GET', `agents/AUTOMATION?pageNum=${page}`);
+      hostnames.push(...listAt(body, 'results').map((agent) => textAt(agent, 'hostname') ?? ''));
+      if (hostnames.length >= (numberAt(body, 'totalCount') ?? 0)) break;
+    }
+    return hostnames;
+  }
+
+  /** Asks the maintenance service which of the pods may stop now. */
+  async requestDisruption(
+    cause: 'eviction' | 'update',
+    restarts: readonly Restart[],
+    dryRun = false,
+  ): Promise<{ readonly granted: readonly Restart[]; readonly message: string }> {
+    const pods = restarts.map(({ hostname, pod }) => ({ hostname, uid: pod.metadata.uid }));
+    const answer = await this.call('POST', 'belay/disruptions', { cause, dryRun, pods });
+    return {
+      granted: restarts.filter(({ pod }) => listAt(answer, 'granted').includes(pod.metadata.uid)),
+      message: textAt(answer, 'message') ?? 'waiting for the maintenance service',
+    };
+  }
+
+  /** Returns the stored BackupStorage. Credentials cannot be read back, so the last write is remembered. */
+  async putStorage(name: string, body: Loose): Promise<Loose> {
+    const path = `belay/backupstorages/${name}`;
+    const known = equalValues(this.#storages.get(name), body)
+      ? await this.call('GET', path).catch(ignoreNotFound)
+      : undefined;
+    const stored = known ?? (await this.call('PUT', path, body));
+    this.#storages.set(name, body);
+    return stored;
+  }
+
+  #path(path: string): string {
+    return `/groups/${encodeURIComponent(this.id)}/${path}`;
+  }
+}
+
+interface ProjectQuery {
+  readonly orgId: string | undefined;
+  readonly projectName: string | undefined;
+  readonly namespace: string;
+  readonly database: string;
+}
+
+/** Finds the project by its exact name; Ops Manager also returns prefix matches. */
+export async function findProject(
+  client: OpsManagerClient,
+  query: ProjectQuery,
+  create: boolean,
+): Promise<Project | undefined> {
+  const get = async (path: string): Promise<unknown> =>
+    (await client.send('GET', path).catch(ignoreNotFound))?.body;
+  const search = async (path: string, name: string): Promise<unknown> =>
+    listAt(await get(`${path}?itemsPerPage=500&name=${encodeURIComponent(name)}`), 'results').find(
+      (item) => textAt(item, 'name') === name,
+    );
+  if (query.orgId === undefined) await client.send('GET', '/orgs?itemsPerPage=1');
+  else if ((await get(`/orgs/${encodeURIComponent(query.orgId)}`)) === undefined)
+    throw new Halt(
+      failed(
+        'OrganizationNotFound',
+        `Organization ${query.orgId} was not found; check orgId and baseUrl in the project ConfigMap`,
+      ),
+    );
+  const name =
+    query.projectName ?? (client.isBelay ? `${query.namespace}/${query.database}` : query.database);
+  const orgId = query.orgId ?? textAt(await search('/orgs', name), 'id');
+  const found =
+    orgId === undefined ? undefined : await search(`/orgs/${encodeURIComponent(orgId)}/groups`, name);
+  if (found !== undefined) return new Project(client, found);
+  if (!create) return undefined;
+  const belay = client.isBelay ? { namespace: query.namespace } : undefined;
+  return new Project(client, (await client.send('POST', '/groups', { name, orgId, belay })).body);
+}

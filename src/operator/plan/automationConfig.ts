@@ -1,0 +1,226 @@
+/** The automation config of a database. Sections and fields that the operator does not own are kept. */
+import { z } from 'zod';
+import { type MemberConfig, memberSettings, seriesOf } from '../../model/index.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../../model/paths.ts';
+import { type Certificates, hashOf } from './certificates.ts';
+import { type Database, type Group, hostnameOf } from './database.ts';
+import { merge } from './merge.ts';
+import { idOf, type KubeObject, range } from './objects.ts';
+import { TLS_DIRECTORY } from './statefulSet.ts';
+
+/** The parts of automationStatus that the operator reads. */
+export const goalSchema = z.object({
+  goalVersion: z.number(),
+  processes: z.array(
+    z.object({
+      hostname: z.string(),
+      lastGoalVersionAchieved: z.number(),
+      plan: z.array(z.string()).nullish(),
+    }),
+  ),
+  belay: z
+    .object({
+      databaseReady: z.boolean(),
+      blocked: z.boolean().nullish(),
+      reason: z.string().nullish(),
+      message: z.string().nullish(),
+      warnings: z.array(z.string()).default([]),
+      version: z.string().nullish(),
+      featureCompatibilityVersion: z.string().nullish(),
+      backup: z.unknown().optional(),
+      users: z
+        .array(
+          z.object({ user: z.string(), db: z.string(), ready: z.boolean(), message: z.string().nullish() }),
+        )
+        .default([]),
+    })
+    .optional(),
+});
+export type Goal = z.output<typeof goalSchema>;
+
+export const hostnamesOf = (config: Loose): readonly string[] =>
+  listAt(config, 'processes').map((process) => textAt(process, 'hostname') ?? '');
+
+/** Hostnames of the processes that have not reached the goal state. An unlisted process has not. */
+export const lagging = (config: Loose, { goalVersion, processes }: Goal): readonly string[] =>
+  hostnamesOf(config).filter(
+    (hostname) =>
+      !processes.some(
+        (p) => p.hostname === hostname && p.lastGoalVersionAchieved === goalVersion && !p.plan?.length,
+      ),
+  );
+
+export const isReached = (config: Loose, goal: Goal): boolean =>
+  goal.belay?.databaseReady ?? lagging(config, goal).length === 0;
+
+/** The deployment that occupies the project, unless it is the given resource. */
+export function otherDeployment(config: Loose, resource: KubeObject): string | undefined {
+  const first = (section: string, key: string): string | undefined => textAt(listAt(config, section)[0], key);
+  const name = first('sharding', 'name') ?? first('replicaSets', '_id') ?? first('processes', 'name');
+  if (name === undefined) return undefined;
+  const hostname = first('processes', 'hostname') ?? '';
+  const namespace = /^[^.]+\.[^.]+\.([^.]+)\.svc\./.exec(hostname)?.[1];
+  if (namespace !== undefined)
+    return `${namespace}/${name}` === idOf(resource) ? undefined : `${namespace}/${name}`;
+  const external = textAt(resource.spec, 'externalAccess', 'externalDomain');
+  return name === resource.metadata.name && external !== undefined && hostname.endsWith(`.${external}`)
+    ? undefined
+    : name;
+}
+
+export const roleId = (role: unknown): string => `${textAt(role, 'role')}@${textAt(role, 'db')}`;
+
+/** What the automation config needs besides the resource. */
+export interface ConfigInputs {
+  readonly isBelay: boolean;
+  readonly certificates: Certificates | undefined;
+  readonly roles: readonly Loose[];
+  readonly backup: unknown;
+  /** Random values for the agent password and keyfile of an Ops Manager project that has none. */
+  readonly generated: { readonly password: string; readonly key: string };
+}
+
+const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
+/** Fields that have no place in an Ops Manager automation config. */
+export const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource'];
+
+const find = (list: readonly unknown[], key: string, value: string): Loose =>
+  mapAt(list.find((item) => textAt(item, key) === value));
+const fileOf = (pem: string | undefined): string | undefined => pem && `${TLS_DIRECTORY}/${hashOf(pem)}`;
+
+export function automationConfigOf(database: Database, inputs: ConfigInputs, current: Loose): Loose {
+  const { groups, spec, model, resource } = database;
+  const managedRoles = [...listAt(resource.status, 'configuredRoles'), ...inputs.roles.map(roleId)];
+  const requireClient =
+    valueAt(spec, ['security', 'authentication', 'requireClientTLSAuthentication']) === true;
+  const belay = {
+    ...Object.fromEntries(BELAY_FIELDS.map((field) => [field, spec[field]])),
+    persistent: model.persistent,
+    backup: inputs.backup,
+  };
+  return {
+    ...current,
+    processes: groups.flatMap((group) =>
+      range(group.size).map((ordinal) => processOf(database, group, ordinal, inputs, current)),
+    ),
+    replicaSets: groups
+      .filter(({ role }) => role !== 'mongos' && role !== 'standalone')
+      .map((group) => replicaSetOf(database, group, find(listAt(current, 'replicaSets'), '_id', group.name))),
+    sharding:
+      model.type === 'ShardedCluster' ? [shardingOf(database, mapAt(listAt(current, 'sharding')[0]))] : [],
+    tls: {
+      ...mapAt(current, 'tls'),
+      CAFilePath: fileOf(inputs.certificates?.ca),
+      clientCertificateMode: requireClient ? 'REQUIRE' : 'OPTIONAL',
+    },
+    auth: authOf(database, inputs, mapAt(current, 'auth')),
+    roles: [
+      ...listAt(current, 'roles').filter((role) => !managedRoles.includes(roleId(role))),
+      ...inputs.roles.map((role) => ({ privileges: [], roles: [], authenticationRestrictions: [], ...role })),
+    ],
+    belay: inputs.isBelay ? { spec: belay } : undefined,
+  };
+}
+
+function processOf(
+  database: Database,
+  group: Group,
+  ordinal: number,
+  inputs: ConfigInputs,
+  current: Loose,
+): Loose {
+  const { role } = group;
+  const name = role === 'standalone' ? group.name : `${group.name}-${ordinal}`;
+  const version = textAt(database.spec, 'version') ?? '';
+  const fcv = textAt(database.spec, 'featureCompatibilityVersion');
+  // An upgrade keeps the feature compatibility version. Belay does that when the field is absent.
+  const keptFcv = inputs.isBelay
+    ? undefined
+    : (textAt(listAt(current, 'processes')[0], 'featureCompatibilityVersion') ?? seriesOf(version));
+  const tls = {
+    mode: database.model.security.tls.mode,
+    certificateKeyFile: fileOf(inputs.certificates?.byGroup[group.name]),
+  };
+  return {
+    ...find(listAt(current, 'processes'), 'name', name),
+    name,
+    hostname: hostnameOf(group, ordinal),
+    processType: role === 'mongos' ? 'mongos' : 'mongod',
+    cluster: role === 'mongos' ? database.name : undefined,
+    version,
+    featureCompatibilityVersion: fcv === 'AlwaysMatchVersion' ? seriesOf(version) : (fcv ?? keptFcv),
+    authSchemaVersion: 5,
+    args2_6: merge(
+      group.options,
+      { net: { port: database.port, tls } },
+      !inputs.isBelay && {
+        systemLog: { destination: 'file', path: '/var/log/mongodb-mms-automation/mongodb.log' },
+      },
+      !inputs.isBelay && role !== 'mongos' && { storage: { dbPath: '/data' } },
+      role !== 'mongos' && role !== 'standalone' && { replication: { replSetName: group.name } },
+      role === 'config' && { sharding: { clusterRole: 'configsvr' } },
+    ),
+  };
+}
+
+function replicaSetOf({ spec }: Database, group: Group, current: Loose): Loose {
+  const existing = listAt(current, 'members');
+  let nextId = Math.max(-1, ...existing.map((member) => numberAt(member, '_id') ?? -1)) + 1;
+  const members = range(group.size).map((ordinal) => {
+    const host = `${group.name}-${ordinal}`;
+    const member = find(existing, 'host', host);
+    const { priority, ...config } = mapAt(group.memberConfig[ordinal]);
+    return {
+      ...member,
+      _id: member['_id'] ?? nextId++,
+      host,
+      ...memberSettings({
+        ...config,
+        priority: priority === undefined ? undefined : Number(priority),
+      } as MemberConfig),
+      horizons: valueAt(spec, ['connectivity', 'replicaSetHorizons', ordinal]),
+    };
+  });
+  return { protocolVersion: '1', ...current, _id: group.name, members };
+}
+
+const shardingOf = ({ name, groups }: Database, current: Loose): Loose => ({
+  ...current,
+  name,
+  configServerReplica: `${name}-config`,
+  shards: groups
+    .filter(({ role }) => role === 'shard')
+    .map((shard) => ({
+      ...find(listAt(current, 'shards'), '_id', shard.name),
+      _id: shard.name,
+      rs: shard.name,
+    })),
+});
+
+function authOf({ spec, model }: Database, { isBelay, generated }: ConfigInputs, current: Loose): Loose {
+  const deploymentAuthMechanisms = model.security.authentication.modes.map((mode) => MECHANISMS[mode]);
+  const enabled = { ...current, disabled: false, deploymentAuthMechanisms };
+  if (isBelay) return enabled;
+  return {
+    ...enabled,
+    authoritativeSet: valueAt(spec, ['security', 'authentication', 'ignoreUnknownUsers']) !== true,
+    deploymentAuthMechanisms: [...new Set([...deploymentAuthMechanisms, 'SCRAM-SHA-256'])],
+    autoAuthMechanisms: ['SCRAM-SHA-256'],
+    autoUser: current['autoUser'] ?? 'mms-automation-agent',
+    autoPwd: current['autoPwd'] ?? generated.password,
+    key: current['key'] ?? generated.key,
+    keyfile: '/var/lib/mongodb-mms-automation/keyfile',
+    keyfileWindows: '%SystemDrive%\\MMSAutomation\\versions\\keyfile',
+  };
+}
+
+/** Frees the project. Users go too, so that one whose MongoDBUser is deleted in the meantime does not return. */
+export const withoutDeployment = (current: Loose, deleteData: boolean): Loose => ({
+  ...current,
+  processes: [],
+  replicaSets: [],
+  sharding: [],
+  roles: [],
+  auth: { ...mapAt(current, 'auth'), usersWanted: [] },
+  belay: deleteData ? { deleteData } : undefined,
+});

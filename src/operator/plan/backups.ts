@@ -1,0 +1,25 @@
+/** References to backup storages, and the outcome that the control plane reports for a backup object. */
+import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import type { KubeObject } from './objects.ts';
+import { failed, type Outcome, pending, ready } from './status.ts';
+
+/** The BackupStorages that a MongoDB or Backup names. */
+export function storageNames({ kind, spec }: KubeObject): readonly string[] {
+  const owners = kind === 'MongoDB' ? [spec?.['backup'], ...listAt(spec, 'backup', 'schedules')] : [spec];
+  return [...new Set(owners.flatMap((owner) => textAt(owner, 'storage') ?? []))];
+}
+
+export function jobOutcome(status: Loose): Outcome {
+  const state = textAt(status, 'state') ?? 'Waiting';
+  const message = textAt(status, 'message') || state;
+  if (state === 'Succeeded') return ready(state);
+  if (state === 'Running') return { phase: state, reason: state, message };
+  return (state === 'Waiting' || state === 'Deleting' ? pending : failed)(state, message);
+}
+
+export function storageOutcome(status: Loose): Outcome {
+  const condition = listAt(status, 'conditions').find((item) => textAt(item, 'type') === 'Ready');
+  if (textAt(condition, 'status') === 'True') return ready('Ready');
+  const message = textAt(condition, 'message') || 'Waiting for the first access check';
+  return (status['phase'] === 'Failed' ? failed : pending)(textAt(condition, 'reason') ?? 'Waiting', message);
+}

@@ -1,0 +1,202 @@
+/** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
+import { equalValues } from '../../base/equal.ts';
+import { type Loose, numberAt, withoutNulls } from '../../model/paths.ts';
+import { isApplied } from './apply.ts';
+import {
+  automationConfigOf,
+  type ConfigInputs,
+  type Goal,
+  hostnamesOf,
+  isReached,
+  lagging,
+} from './automationConfig.ts';
+import type { Database, Group } from './database.ts';
+import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
+import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
+import { servicesOf } from './services.ts';
+import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
+import { failed, Halt, type Outcome, pending, ready } from './status.ts';
+import { expansionOf, storedTemplates } from './volumes.ts';
+
+export interface Observed {
+  readonly config: Loose;
+  readonly goal: Goal;
+  /** Hostnames of the registered agents. Belay accepts processes before their agents register. */
+  readonly agents: readonly string[] | 'any';
+  readonly statefulSets: readonly KubeObject[];
+  readonly services: readonly KubeObject[];
+  readonly pods: readonly KubeObject[];
+  readonly claims: readonly KubeObject[];
+  readonly accepted: ReadonlyMap<string, string>;
+}
+
+export interface Restart {
+  readonly pod: KubeObject;
+  readonly hostname: string;
+}
+
+export type Action =
+  | { readonly type: 'apply'; readonly object: Manifest }
+  | { readonly type: 'delete' | 'orphan'; readonly object: KubeObject }
+  | { readonly type: 'expand'; readonly object: KubeObject; readonly size: string };
+
+interface Plan {
+  readonly actions: readonly Action[];
+  /** Outdated pods that may be deleted once the maintenance service grants it. */
+  readonly restarts: readonly Restart[];
+  readonly notReady: readonly NotReady[];
+  /** Names of the StatefulSets whose volumes are being expanded. */
+  readonly resizing: readonly string[];
+  readonly outcome: Outcome;
+}
+
+/** The number of pods that a StatefulSet needs to run these processes. */
+function podsFor(name: string, hostnames: readonly string[]): number {
+  const matches = hostnames.map((hostname) => /^([^.]+)-(\d+)\./.exec(hostname));
+  return Math.max(0, ...matches.map((match) => (match?.[1] === name ? Number(match[2]) + 1 : 0)));
+}
+
+/** Ops Manager gets one membership change per replica set at a time. Belay's planner orders them itself. */
+function nextStep(database: Database, { config, goal }: Observed): Database {
+  if (goal.belay !== undefined) return database;
+  const { model, name } = database;
+  if (model.type === 'ShardedCluster' && podsFor(`${name}-${model.shardCount}`, hostnamesOf(config)) > 0)
+    throw new Halt(failed('InvalidSpec', 'spec.shardCount: removing shards is not supported'));
+  const groups = database.groups.map((group) => {
+    const size = podsFor(group.name, hostnamesOf(config));
+    if (size === 0) return group;
+    // A member that never reached the goal state can always be removed again.
+    const stuck =
+      lagging(config, goal).length === 1 && podsFor(group.name, lagging(config, goal)) > group.size;
+    return { ...group, size: isReached(config, goal) || stuck ? size + Math.sign(group.size - size) : size };
+  });
+  return { ...database, groups };
+}
+
+/** The automation config to publish, if any. It precedes workload changes, so that a refused spec touches no pod. */
+export function nextConfig(database: Database, inputs: ConfigInputs, observed: Observed): Loose | undefined {
+  const config = automationConfigOf(nextStep(database, observed), inputs, observed.config);
+  if (equalValues(withoutNulls(config), withoutNulls(observed.config))) return undefined;
+  const { agents } = observed;
+  const added = hostnamesOf(config).filter((hostname) => !hostnamesOf(observed.config).includes(hostname));
+  return agents === 'any' || added.every((hostname) => agents.includes(hostname)) ? config : undefined;
+}
+
+const named = <T extends Manifest>(objects: readonly T[], name: string): T | undefined =>
+  objects.find(({ metadata }) => metadata.name === name);
+
+export function planWorkloads(
+  database: Database,
+  defaults: PodDefaults,
+  agent: AgentSettings,
+  observed: Observed,
+): Plan {
+  const { config, goal } = observed;
+  // A removed process keeps its pod until it has left its replica set.
+  const inUse = [...hostnamesOf(config), ...goal.processes.map(({ hostname }) => hostname)];
+  const groups = nextStep(database, observed).groups.map((group) => {
+    const replicas = numberAt(named(observed.statefulSets, group.name)?.spec, 'replicas') ?? 0;
+    const held = agent.isBelay || isReached(config, goal) ? 0 : replicas;
+    return { ...group, size: Math.max(group.size, podsFor(group.name, inUse), held) };
+  });
+  const services = servicesOf({ ...database, groups });
+  const sets = groups.map((group) =>
+    planGroup(database, group, statefulSetOf(database, group, defaults, agent), observed),
+  );
+  const obsolete = [
+    ...observed.services.filter(({ metadata }) => named(services, metadata.name) === undefined),
+    ...observed.statefulSets.filter(
+      ({ metadata: { name } }) => !groups.some((group) => group.name === name) && podsFor(name, inUse) === 0,
+    ),
+  ].filter((object) => !isDeleting(object));
+  const plan = {
+    actions: [
+      ...services
+        .filter(
+          (object) => !isApplied(named(observed.services, object.metadata.name), object, observed.accepted),
+        )
+        .map((object): Action => ({ type: 'apply', object })),
+      ...sets.flatMap(({ actions }) => actions),
+      ...obsolete.map((object): Action => ({ type: 'delete', object })),
+    ],
+    restarts: agent.isBelay ? sets.flatMap(({ restarts }) => restarts) : [],
+    notReady: sets.flatMap((set) => set.notReady),
+    resizing: sets.flatMap(({ resizing }) => resizing),
+  };
+  return { ...plan, outcome: outcomeOf(database, plan, observed) };
+}
+
+function planGroup(
+  database: Database,
+  group: Group,
+  desired: Manifest,
+  observed: Observed,
+): Omit<Plan, 'outcome'> {
+  const set = named(observed.statefulSets, group.name);
+  const pods = observed.pods.filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name);
+  const state = notReady(group.name, group.size, set, pods);
+  const idle = { actions: [], restarts: [], resizing: [], notReady: state === undefined ? [] : [state] };
+  if (set === undefined || isDeleting(set)) return { ...idle, actions: [{ type: 'apply', object: desired }] };
+
+  const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims);
+  const resizing = templateOutdated || claims.length > 0 ? [group.name] : [];
+  if (templateOutdated && claims.length === 0)
+    return { ...idle, resizing, actions: [{ type: 'orphan', object: set }] };
+  // Other changes go ahead while the claims grow.
+  const object = templateOutdated
+    ? { ...desired, spec: { ...desired.spec, volumeClaimTemplates: storedTemplates(set) } }
+    : desired;
+  const applied = isApplied(set, object, observed.accepted);
+  const outdated =
+    isObserved(set) && applied ? pods.filter((pod) => !isUpdated(set, pod) && !isDeleting(pod)) : [];
+  // A stopped pod needs no grant, but it may recover, so it is not exchanged for a template that does not start.
+  const templateFails = pods.some((pod) => isUpdated(set, pod) && !isRunning(pod));
+  const stopped = templateFails || database.model.paused ? [] : outdated.filter((pod) => !isRunning(pod));
+  return {
+    ...idle,
+    resizing,
+    actions: [
+      ...(applied ? [] : [{ type: 'apply', object } as const]),
+      ...stopped.map((pod): Action => ({ type: 'delete', object: pod })),
+      ...claims
+        .filter(({ requested }) => !requested)
+        .map(({ claim, size }): Action => ({ type: 'expand', object: claim, size })),
+    ],
+    restarts: outdated
+      .filter(isRunning)
+      .map((pod) => ({ pod, hostname: `${pod.metadata.name}.${group.domain}` })),
+  };
+}
+
+function outcomeOf(
+  database: Database,
+  plan: Omit<Plan, 'outcome'>,
+  { config, goal, agents, pods }: Observed,
+): Outcome {
+  const [first] = plan.notReady;
+  const [error] = plan.notReady.flatMap(({ errors }) => errors);
+  const waiting =
+    first && pending('StatefulSetNotReady', `StatefulSet not ready: ${error?.message ?? first.name}`);
+  if (waiting !== undefined && (error !== undefined || !pods.some(isRunning))) return waiting;
+  if (plan.resizing.length > 0)
+    return pending(
+      'VolumeResizing',
+      `Waiting for the PersistentVolumeClaims of ${plan.resizing.join(', ')} to be expanded`,
+    );
+  if (database.model.suspend && goal.belay !== undefined) return pending('Suspended', 'spec.suspend is true');
+  if (!isReached(config, goal)) {
+    const message =
+      goal.belay?.message || `Waiting for the goal state on ${lagging(config, goal).join(', ')}`;
+    return (goal.belay?.blocked ? failed : pending)(goal.belay?.reason || 'GoalStateNotReached', message);
+  }
+  if (waiting !== undefined) return waiting;
+  const unlisted = database.groups.find(({ name, size }) => podsFor(name, hostnamesOf(config)) !== size);
+  if (unlisted !== undefined && agents !== 'any')
+    return pending(
+      'AgentsNotRegistered',
+      `Waiting for ${unlisted.size} agents named ${unlisted.name}-N.${unlisted.domain}; registered: ${agents.join(', ') || 'none'}. Check spec.clusterDomain`,
+    );
+  return plan.actions.length > 0
+    ? pending('Updating', 'Updating StatefulSets and Services')
+    : ready('Running');
+}

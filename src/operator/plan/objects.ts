@@ -1,0 +1,95 @@
+/** Kubernetes objects as JSON, and the labels and ownership of those that the operator creates. */
+import type { Loose } from '../../model/paths.ts';
+
+export type StringMap = Readonly<Record<string, string>>;
+
+interface OwnerReference {
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly name: string;
+  readonly uid: string;
+  readonly controller?: boolean;
+}
+
+/** An object to create or apply. */
+export type Manifest = Loose & {
+  readonly apiVersion: string;
+  readonly kind: Kind;
+  readonly metadata: {
+    readonly name: string;
+    /** Empty for a cluster-scoped object. */
+    readonly namespace: string;
+    readonly labels?: StringMap;
+    readonly annotations?: StringMap;
+    readonly ownerReferences?: readonly OwnerReference[];
+  };
+  readonly spec?: Loose;
+};
+
+/** An object that the API server has stored. */
+export type KubeObject = Manifest & {
+  readonly metadata: {
+    readonly uid: string;
+    readonly resourceVersion: string;
+    readonly creationTimestamp: string;
+    readonly generation?: number;
+    readonly deletionTimestamp?: string;
+    readonly finalizers?: readonly string[];
+  };
+  readonly status?: Loose;
+};
+
+/** API version and plural name of each kind. */
+export const RESOURCES = {
+  MongoDB: ['mongodb.com/v1', 'mongodb'],
+  MongoDBUser: ['mongodb.com/v1', 'mongodbusers'],
+  ClusterMongoDBRole: ['mongodb.com/v1', 'clustermongodbroles'],
+  BackupStorage: ['belay.dev/v1', 'backupstorages'],
+  Backup: ['belay.dev/v1', 'backups'],
+  Restore: ['belay.dev/v1', 'restores'],
+  StatefulSet: ['apps/v1', 'statefulsets'],
+  Service: ['v1', 'services'],
+  Pod: ['v1', 'pods'],
+  PersistentVolumeClaim: ['v1', 'persistentvolumeclaims'],
+  Secret: ['v1', 'secrets'],
+  ConfigMap: ['v1', 'configmaps'],
+  Event: ['v1', 'events'],
+  Lease: ['coordination.k8s.io/v1', 'leases'],
+} as const;
+export type Kind = keyof typeof RESOURCES;
+
+export const OPERATOR = 'belay-operator';
+export const MANAGED_BY_LABEL = 'app.kubernetes.io/managed-by';
+export const OWNER_LABEL = 'mongodb.com/v1.mongodbResourceOwner';
+export const STATEFULSET_LABEL = 'belay.dev/statefulset';
+
+export const ownerLabels = (database: string): StringMap => ({
+  [MANAGED_BY_LABEL]: OPERATOR,
+  [OWNER_LABEL]: database,
+});
+
+/** The header of an object that is deleted with its owner. */
+export function ownedBy(owner: KubeObject, kind: Kind, name: string): Manifest {
+  const { namespace, uid } = owner.metadata;
+  return {
+    apiVersion: RESOURCES[kind][0],
+    kind,
+    metadata: {
+      name,
+      namespace,
+      labels: owner.kind === 'MongoDB' ? ownerLabels(owner.metadata.name) : { [MANAGED_BY_LABEL]: OPERATOR },
+      ownerReferences: [
+        { apiVersion: owner.apiVersion, kind: owner.kind, name: owner.metadata.name, uid, controller: true },
+      ],
+    },
+  };
+}
+
+export const controllerOf = (object: Manifest): OwnerReference | undefined =>
+  object.metadata.ownerReferences?.find(({ controller }) => controller === true);
+
+export const isDeleting = (object: KubeObject): boolean => object.metadata.deletionTimestamp !== undefined;
+
+export const idOf = ({ metadata }: Manifest): string => `${metadata.namespace}/${metadata.name}`;
+
+export const range = (length: number): readonly number[] => Array.from({ length }, (_, index) => index);

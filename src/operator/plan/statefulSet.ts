@@ -1,0 +1,202 @@
+/** The StatefulSet of a group. */
+import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import type { Database, Group } from './database.ts';
+import { ABSENT_CONTAINERS, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
+import { merge } from './merge.ts';
+import { type Manifest, ownedBy, ownerLabels, STATEFULSET_LABEL, type StringMap } from './objects.ts';
+
+export const CONTAINER = 'mongodb-enterprise-database';
+export const SERVICE_LABEL = 'belay.dev/service';
+export const DOMAIN_ANNOTATION = 'belay.dev/domain';
+export const TYPE_ANNOTATION = 'belay.dev/type';
+export const TLS_DIRECTORY = '/mongodb-automation/tls';
+const PROBE_PORT = 5000;
+const USER_ID = 2000;
+
+export const agentKeySecret = (projectId: string): string => `${projectId}-group-secret`;
+export const pemSecret = (group: Group): string => `${group.name}-cert-pem`;
+
+/** Operator-wide settings of database pods. */
+export interface PodDefaults {
+  readonly image: string;
+  readonly imagePullPolicy?: string | undefined;
+  readonly imagePullSecrets: readonly string[];
+  readonly template: Loose;
+}
+
+/** How the agents reach their project. */
+export interface AgentSettings {
+  readonly isBelay: boolean;
+  readonly projectId: string;
+  readonly baseUrl: string;
+  readonly caConfigMap: string | undefined;
+}
+
+const selectorOf = (database: Database, group: Group): StringMap => ({
+  ...ownerLabels(database.name),
+  [STATEFULSET_LABEL]: group.name,
+});
+
+export function statefulSetOf(
+  database: Database,
+  group: Group,
+  defaults: PodDefaults,
+  agent: AgentSettings,
+): Manifest {
+  const { labels, annotations } = mapAt(group.statefulSet, 'metadata');
+  const header = ownedBy(database.resource, 'StatefulSet', group.name);
+  const overrides = merge(
+    mapAt(group.statefulSet, 'spec'),
+    Object.fromEntries(RESERVED_STATEFULSET_FIELDS.map((field) => [field, null])),
+  );
+  return {
+    ...merge(header, { metadata: { labels, annotations } }, header, {
+      metadata: { annotations: { [TYPE_ANNOTATION]: database.model.type } },
+    }),
+    spec: {
+      ...overrides,
+      replicas: group.size,
+      serviceName: group.service,
+      selector: { matchLabels: selectorOf(database, group) },
+      podManagementPolicy: 'Parallel',
+      // With Belay, the maintenance service decides when each pod restarts.
+      updateStrategy: { type: agent.isBelay ? 'OnDelete' : 'RollingUpdate' },
+      template: podTemplate(database, group, defaults, agent),
+      volumeClaimTemplates: claimTemplates(database, group),
+    },
+  };
+}
+
+const hasVolume = ({ model }: Database, { role }: Group): boolean => model.persistent && role !== 'mongos';
+
+export function claimTemplates(database: Database, group: Group): readonly Loose[] {
+  const given = listAt(group.statefulSet, 'spec', 'volumeClaimTemplates').map((claim) => mapAt(claim));
+  const isData = (claim: Loose): boolean => textAt(claim, 'metadata', 'name') === 'data';
+  const others = given.filter((claim) => !isData(claim));
+  if (!hasVolume(database, group)) return others;
+  const volume = merge<Loose>(
+    {
+      storage: textAt(database.spec, 'storage', 'size') ?? (group.role === 'config' ? '5G' : '16G'),
+      storageClass: database.model.storage.class,
+    },
+    ...group.podSpecs.map((pod) => pod?.persistence?.single ?? pod?.persistence?.multiple?.data),
+  );
+  const spec = {
+    accessModes: ['ReadWriteOnce'],
+    resources: { requests: { storage: volume['storage'] } },
+    storageClassName: volume['storageClass'],
+    selector: volume['labelSelector'],
+  };
+  return [merge({ metadata: { name: 'data' }, spec }, given.find(isData)), ...others];
+}
+
+function podTemplate(database: Database, group: Group, defaults: PodDefaults, agent: AgentSettings): Loose {
+  const limits = ({ cpu, memory }: Loose): Loose | undefined =>
+    (cpu ?? memory) === undefined
+      ? undefined
+      : { spec: { containers: [{ name: CONTAINER, resources: { limits: { cpu, memory } } }] } };
+  const { metadata, spec } = merge<Loose>(
+    {
+      metadata: { labels: { app: group.service, 'pod-anti-affinity': group.name } },
+      spec: basePod(database, group, defaults, agent),
+    },
+    defaults.template,
+    limits(database.model.resources),
+    ...group.podSpecs.flatMap((pod) => [limits(pod ?? {}), pod?.podTemplate]),
+    mapAt(group.statefulSet, 'spec', 'template'),
+    {
+      metadata: {
+        labels: { ...selectorOf(database, group), [SERVICE_LABEL]: group.service },
+        annotations: { [DOMAIN_ANNOTATION]: group.domain },
+      },
+    },
+  );
+  const present = (field: string): readonly unknown[] =>
+    listAt(spec, field).filter((container) => !ABSENT_CONTAINERS.includes(textAt(container, 'name') ?? ''));
+  return {
+    metadata,
+    spec: { ...mapAt(spec), containers: present('containers'), initContainers: present('initContainers') },
+  };
+}
+
+const BELAY_AGENT = {
+  args: ['pod-agent'],
+  readinessProbe: { httpGet: { path: '/readyz', port: PROBE_PORT }, periodSeconds: 2, timeoutSeconds: 5 },
+  livenessProbe: {
+    httpGet: { path: '/healthz', port: PROBE_PORT },
+    periodSeconds: 30,
+    timeoutSeconds: 10,
+    failureThreshold: 6,
+  },
+};
+
+const OPS_MANAGER_AGENT = {
+  command: ['/opt/scripts/agent-launcher.sh'],
+  readinessProbe: { exec: { command: ['/opt/scripts/readinessprobe'] }, periodSeconds: 5 },
+};
+
+function basePod(database: Database, group: Group, defaults: PodDefaults, agent: AgentSettings): Loose {
+  const secret = (secretName: string, optional: boolean): Loose => ({
+    secret: { secretName, optional, defaultMode: 0o440 },
+  });
+  const field = (fieldPath: string): Loose => ({ fieldRef: { apiVersion: 'v1', fieldPath } });
+  const mounts: (readonly [name: string, path: string, source: Loose | undefined])[] = [
+    ['data', '/data', hasVolume(database, group) ? undefined : { emptyDir: {} }],
+    ['tmp', '/tmp', { emptyDir: {} }],
+    ['agent-api-key', '/mongodb-automation/agent-api-key', secret(agentKeySecret(agent.projectId), false)],
+    // Always mounted, so that enabling or disabling TLS replaces no pod.
+    ['secret-certs', TLS_DIRECTORY, secret(pemSecret(group), true)],
+  ];
+  const env: Loose[] = [
+    { name: 'BASE_URL', value: agent.baseUrl },
+    { name: 'GROUP_ID', value: agent.projectId },
+    { name: 'POD_NAME', valueFrom: field('metadata.name') },
+    { name: 'BELAY_POD_UID', valueFrom: field('metadata.uid') },
+    { name: 'BELAY_HOSTNAME', value: `$(POD_NAME).${group.domain}` },
+    { name: 'SSL_REQUIRE_VALID_MMS_CERTIFICATES', value: 'true' },
+  ];
+  if (agent.caConfigMap !== undefined) {
+    mounts.push(['ca-cert-volume', '/mongodb-automation/certs', { configMap: { name: agent.caConfigMap } }]);
+    env.push({ name: 'SSL_TRUSTED_MMS_SERVER_CERTIFICATE', value: '/mongodb-automation/certs/mms-ca.crt' });
+  }
+  const podAffinityTerm = {
+    topologyKey: 'kubernetes.io/hostname',
+    labelSelector: { matchLabels: { [STATEFULSET_LABEL]: group.name } },
+  };
+  return {
+    automountServiceAccountToken: false,
+    enableServiceLinks: false,
+    terminationGracePeriodSeconds: 600,
+    imagePullSecrets: defaults.imagePullSecrets.map((name) => ({ name })),
+    securityContext: {
+      runAsNonRoot: true,
+      runAsUser: USER_ID,
+      runAsGroup: USER_ID,
+      fsGroup: USER_ID,
+      fsGroupChangePolicy: 'OnRootMismatch',
+      seccompProfile: { type: 'RuntimeDefault' },
+    },
+    affinity: {
+      podAntiAffinity: {
+        preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }],
+      },
+    },
+    containers: [
+      {
+        name: CONTAINER,
+        image: defaults.image,
+        imagePullPolicy: defaults.imagePullPolicy,
+        ...(agent.isBelay ? BELAY_AGENT : OPS_MANAGER_AGENT),
+        env,
+        ports: [{ name: 'mongodb', containerPort: database.port, protocol: 'TCP' }],
+        volumeMounts: mounts.map(([name, mountPath]) => ({ name, mountPath })),
+        securityContext: {
+          allowPrivilegeEscalation: false,
+          readOnlyRootFilesystem: agent.isBelay,
+          capabilities: { drop: ['ALL'] },
+        },
+      },
+    ],
+    volumes: mounts.flatMap(([name, , source]) => (source === undefined ? [] : { name, ...source })),
+  };
+}

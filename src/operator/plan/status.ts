@@ -1,0 +1,64 @@
+/** The outcome of a reconcile and the status that reports it. */
+import { formatMoment, type Millis } from '../../base/units.ts';
+import { type Loose, textAt, valueAt } from '../../model/paths.ts';
+import type { KubeObject } from './objects.ts';
+
+export interface Outcome {
+  readonly phase: 'Pending' | 'Running' | 'Updated' | 'Ready' | 'Succeeded' | 'Failed' | 'Unsupported';
+  readonly reason: string;
+  readonly message?: string | undefined;
+  readonly ready?: true;
+}
+
+export const pending = (reason: string, message: string): Outcome => ({ phase: 'Pending', reason, message });
+export const failed = (reason: string, message: string): Outcome => ({ phase: 'Failed', reason, message });
+export const ready = (phase: Outcome['phase']): Outcome => ({ phase, reason: phase, ready: true });
+
+/** Ends a reconcile early with an outcome. */
+export class Halt extends Error {
+  readonly outcome: Outcome;
+
+  constructor(outcome: Outcome) {
+    super(outcome.message);
+    this.outcome = outcome;
+  }
+}
+
+/** Equal inputs give a status equal to the stored one, whatever the time. */
+export function statusOf(
+  { metadata, status }: KubeObject,
+  outcome: Outcome,
+  fields: Loose,
+  now: Millis,
+): Loose {
+  const { phase, reason, message } = outcome;
+  const observedGeneration = metadata.generation;
+  const condition = valueAt(status, ['conditions', 0]);
+  const isReady = outcome.ready ? 'True' : 'False';
+  const since = (same: boolean, time: string | undefined): string =>
+    (same ? time : undefined) ?? formatMoment(now);
+  return {
+    ...status,
+    ...fields,
+    phase,
+    message,
+    observedGeneration,
+    lastTransition: since(status?.['phase'] === phase, textAt(status, 'lastTransition')),
+    conditions: [
+      {
+        type: 'Ready',
+        status: isReady,
+        reason,
+        message: message ?? '',
+        observedGeneration,
+        lastTransitionTime: since(
+          textAt(condition, 'status') === isReady,
+          textAt(condition, 'lastTransitionTime'),
+        ),
+      },
+    ],
+  };
+}
+
+export const unlessEmpty = <T>(items: readonly T[]): readonly T[] | undefined =>
+  items.length === 0 ? undefined : items;

@@ -1,0 +1,102 @@
+/** Users in the automation config, and their connection strings. */
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { idOf, isDeleting, type KubeObject, type StringMap } from './objects.ts';
+
+export const ALLOW_USERS_ANNOTATION = 'belay.dev/allow-users-from';
+
+export interface Identity {
+  readonly username: string;
+  readonly db: string;
+}
+
+/** NAMESPACE/NAME of the MongoDB that a resource refers to. */
+export const databaseOf = ({ spec, metadata }: KubeObject): string =>
+  `${textAt(spec, 'mongodbResourceRef', 'namespace') || metadata.namespace}/${textAt(spec, 'mongodbResourceRef', 'name')}`;
+
+/** From a spec or a status. */
+export function identityOf(section: Loose | undefined): Identity | undefined {
+  const username = textAt(section, 'username');
+  return username === undefined ? undefined : { username, db: textAt(section, 'db') || 'admin' };
+}
+
+export const sameIdentity = (a: Identity | undefined, b: Identity | undefined): boolean =>
+  a?.username === b?.username && a?.db === b?.db;
+
+/** Without the database's consent, any namespace could give itself a root user. */
+export function acceptsUser({ metadata }: KubeObject, user: KubeObject): boolean {
+  const allowed = [
+    metadata.namespace,
+    ...(metadata.annotations?.[ALLOW_USERS_ANNOTATION] ?? '').split(/\s*,\s*/),
+  ];
+  return allowed.includes('*') || allowed.includes(user.metadata.namespace);
+}
+
+/** The resource that owns a user name: the one whose status records it, or else the oldest that asks for it. */
+export function holderOf(
+  identity: Identity,
+  database: KubeObject,
+  users: readonly KubeObject[],
+): KubeObject | undefined {
+  const age = (user: KubeObject): string => `${user.metadata.creationTimestamp} ${idOf(user)}`;
+  const sorted = users.toSorted((a, b) => (age(a) < age(b) ? -1 : 1));
+  return (
+    sorted.find(
+      ({ status }) => status?.['mongodb'] === idOf(database) && sameIdentity(identityOf(status), identity),
+    ) ??
+    sorted.find(
+      (user) =>
+        !isDeleting(user) && acceptsUser(database, user) && sameIdentity(identityOf(user.spec), identity),
+    )
+  );
+}
+
+export const findUser = <T>(users: readonly T[], { username, db }: Identity): T | undefined =>
+  users.find((user) => textAt(user, 'user') === username && textAt(user, 'db') === db);
+
+/** Adds, replaces or, without an entry, removes a user. */
+export function withUser(config: Loose, identity: Identity, entry?: Loose): Loose {
+  const users = listAt(config, 'auth', 'usersWanted');
+  const existing = findUser(users, identity);
+  const added = entry === undefined ? [] : [entry];
+  const usersWanted =
+    existing === undefined ? [...users, ...added] : users.toSpliced(users.indexOf(existing), 1, ...added);
+  return { ...config, auth: { ...mapAt(config, 'auth'), usersWanted } };
+}
+
+export const defaultSecretName = (database: string, user: string, db: string): string =>
+  `${database}-${user}-${db.replace('$', '')}`
+    .toLowerCase()
+    .replace(/[^a-z0-9.-]+/g, '-')
+    .slice(0, 253)
+    .replace(/[.-]+$/, '');
+
+/** Taken from the published config, so that an invalid MongoDB spec does not affect users. */
+export function connectionData(
+  config: Loose,
+  srvHost: string,
+  { username, db }: Identity,
+  password: string | undefined,
+): StringMap {
+  const all = listAt(config, 'processes');
+  const routers = all.filter((process) => textAt(process, 'processType') === 'mongos');
+  const processes = routers.length > 0 ? routers : all;
+  const options = mapAt(processes[0], 'args2_6');
+  const replicaSet = textAt(options, 'replication', 'replSetName');
+  const query = new URLSearchParams({
+    authSource: db,
+    ...(password === undefined ? { authMechanism: 'MONGODB-X509' } : {}),
+    ...(replicaSet === undefined ? {} : { replicaSet }),
+    tls: String(textAt(options, 'net', 'tls', 'mode') !== 'disabled'),
+  });
+  const credentials =
+    password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`;
+  const hosts = processes.map(
+    (process) => `${textAt(process, 'hostname')}:${numberAt(process, 'args2_6', 'net', 'port')}`,
+  );
+  return {
+    'connectionString.standard': `mongodb://${credentials}${hosts.join(',')}/?${query}`,
+    'connectionString.standardSrv': `mongodb+srv://${credentials}${srvHost}/?${query}`,
+    username,
+    ...(password === undefined ? {} : { password }),
+  };
+}

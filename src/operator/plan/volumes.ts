@@ -1,0 +1,104 @@
+/** Volume expansion, and the changes that existing StatefulSets cannot follow. */
+import { equalValues } from '../../base/equal.ts';
+import type { Problem } from '../../base/error.ts';
+import { listAt, textAt, valueAt } from '../../model/paths.ts';
+import type { Database, Group } from './database.ts';
+import { quantity } from './merge.ts';
+import { type KubeObject, range } from './objects.ts';
+import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSet.ts';
+
+const nameOf = (claim: unknown): string => textAt(claim, 'metadata', 'name') ?? '';
+const requestOf = (claim: unknown): string =>
+  String(valueAt(claim, ['spec', 'resources', 'requests', 'storage']));
+export const storedTemplates = (set: KubeObject): readonly unknown[] =>
+  listAt(set.spec, 'volumeClaimTemplates');
+
+const POD_SPEC_FIELDS = {
+  standalone: 'podSpec',
+  replicaSet: 'podSpec',
+  config: 'configSrvPodSpec',
+  shard: 'shardPodSpec',
+  mongos: 'mongosPodSpec',
+};
+
+/** Compares with what exists rather than with the previous spec, so that a refused change can be reverted. */
+export function changeProblems(database: Database, sets: readonly KubeObject[]): readonly Problem[] {
+  const { type } = database.model;
+  if (sets.some(({ metadata }) => (metadata.annotations?.[TYPE_ANNOTATION] ?? type) !== type))
+    return [{ path: 'spec.type', message: "'resourceType' cannot be changed once created" }];
+  return database.groups.flatMap((group) => {
+    const set = sets.find(({ metadata }) => metadata.name === group.name);
+    return set === undefined
+      ? []
+      : [...hostnameProblems(database, group, set), ...volumeProblems(database, group, set)];
+  });
+}
+
+function hostnameProblems({ spec }: Database, group: Group, set: KubeObject): readonly Problem[] {
+  const domain = textAt(set.spec, 'template', 'metadata', 'annotations', DOMAIN_ANNOTATION) ?? group.domain;
+  const message = `cannot be changed once created: the hostnames of ${group.name} end in ${domain}`;
+  if (textAt(set.spec, 'serviceName') !== group.service) return [{ path: 'spec.service', message }];
+  if (domain === group.domain) return [];
+  const internal =
+    spec.externalAccess?.externalDomain === undefined && domain.startsWith(`${group.service}.`);
+  return [{ path: internal ? 'spec.clusterDomain' : 'spec.externalAccess.externalDomain', message }];
+}
+
+function volumeProblems(database: Database, group: Group, set: KubeObject): readonly Problem[] {
+  const [stored, desired] = [storedTemplates(set), claimTemplates(database, group)];
+  const isData = (claim: unknown): boolean => nameOf(claim) === 'data';
+  if (stored.some(isData) !== desired.some(isData))
+    return [{ path: 'spec.persistent', message: 'cannot be changed once created' }];
+  const path = `spec.${POD_SPEC_FIELDS[group.role]}.persistence`;
+  const identity = (claim: unknown): readonly unknown[] => [
+    nameOf(claim),
+    textAt(claim, 'spec', 'storageClassName'),
+  ];
+  if (!equalValues(stored.map(identity), desired.map(identity)))
+    return [{ path, message: `only the size of the volumes of ${group.name} can be changed once created` }];
+  return desired.flatMap((claim, index) => {
+    const [from, to] = [requestOf(stored[index]), requestOf(claim)];
+    if (quantity(to) >= quantity(from)) return [];
+    return {
+      path,
+      message: `cannot shrink the volumes of ${group.name} from ${from} to ${to}: volumes can only be expanded`,
+    };
+  });
+}
+
+interface Expansion {
+  /** Claims whose capacity is below the desired size. */
+  readonly claims: readonly {
+    readonly claim: KubeObject;
+    readonly size: string;
+    readonly requested: boolean;
+  }[];
+  /** The StatefulSet must be recreated, because its claim templates are immutable. */
+  readonly templateOutdated: boolean;
+}
+
+export function expansionOf(
+  database: Database,
+  group: Group,
+  set: KubeObject,
+  claims: readonly KubeObject[],
+): Expansion {
+  const templates = claimTemplates(database, group);
+  return {
+    templateOutdated: templates.some(
+      (claim, index) => quantity(requestOf(claim)) > quantity(requestOf(storedTemplates(set)[index])),
+    ),
+    claims: templates.flatMap((template) => {
+      const size = requestOf(template);
+      const names = range(group.size).map((ordinal) => `${nameOf(template)}-${group.name}-${ordinal}`);
+      // An unbound claim has no capacity and is expanded after it is bound.
+      return claims
+        .filter(
+          (claim) =>
+            names.includes(nameOf(claim)) &&
+            quantity(textAt(claim.status, 'capacity', 'storage')) < quantity(size),
+        )
+        .map((claim) => ({ claim, size, requested: quantity(requestOf(claim)) >= quantity(size) }));
+    }),
+  };
+}
