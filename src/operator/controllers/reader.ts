@@ -45,7 +45,7 @@ export const decodeSecret = (secret: KubeObject | undefined): StringMap =>
   );
 
 /** The files of DIRECTORY/NAMESPACE/NAME, each without its final newline. */
-export async function readSecretFiles(
+async function readSecretFiles(
   directory: string,
   namespace: string,
   name: string,

@@ -1,0 +1,301 @@
+import { describe, expect, test } from 'vitest';
+import { database, object, resourceOf, SHARDED } from '../../../test/support/operator.ts';
+import { type Loose, listAt, mapAt } from '../../model/paths.ts';
+import { ownershipConflict, specHash, stamped } from './apply.ts';
+import { automationConfigOf, type ConfigInputs, hostnamesOf, otherDeployment } from './automationConfig.ts';
+import type { Database } from './database.ts';
+import { contains, merge } from './merge.ts';
+import { nextConfig, type Observed, planWorkloads } from './next.ts';
+import { type KubeObject, type Manifest, ownedBy, range, STATEFULSET_LABEL } from './objects.ts';
+import { servicesOf } from './services.ts';
+import { CONTAINER, statefulSetOf } from './statefulSet.ts';
+import { pending, statusOf } from './status.ts';
+import { changeProblems } from './volumes.ts';
+
+const DEFAULTS = { image: 'belay:1', imagePullSecrets: [], template: {} };
+const agent = (isBelay: boolean) => ({
+  isBelay,
+  projectId: 'p',
+  baseUrl: 'https://belay.test',
+  caConfigMap: 'ca',
+});
+const inputs = (isBelay: boolean): ConfigInputs => ({
+  isBelay,
+  certificates: undefined,
+  roles: [],
+  backup: undefined,
+  generated: { password: 'p', key: 'k' },
+});
+const stored = (manifest: Manifest): KubeObject =>
+  object(manifest.kind, manifest.metadata.name, stamped(manifest), {
+    status: { observedGeneration: 1, updateRevision: 'new' },
+  });
+const pod = (set: string, ordinal: number, revision = 'new', running = true): KubeObject =>
+  object('Pod', `${set}-${ordinal}`, {
+    metadata: { labels: { [STATEFULSET_LABEL]: set, 'controller-revision-hash': revision } },
+    status: {
+      conditions: [{ type: 'Ready', status: running ? 'True' : 'False' }],
+      containerStatuses: [
+        {
+          name: CONTAINER,
+          state: running ? { running: {} } : { waiting: { reason: 'ErrImagePull', message: 'no image' } },
+        },
+      ],
+    },
+  });
+
+/** What is observed once the database is running. */
+function settled(db: Database, isBelay = true): Observed {
+  const config = automationConfigOf(db, inputs(isBelay), {});
+  return {
+    config,
+    goal: {
+      goalVersion: 2,
+      processes: hostnamesOf(config).map((hostname) => ({ hostname, lastGoalVersionAchieved: 2 })),
+      belay: isBelay ? { databaseReady: true, warnings: [], users: [] } : undefined,
+    },
+    agents: isBelay ? 'any' : hostnamesOf(config),
+    statefulSets: db.groups.map((group) => stored(statefulSetOf(db, group, DEFAULTS, agent(isBelay)))),
+    services: servicesOf(db).map(stored),
+    pods: db.groups.flatMap(({ name, size }) => range(size).map((ordinal) => pod(name, ordinal))),
+    claims: [],
+    accepted: new Map(),
+  };
+}
+
+const plan = (db: Database, observed: Observed) =>
+  planWorkloads(db, DEFAULTS, agent(observed.agents === 'any'), observed);
+const steps = (db: Database, observed: Observed): readonly string[] =>
+  plan(db, observed).actions.map(({ type, object }) =>
+    `${type} ${object.metadata.name} ${object.spec?.['replicas'] ?? ''}`.trim(),
+  );
+const volume = (storage: string): Loose => ({ persistence: { single: { storage } } });
+
+test.each([
+  [{ type: 'Standalone', members: null }, ['db-svc', 'db 1']],
+  [{ service: 'front' }, ['front', 'db 3']],
+  [SHARDED, ['db-cs', 'db-sh', 'db-svc', 'db-config 3', 'db-0 3', 'db-1 3', 'db-mongos 2']],
+])('B1.2 B2.3 B2.6 B2.12 creates the workloads of %j once', (spec, objects) => {
+  const db = database(spec);
+  expect(steps(db, { ...settled(db), statefulSets: [], services: [], pods: [] })).toEqual(
+    objects.map((name) => `apply ${name}`),
+  );
+  for (const isBelay of [true, false]) {
+    expect(plan(db, settled(db, isBelay))).toMatchObject({
+      actions: [],
+      restarts: [],
+      outcome: { phase: 'Running' },
+    });
+    expect(nextConfig(db, inputs(isBelay), settled(db, isBelay))).toBeUndefined();
+  }
+});
+
+describe('scaling', () => {
+  const [three, five] = [database(), database({ members: 5 })];
+
+  test('B2.5 keeps a pod until its member has left the replica set', () => {
+    const published = { ...settled(five), config: settled(three).config };
+    expect(steps(three, published)).toEqual([]);
+    expect(steps(three, { ...published, statefulSets: [] })).toEqual(['apply db 5']);
+    expect(steps(three, { ...published, goal: settled(three).goal })).toEqual(['apply db 3']);
+  });
+
+  test('B2.5 gives Ops Manager one new member, after its agent has registered', () => {
+    const before = settled(three, false);
+    expect(nextConfig(five, inputs(false), before)).toBeUndefined();
+    expect(steps(five, before)).toEqual(['apply db 4']);
+    const registered = { ...before, agents: settled(five, false).agents };
+    const config = nextConfig(five, inputs(false), registered) ?? {};
+    expect(hostnamesOf(config)).toHaveLength(4);
+    expect(nextConfig(five, inputs(false), { ...registered, config })).toBeUndefined();
+    expect(hostnamesOf(nextConfig(three, inputs(false), { ...registered, config }) ?? {})).toHaveLength(3);
+  });
+
+  test('B2.5 removes one member from Ops Manager before its pod', () => {
+    const before = settled(five, false);
+    const config = nextConfig(three, inputs(false), before) ?? {};
+    expect(hostnamesOf(config)).toHaveLength(4);
+    expect(
+      steps(three, {
+        ...before,
+        config,
+        goal: { goalVersion: 3, processes: before.goal.processes.slice(0, 4) },
+      }),
+    ).toEqual([]);
+  });
+});
+
+describe('outdated pods', () => {
+  const db = database();
+
+  test('B2.7 STK-07 a running pod needs a grant, and a stopped one is replaced at once', () => {
+    const observed = {
+      ...settled(db),
+      pods: [pod('db', 0, 'old'), pod('db', 1), pod('db', 2, 'old', false)],
+    };
+    expect(steps(db, observed)).toEqual(['delete db-2']);
+    expect(plan(db, observed).restarts.map(({ hostname }) => hostname)).toEqual([
+      'db-0.db-svc.shop.svc.cluster.local',
+    ]);
+  });
+
+  test('a template that does not start spreads no further, and the status says why', () => {
+    const pods = [pod('db', 0, 'new', false), pod('db', 1, 'old', false), pod('db', 2, 'old')];
+    expect(plan(db, { ...settled(db), pods })).toMatchObject({
+      actions: [],
+      outcome: { message: 'StatefulSet not ready: Pod db-0: no image' },
+    });
+  });
+});
+
+test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSet', () => {
+  const large = database({ podSpec: volume('2Gi') });
+  const withClaim = (request: string, capacity: string): Observed => ({
+    ...settled(database({ podSpec: volume('1Gi') })),
+    claims: [
+      object('PersistentVolumeClaim', 'data-db-0', {
+        spec: { resources: { requests: { storage: request } } },
+        status: { capacity: { storage: capacity } },
+      }),
+    ],
+  });
+  expect(steps(large, withClaim('1Gi', '1Gi'))).toEqual(['expand data-db-0']);
+  expect(plan(large, withClaim('2Gi', '1Gi'))).toMatchObject({
+    actions: [],
+    resizing: ['db'],
+    outcome: { phase: 'Pending' },
+  });
+  expect(steps(large, withClaim('2Gi', '2048Mi'))).toEqual(['orphan db 3']);
+});
+
+test.each([
+  [{ podSpec: volume('16000M') }, []],
+  [{ podSpec: volume('1G') }, ['spec.podSpec.persistence']],
+  [{ storage: { class: 'fast' } }, ['spec.podSpec.persistence']],
+  [{ persistent: false }, ['spec.persistent']],
+  [{ service: 'other' }, ['spec.service']],
+  [{ clusterDomain: 'other.local' }, ['spec.clusterDomain']],
+  [{ externalAccess: { externalDomain: 'example.com' } }, ['spec.externalAccess.externalDomain']],
+  [SHARDED, ['spec.type']],
+])('B1.2 B2.9 the change %j is refused at %j', (spec, paths) => {
+  expect(changeProblems(database(spec), settled(database()).statefulSets).map(({ path }) => path)).toEqual(
+    paths,
+  );
+});
+
+test('B2.12 reverts drift, but not normalised values or what admission made of its own write', () => {
+  expect(
+    contains(
+      { cpu: '500m', memory: '512Mi', extra: 1 },
+      { cpu: 0.5, memory: '0.5Gi', readOnly: false, list: [] },
+    ),
+  ).toBe(true);
+  const db = database();
+  const set = merge(settled(db).statefulSets[0]!, {
+    spec: { template: { spec: { containers: [{ name: CONTAINER, image: 'mirror/belay:1' }] } } },
+  });
+  const observed = { ...settled(db), statefulSets: [set] };
+  expect(steps(db, observed)).toEqual(['apply db 3']);
+  expect(steps(db, { ...observed, accepted: new Map([[set.metadata.uid, specHash(set)]]) })).toEqual([]);
+});
+
+test('B2.8 an unchanged outcome gives an unchanged status', () => {
+  const status = statusOf(resourceOf(), pending('Waiting', 'text'), {}, 0);
+  expect(statusOf({ ...resourceOf(), status }, pending('Waiting', 'text'), {}, 60_000)).toEqual(status);
+});
+
+test('merges pod templates by container name and protects the selector and update strategy', () => {
+  const containers = [
+    { name: 'sidecar', image: 'other' },
+    { name: CONTAINER, readinessProbe: { tcpSocket: { port: 1 } } },
+    { name: 'mongodb-agent' },
+  ];
+  const db = database({
+    podSpec: {
+      memory: '1Gi',
+      podTemplate: { metadata: { labels: { app: 'mine', [STATEFULSET_LABEL]: 'x' } }, spec: { containers } },
+    },
+    statefulSet: { spec: { replicas: 9, updateStrategy: { type: 'RollingUpdate' }, minReadySeconds: 5 } },
+  });
+  const { spec } = settled(db).statefulSets[0]!;
+  expect(spec).toMatchObject({
+    replicas: 3,
+    minReadySeconds: 5,
+    updateStrategy: { type: 'OnDelete' },
+    template: {
+      metadata: { labels: { app: 'mine', [STATEFULSET_LABEL]: 'db' } },
+      spec: {
+        containers: [{ image: 'belay:1', resources: { limits: { memory: '1Gi' } } }, { name: 'sidecar' }],
+      },
+    },
+  });
+  expect(mapAt(listAt(spec, 'template', 'spec', 'containers')[0], 'readinessProbe')).not.toHaveProperty(
+    'httpGet',
+  );
+});
+
+test('B2.4 gives each shard its own volume settings, and mongos none', () => {
+  const db = database({
+    ...SHARDED,
+    shardPodSpec: volume('1G'),
+    shardOverrides: [{ shardNames: ['db-1'], podSpec: volume('2G') }],
+  });
+  const sizes = settled(db).statefulSets.map(
+    ({ spec }) => mapAt(listAt(spec, 'volumeClaimTemplates')[0], 'spec', 'resources', 'requests')['storage'],
+  );
+  expect(sizes).toEqual(['5G', '1G', '2G', undefined]);
+});
+
+test('exposes only the routers of a sharded cluster, and removes the Services again', () => {
+  const externalService = { annotations: { dns: '{mongosProcessFQDN} {other}' }, spec: { type: 'NodePort' } };
+  const observed = settled(database({ ...SHARDED, externalAccess: { externalService } }));
+  expect(observed.services[3]).toMatchObject({
+    metadata: { annotations: { dns: 'db-mongos-0.db-svc.shop.svc.cluster.local {other}' } },
+    spec: { type: 'NodePort' },
+  });
+  expect(steps(database(SHARDED), observed)).toEqual([
+    'delete db-mongos-0-svc-external',
+    'delete db-mongos-1-svc-external',
+  ]);
+});
+
+test('keeps users, foreign roles and unknown fields, and drops its own former roles', () => {
+  const [foreign, former] = ['foreign', 'former'].map((role) => ({ role, db: 'admin' }));
+  const kept = { unknown: 1, auth: { usersWanted: [{ user: 'app' }] } };
+  const db = database(
+    { memberConfig: [{ priority: '2.5' }, { hidden: true }] },
+    { configuredRoles: ['former@admin'] },
+  );
+  expect(automationConfigOf(db, inputs(true), { ...kept, roles: [foreign, former] })).toMatchObject({
+    ...kept,
+    roles: [foreign],
+    replicaSets: [{ members: [{ priority: 2.5 }, { priority: 0, hidden: true }, { priority: 1 }] }],
+  });
+});
+
+test('B2.11 names the deployment that occupies a project', () => {
+  const { config } = settled(database(SHARDED));
+  expect(otherDeployment(config, resourceOf())).toBeUndefined();
+  for (const metadata of [{ name: 'db-config' }, { namespace: 'other' }])
+    expect(otherDeployment(config, merge(resourceOf(), { metadata }))).toBe('shop/db');
+});
+
+test('TEN-07 writes only its own objects and their orphans', () => {
+  const desired = ownedBy(resourceOf(), 'StatefulSet', 'db-0');
+  const of = (metadata: Loose): KubeObject =>
+    stored(ownedBy(merge(resourceOf(), { metadata }), 'StatefulSet', 'db-0'));
+  const candidates = [
+    of({}),
+    merge(of({}), { metadata: { ownerReferences: null } }),
+    of({ uid: 'earlier' }),
+    of({ name: 'db-0' }),
+    object('StatefulSet', 'db-0'),
+  ];
+  expect(candidates.map((set) => ownershipConflict(set, desired)?.reason)).toEqual([
+    undefined,
+    undefined,
+    'Terminating',
+    'NameConflict',
+    'NameConflict',
+  ]);
+});

@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest';
+import { makeCertificate, tlsFiles } from '../../../test/support/certificates.ts';
+import { database, object, resourceOf, SHARDED } from '../../../test/support/operator.ts';
+import { operatorMongodbSpec } from '../../model/convert/mongodbComSchema.ts';
+import { certificateProblem } from './certificates.ts';
+import { check } from './validate.ts';
+
+const paths = (found: readonly { readonly path: string }[]): readonly string[] =>
+  found.map(({ path }) => path).toSorted();
+
+test('B1.2 B1.4 OPS-04 reports every problem with its path', () => {
+  const spec = {
+    members: 4,
+    arbiters: 1,
+    credentials: 'other/key',
+    opsManager: null,
+    podSpec: { persistence: { single: { storage: 'much' } } },
+  };
+  expect(paths(check(resourceOf(spec)).problems)).toEqual([
+    'spec.arbiters',
+    'spec.credentials',
+    'spec.members',
+    'spec.opsManager.configMapRef.name',
+    'spec.podSpec.persistence.single.storage',
+  ]);
+  expect(
+    paths(
+      check(resourceOf({ ...SHARDED, shardOverrides: [{ shardNames: ['db-0', 'db-2', 'db-0'] }] })).problems,
+    ),
+  ).toEqual(['spec.shardOverrides[0].shardNames[1]', 'spec.shardOverrides[0].shardNames[2]']);
+});
+
+test('does not warn about the fields that it implements', () => {
+  const spec = {
+    service: 'front',
+    clusterDomain: 'k8s.local',
+    topology: 'SingleCluster',
+    featureCompatibilityVersion: '7.0',
+    externalAccess: {},
+    podSpec: { podTemplate: { spec: { nodeSelector: { disk: 'ssd' } } } },
+    security: {
+      certsSecretPrefix: 'prod',
+      tls: { enabled: true, ca: 'ca' },
+      roleRefs: [{ kind: 'ClusterMongoDBRole', name: 'r' }],
+    },
+  };
+  expect(check(resourceOf(spec))).toMatchObject({ problems: [], warnings: [] });
+});
+
+test('warns about every field without effect', () => {
+  const spec = {
+    memebers: 5,
+    logLevel: 'DEBUG',
+    placement: {},
+    shardPodSpec: {},
+    statefulSet: { spec: { replicas: 1 } },
+    podSpec: {
+      persistence: { multiple: { logs: {} } },
+      podTemplate: { affinity: {}, spec: { containers: [{ name: 'mongodb-agent' }] } },
+    },
+  };
+  expect(paths(check(resourceOf(spec)).warnings)).toEqual([
+    'spec.logLevel',
+    'spec.memebers',
+    'spec.placement',
+    'spec.podSpec.persistence.multiple.logs',
+    'spec.podSpec.podTemplate.affinity',
+    'spec.podSpec.podTemplate.spec.containers[0]',
+    'spec.shardPodSpec',
+    'spec.statefulSet.spec.replicas',
+  ]);
+});
+
+test('a value of the wrong type in any field is reported', () => {
+  for (const field of Object.keys(operatorMongodbSpec.shape))
+    for (const value of [-1.5, [[null]]]) {
+      const { problems, warnings } = check(resourceOf({ ...SHARDED, [field]: value }));
+      expect(paths([...problems, ...warnings]).join(), field).toContain(`spec.${field}`);
+    }
+});
+
+test.each([
+  [
+    'ClusterMongoDBRole',
+    { role: 'r', db: 'admin', privileges: [{ actions: [], resource: { cluster: true } }] },
+    'spec.privileges[0].actions',
+  ],
+  ['MongoDBUser', { username: 'app', mongodbResourceRef: { name: 'db' } }, 'spec.passwordSecretKeyRef'],
+  ['Backup', { mongodbResourceRef: { name: 'db', namespace: 'other' } }, 'spec.mongodbResourceRef.namespace'],
+  [
+    'Restore',
+    { mongodbResourceRef: { name: 'db' }, backup: 'b', backupNamespace: 'other' },
+    'spec.backupNamespace',
+  ],
+] as const)('refuses a %s with %j', (kind, spec, path) => {
+  expect(new Set(paths(check(object(kind, 'x', { spec })).problems))).toEqual(new Set([path]));
+});
+
+test('B2.2 names the certificate Secret and what it lacks', async () => {
+  const db = database({ ...SHARDED, security: { certsSecretPrefix: 'prod' } });
+  const ca = await makeCertificate('ca');
+  const files = await tlsFiles(ca, {
+    names: ['*.db-sh.shop.svc.cluster.local', 'db-mongos-0.db-svc.shop.svc.cluster.local'],
+  });
+  const problem = (group: number, data?: Record<string, string>) =>
+    certificateProblem(db, db.groups[group]!, data);
+  expect(problem(0)).toMatch(/'prod-db-config-cert'.*does not exist.*db-config-2\.db-cs/);
+  expect(problem(1, files)).toBeUndefined();
+  expect(problem(2, { ...files, 'tls.key': ca.key })).toMatch(/'prod-db-1-cert'.*does not match/);
+  expect(problem(2, {})).toContain('must be a PEM certificate');
+  expect(problem(3, files)).toMatch(/'prod-db-mongos-cert'.*lacks the host names db-mongos-1\.db-svc[^,]*$/);
+});
