@@ -60,10 +60,11 @@ export const MODULES: readonly Module[] = [
     imports: [...CORE, 'store', 'security', 'channel', 'platforms', 'maintenance/service', 'mongodb/effects'],
   },
   { name: 'agent', purpose: 'process supervision and MongoDB commands', imports: [...CORE, 'channel'] },
+  { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
   {
     name: 'cli',
     purpose: 'the belay command',
-    imports: [...CORE, 'store', 'security', 'channel', 'server', 'agent'],
+    imports: [...CORE, 'store', 'security', 'channel', 'server', 'agent', 'operator'],
   },
 ];
 

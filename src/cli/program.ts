@@ -12,6 +12,7 @@ import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
 import { withNetworkFlags } from './networkFlags.ts';
 import { operationVerbs } from './operationVerbs.ts';
+import { operatorCommand } from './operatorCommand.ts';
 import { definePodAgent } from './podAgent.ts';
 import {
   collect,
@@ -102,6 +103,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   localVerbs(program, verb, io);
   program.commandsGroup('Run:');
   processVerbs(program, io);
+  operatorCommand(program);
   for (const group of program.commands) pointToGroup(group);
   return program;
 }
