@@ -20,6 +20,9 @@ import { ROOT } from './support/stack.ts';
 const NOT_RUN: Readonly<Record<string, string>> = {
   npm: 'run by CI itself; its scripts are looked up below',
   export: 'the test sets what these set',
+  docker: 'needs a Docker engine; the Kubernetes tests assemble an image with the same layout',
+  helm: 'run by test/kubernetes/docs.test.ts',
+  kubectl: 'run by test/kubernetes/docs.test.ts',
   ssh: 'names machines that are only examples',
   scp: 'names machines that are only examples',
   openssl: 'another program, on files of the page before',

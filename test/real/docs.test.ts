@@ -22,7 +22,9 @@ const coveredByPage = (file: string): boolean =>
         /^belay wait .*--for Ready/.test(all[i + 1]?.text ?? ''),
     ),
   );
-const examples = readdirSync(path.join(ROOT, 'examples')).filter((file) => !coveredByPage(file));
+const examples = readdirSync(path.join(ROOT, 'examples')).filter(
+  (file) => file.endsWith('.yaml') && !coveredByPage(file),
+);
 
 test.each(examples)('B1.2 B1.3 examples/%s becomes Ready', async (file) => {
   const stack = await installation();

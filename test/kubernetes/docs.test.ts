@@ -1,0 +1,25 @@
+/** Runs the kubectl and helm commands of the manual, with the chart's default values. */
+import { randomBytes } from 'node:crypto';
+import { expect, onTestFinished, test } from 'vitest';
+import { Installation } from '../support/kubernetes/installation.ts';
+import { setting } from '../support/kubernetes/kubectl.ts';
+import { run } from '../support/kubernetes/tools.ts';
+import { commandsOf, missingLines } from '../support/markdown.ts';
+import { PAGES, read } from '../support/pages.ts';
+import { ROOT } from '../support/stack.ts';
+
+const commands = (page: string) => commandsOf(read(page)).filter(({ text }) => /^(kubectl|helm) /.test(text));
+
+test.each(PAGES.filter((page) => commands(page).length > 0))(
+  'B5.2 %s: every command does what the page shows',
+  async (page) => {
+    const belay = new Installation(`docs-${randomBytes(2).toString('hex')}`);
+    const env = [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, `IMAGE=${setting('BELAY_TEST_IMAGE')}`];
+    onTestFinished(() => belay.remove());
+    for (const { line, text, output } of commands(page)) {
+      const command = text.replace('-n mongodb', `-n ${belay.namespace}`);
+      const printed = await run('env', [...env, 'bash', '-o', 'pipefail', '-c', command], { cwd: ROOT });
+      expect.soft(missingLines(output, printed), `${page}:${line}\n${printed}`).toEqual([]);
+    }
+  },
+);
