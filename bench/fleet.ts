@@ -37,6 +37,7 @@ export const name = 'fleet';
 
 /** Every member reports this often, though nothing is new. */
 const REPORT_EVERY_SECONDS = 30;
+const SCRAPE_EVERY_SECONDS = 30;
 /** Longest wait for the whole fleet: a starting control plane meets it all at once. */
 const PATIENCE = 600_000;
 const MIB = 2 ** 20;
@@ -83,6 +84,7 @@ export async function playFleet({
     const still = await watch(stack, seconds);
     player.report((size.clusters * MEMBERS) / REPORT_EVERY_SECONDS);
     const reporting = await watch(stack, seconds);
+    const scraped = await watch(stack, seconds, () => scrapeFor(stack.server, seconds));
     const ways = await change(stack, player, size, changes);
     await settled(stack, size, ways.clusters);
     player.report(0);
@@ -102,15 +104,32 @@ export async function playFleet({
           detail: { ...context, ...reporting },
         },
       ),
-      measured('fleet: memory of the control plane (RSS)', reporting.rssMib, 'MiB', {
-        below: 2_048,
-        detail: context,
-      }),
-      none('fleet: writes to the store besides the renewals of leases', still.writes + reporting.writes, {
-        ...context,
-        seconds: 2 * seconds,
-        storeWritesPerSecond: round((still.storeWrites + reporting.storeWrites) / (2 * seconds)),
-      }),
+      measured(
+        'fleet: CPU of the control plane, with reports and a scrape every 30 s',
+        scraped.cpu,
+        '% of a core',
+        { below: 100, detail: { ...context, ...scraped } },
+      ),
+      measured(
+        'fleet: memory of the control plane (RSS)',
+        Math.max(reporting.rssMib, scraped.rssMib),
+        'MiB',
+        {
+          below: 2_048,
+          detail: context,
+        },
+      ),
+      none(
+        'fleet: writes to the store besides the renewals of leases',
+        still.writes + reporting.writes + scraped.writes,
+        {
+          ...context,
+          seconds: 3 * seconds,
+          storeWritesPerSecond: round(
+            (still.storeWrites + reporting.storeWrites + scraped.storeWrites) / (3 * seconds),
+          ),
+        },
+      ),
       measured('fleet: change of a spec to its agent, median', quantile(ways.millis, 0.5), 'ms', {
         detail: { changes, ...context },
       }),
@@ -224,10 +243,10 @@ interface Watched {
   readonly passesPerSecond: number;
 }
 
-async function watch(stack: Stack, seconds: number): Promise<Watched> {
+async function watch(stack: Stack, seconds: number, during?: () => Promise<void>): Promise<Watched> {
   const pid = pidOf(stack);
   const [before, cpu, started] = [await numbers(stack), cpuMillis(pid), performance.now()];
-  await sleep(seconds * 1_000);
+  await Promise.all([sleep(seconds * 1_000), during?.()]);
   const millis = performance.now() - started;
   const used = cpuMillis(pid) - cpu;
   const after = await numbers(stack);
@@ -240,6 +259,18 @@ async function watch(stack: Stack, seconds: number): Promise<Watched> {
   };
   say(JSON.stringify(result));
   return result;
+}
+
+/** Reads the per-database series, as Prometheus does. */
+async function scrapeFor({ url, token }: Server, seconds: number): Promise<void> {
+  const scrape = async (delay: number): Promise<void> => {
+    await sleep(delay);
+    const response = await fetch(`${url}/api/v1/metrics`, { headers: { authorization: `Bearer ${token}` } });
+    if (!(await response.text()).includes(clusterName(0)))
+      throw new Error(`the scrape has no database series (HTTP ${response.status})`);
+  };
+  const length = Math.ceil(seconds / SCRAPE_EVERY_SECONDS);
+  await Promise.all(Array.from({ length }, (_, i) => scrape(i * SCRAPE_EVERY_SECONDS * 1_000)));
 }
 
 async function restart(stack: Stack, size: FleetSize): Promise<Convergence> {

@@ -79,6 +79,14 @@ function connect(
       operation: () => ({ kind: 'unknown' }),
       observe: () => Promise.reject(new Error('no database runs here')),
       services: () => [],
+      monitor: () =>
+        [...members.keys()].map((serviceId) => ({
+          serviceId,
+          operations: 1,
+          connections: 1,
+          oplogSeconds: 1,
+          oplogUsedRatio: 0.5,
+        })),
       renewIdentity: async () => {},
     },
     state: stateOf(fleet, host, members),
