@@ -65,7 +65,7 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
       .poll(() => orders.blocked('ExposureUnavailable'), { timeout: stack.patience })
       .toContain('belay restart orders');
     expect([stack.mongods(), await endpointsOf(orders, 'public')]).toEqual([pids, []]);
-    await orders.operate({ type: 'Restart' });
+    await stack.run('restart', 'orders');
     await orders.ready();
     expect(await inside('write', await printedString(orders))).toBe(`${publicName('db1')}:27018`);
     expect(await reached(outside, await endpointsOf(orders, 'private'))).toEqual([false, false]);
@@ -109,11 +109,12 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
     await single.delete();
   });
 
-  test('A10.1 A14.1 a sharded cluster exposes only its router, and its deletion leaves no route', async () => {
+  test('A10.1 A14.1 a sharded cluster exposes only its router, in either mode, and its deletion leaves no route', async () => {
     const counts = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
     const shop = await Database.create(stack, 'shop', {
       type: 'ShardedCluster',
       ...counts,
+      maintenance: { interruption: 'Allowed' },
       ...exposedOn('db1'),
     });
     const routes = await endpointsOf(shop, 'public');
@@ -122,7 +123,15 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
     expect(await reached(outside, routes)).toEqual([false, false]);
     for (const { port = 0 } of await shop.members())
       expect(await inside('reaches', publicName('db1'), port)).toBe(false);
+    await startHost('db1', [...named('db1'), '--route-mode', 'proxy']);
+    await stack.until(() => runOn('db1', ['nft', 'list', 'ruleset']) === '', 'the table removed');
+    expect([...(await reached(inside, routes)), ...(await reached(outside, routes))]).toEqual([
+      true,
+      true,
+      false,
+      false,
+    ]);
     await shop.delete();
-    expect(runOn('db1', ['nft', 'list', 'ruleset'])).not.toContain('dnat ip');
+    expect(runOn('db1', ['ss', '-Hltn'])).toBe('');
   });
 });
