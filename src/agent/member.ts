@@ -491,6 +491,8 @@ export class Member {
         `the agent does not have configuration ${configVersion}`,
         'transient',
       );
+    // pbm-agent must be seen restarting before this step ends, or a job could be sent to the old process.
+    this.#pbm.wake();
     this.#writeCertificates(snapshot);
     const outcome = await run();
     if (outcome.kind !== 'done') return outcome;

@@ -18,7 +18,6 @@ let stack: Stack;
 
 beforeEach(async () => {
   stack = await Stack.start({ env: await pbmEnvironment() });
-  stack.patience = 70_000;
 });
 afterEach(() => stack?.stop());
 

@@ -26,7 +26,6 @@ let belayCa: string;
 
 beforeAll(async () => {
   stack = await Stack.start();
-  stack.patience = 50_000;
   const roles = [{ name: 'readWrite', db: 'billing' }];
   await stack.apply(
     documentOf('MongoDBUser', 'billing', {

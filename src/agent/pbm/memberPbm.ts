@@ -78,6 +78,10 @@ export class MemberPbm {
     return done();
   }
 
+  wake(): void {
+    this.#sidecar?.wake();
+  }
+
   #follow(goal: PbmGoal): void {
     const owned = this.ownsMongod;
     this.#goal = goal;

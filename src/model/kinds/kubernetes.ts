@@ -72,6 +72,14 @@ export function kubernetesProblems(document: Loose): readonly Problem[] {
       path: `spec.${path}`,
       message: `is not supported on Kubernetes: ${why}`,
     })),
+    ...(textAt(spec, 'placement', 'spread') === 'required'
+      ? [
+          {
+            path: 'spec.placement.spread',
+            message: 'required is not supported on Kubernetes: use pod anti-affinity',
+          },
+        ]
+      : []),
     ...groupProblems(textAt(document, 'metadata', 'name') ?? '', spec),
     ...processProblems(spec),
   ];

@@ -9,7 +9,14 @@ import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } 
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
-import { databaseObstacle, holdForBackup, otherWork, queueReason } from './queue.ts';
+import {
+  databaseObstacle,
+  holdForBackup,
+  holdForJob,
+  otherWork,
+  queueReason,
+  rotatesCertificate,
+} from './queue.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
@@ -19,9 +26,11 @@ export function withBackupSteps(input: PlannerInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
   if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
   const busy = otherWork(input, others);
-  const steps = backupSteps(input, busy);
+  const steps = backupSteps(input, busy).filter(
+    (step) => !(step.kind === 'pbmJob' && !step.resend && rotatesCertificate(others)),
+  );
   const running = activeBackup(input, steps);
-  const plan = running === null ? others : holdForBackup(input, others, running);
+  const plan = running === null ? holdForJob(input, others) : holdForBackup(input, others, running);
   const { job, schedules } = backupState(state);
   const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
   const times = [

@@ -49,6 +49,25 @@ export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): 
   };
 }
 
+/** A new CA or client certificate restarts pbm-agent, which would lose its job. */
+export const rotatesCertificate = ({ act }: Plan): boolean =>
+  act?.steps.some(({ kind }) => kind === 'rotateCertificate') === true;
+
+/** Jobs other than backups are retried, so a certificate waits no longer than this for one. */
+const JOB_GRACE: Millis = 120_000;
+
+export function holdForJob(input: PlannerInput, plan: Plan): Plan {
+  const { job } = backupState(input.state);
+  if (job === null || !rotatesCertificate(plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
+    return plan;
+  const detail = `waiting for a PBM job to finish; next: ${plan.act?.detail}`;
+  return {
+    ...plan,
+    act: null,
+    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(input), detail }, ...plan.waits],
+  };
+}
+
 /** The rollout, operation or maintenance task that goes before a queued backup. */
 export function otherWork(input: PlannerInput, plan: Plan): string | null {
   const { state, observed } = input;
