@@ -79,6 +79,7 @@ export interface LocalAgent extends RunningAgent {
   connect(membership: Membership): Promise<void>;
   /** By member name. */
   members(): ReadonlyMap<string, MemberFacts>;
+  /** For a restart of the container: their replica sets keep running. */
   stopMembers(): Promise<void>;
 }
 
@@ -278,7 +279,9 @@ class Agent implements LocalAgent {
   }
 
   async stopMembers(): Promise<void> {
-    await Promise.all([...this.#members.values()].map((member) => member.stop()));
+    await Promise.all(
+      [...this.#members.values()].map((member) => member.redirectSecondaries().then(() => member.stop())),
+    );
   }
 
   #member(serviceId: string): Member {
@@ -431,8 +434,9 @@ class Agent implements LocalAgent {
     this.#disconnect();
     await this.#options.installer?.close();
     await this.#options.pbmInstaller?.close();
-    if (options.stopMembers) await this.stopMembers();
-    for (const member of this.#members.values()) member.close();
+    const members = [...this.#members.values()];
+    if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
+    for (const member of members) member.close();
     await this.#routes.close(options.stopMembers === true);
     this.#release();
   }

@@ -101,7 +101,7 @@ export class Member {
       changed: () => this.#processChanged(),
       redact: (message) => this.#redact(message),
       portHolder: () => this.#portHolder(),
-      beforeRestart: () => this.#redirectSecondaries(),
+      beforeRestart: () => this.redirectSecondaries(),
     });
     this.#pbm = new MemberPbm({
       directory: `${paths.folder}/pbm`,
@@ -363,7 +363,7 @@ export class Member {
     this.#report();
   }
 
-  async #redirectSecondaries(): Promise<void> {
+  async redirectSecondaries(): Promise<void> {
     const [snapshot, record] = [this.#snapshot, this.#record];
     if (!snapshot || !record) return;
     const self = hostPort(record.address, record.port);

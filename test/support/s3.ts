@@ -40,7 +40,7 @@ export interface TestS3 {
   close(): Promise<void>;
 }
 
-async function installWeed(): Promise<string> {
+export async function installWeed(): Promise<string> {
   const cache = join(cacheDirectory(process.env), 'seaweedfs');
   const software = {
     name: 'SeaweedFS',
@@ -97,7 +97,13 @@ async function waitUntilWritable(storage: S3Storage, child: ChildProcess, log: s
   }
 }
 
-export async function startS3({ tls = false }: { readonly tls?: boolean } = {}): Promise<TestS3> {
+export async function startS3({
+  tls = false,
+  address = '127.0.0.1',
+}: {
+  readonly tls?: boolean;
+  readonly address?: string;
+} = {}): Promise<TestS3> {
   const weed = await installWeed();
   const directory = mkdtempSync(join(tmpdir(), 'belay-s3-'));
   const [accessKey, secretKey] = [randomBytes(10).toString('hex'), randomBytes(20).toString('hex')];
@@ -110,14 +116,14 @@ export async function startS3({ tls = false }: { readonly tls?: boolean } = {}):
   const caPem = tls ? await writeCertificate(directory) : '';
   const port = await freePort();
   const args = [
-    ...['server', `-dir=${directory}`, '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false'],
+    ...['server', `-dir=${directory}`, `-ip=${address}`, `-ip.bind=${address}`, '-master.telemetry=false'],
     ...['-master.peers=none', '-master.volumeSizeLimitMB=512', '-volume.max=40', '-volume.minFreeSpace=0'],
     ...['-s3', '-s3.config=s3.json', '-s3.port.iceberg=0'],
     ...['s3', 'filer'].map((name) => `-${name}.localSocket=${directory}/${name}.sock`),
     ...(tls ? ['-s3.key.file=key.pem', '-s3.cert.file=cert.pem'] : []),
     ...(await portFlags(port)),
   ];
-  const location = { endpointUrl: `${tls ? 'https' : 'http'}://127.0.0.1:${port}`, bucket: 'backups' };
+  const location = { endpointUrl: `${tls ? 'https' : 'http'}://${address}:${port}`, bucket: 'backups' };
   const storage = (prefix = ''): S3Storage => ({
     type: 's3',
     ...location,

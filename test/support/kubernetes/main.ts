@@ -1,9 +1,12 @@
 /** Provides a Kubernetes cluster and the image of this checkout to a command. See CONTRIBUTING.md. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import os from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
+import { pbmBuild } from '../pbm.ts';
+import { installWeed } from '../s3.ts';
 import {
   checkRequirements,
   clusterPid,
@@ -22,6 +25,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt
 async function start(directory: string, detached: boolean): Promise<string> {
   checkRequirements();
   await installTools();
+  // The backup tests cannot download anything from inside the cluster's network.
+  await Promise.all([pbmBuild(), installWeed()]);
   startCluster(directory, detached);
   try {
     await untilStarted(directory, 'containerd.sock');

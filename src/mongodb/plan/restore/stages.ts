@@ -51,6 +51,10 @@ const revokesRecoveryUser = (restore: ActiveRestore): boolean =>
 const routersOf = ({ all }: PlannerInput): readonly MemberView[] =>
   all.filter((view) => isRouter(view.member));
 
+/** A router that lost its runtime with its pod stays down until the restore ends. */
+const provisionedRouters = (input: PlannerInput): readonly MemberView[] =>
+  routersOf(input).filter(({ member }) => member.serviceId !== null);
+
 const onPrimaries = (input: PlannerInput, shards?: boolean): readonly Task[] =>
   input.state.replicaSets
     .filter(
@@ -145,9 +149,9 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'stop the routers',
     needed: isSharded,
     limit: 5 * MINUTE,
-    tasks: (input) => routersOf(input).map((via) => ({ target: via.member.name, via })),
+    tasks: (input) => provisionedRouters(input).map((via) => ({ target: via.member.name, via })),
     awaits: (input) => {
-      const running = routersOf(input).find((view) => !hasEnded(view));
+      const running = provisionedRouters(input).find((view) => !hasEnded(view));
       return running === undefined ? null : `${running.member.name} has not stopped`;
     },
     impact: () => 'all routers go down',

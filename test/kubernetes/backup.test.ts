@@ -1,0 +1,96 @@
+/** Backups through the custom resources, with PBM in the pods and a real S3 service on the node. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
+import { startS3, type TestS3 } from '../support/s3.ts';
+
+const NODE_ADDRESS = '10.244.0.1';
+const BACKUP = { storage: 'main' };
+let belay: Installation;
+let s3: TestS3;
+
+const resource = (kind: string, name: string, spec: object) => ({
+  apiVersion: 'belay.dev/v1',
+  kind,
+  metadata: { name },
+  spec,
+});
+const itemsOf = async (secret: string) => (await belay.connect(secret)).db('shop').collection('items');
+
+/** Creates a database with one document, backs it up, adds another, and restores it. */
+async function backUpAndRestore(
+  name: string,
+  spec: object,
+  beforeRestore: () => Promise<unknown>,
+): Promise<void> {
+  const mongodbResourceRef = { name };
+  await belay.apply(mongodb(name, { ...spec, backup: BACKUP }));
+  await belay.phase(`mdb/${name}`, 'Running');
+  const secret = await belay.addUser(name);
+  const items = await itemsOf(secret);
+  await items.insertOne({ written: 'before' });
+  await belay.apply(resource('Backup', name, { mongodbResourceRef }));
+  await belay.phase(`backups.belay.dev/${name}`, 'Succeeded');
+  await items.insertOne({ written: 'after' });
+  await beforeRestore();
+  await belay.apply(resource('Restore', name, { mongodbResourceRef, backup: name }));
+  await belay.phase(`restores.belay.dev/${name}`, 'Succeeded');
+  await belay.phase(`mdb/${name}`, 'Running');
+  expect(await (await itemsOf(secret)).distinct('written')).toEqual(['before']);
+}
+
+describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
+  beforeAll(async () => {
+    s3 = await startS3({ address: NODE_ADDRESS });
+    belay = await Installation.create('backup');
+    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
+    await belay.apply(
+      {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: { name: 'keys' },
+        stringData: { accessKeyId, secretAccessKey },
+      },
+      resource('BackupStorage', 'main', {
+        type: 'S3',
+        bucket,
+        endpointUrl,
+        credentialsSecretRef: { name: 'keys' },
+      }),
+    );
+  });
+  afterAll(async () => {
+    await belay?.remove();
+    await s3?.close();
+  });
+
+  test('A11.2 B5.2 a replica set is backed up, and restored after its pod was replaced', async () => {
+    await backUpAndRestore('orders', { members: 1 }, () => belay.kubectl('delete', 'pod/orders-0'));
+    await belay.phase('backupstorages.belay.dev/main', 'Ready');
+  });
+
+  test('A11.5 B2.10 a backup outlives its database, fills a new one, and takes its files along when deleted', async () => {
+    await belay.kubectl('delete', 'mdbu/orders-app', 'mdb/orders', '--timeout=240s');
+    await belay.apply(mongodb('copy', { members: 1, backup: BACKUP, dataSource: { backup: 'orders' } }));
+    await belay.phase('mdb/copy', 'Running');
+    expect(await (await itemsOf(await belay.addUser('copy'))).distinct('written')).toEqual(['before']);
+    const files = async () =>
+      (await s3.keys(`${belay.namespace}/orders-`)).filter((key) => key.includes('shop.items'));
+    expect(await files()).not.toEqual([]);
+    await belay.kubectl('delete', 'backups.belay.dev/orders', '--timeout=240s');
+    await until('the deletion of the files', async () => (await files()).length === 0);
+    await belay.kubectl('delete', 'mdbu/copy-app', 'mdb/copy', '--timeout=240s');
+  });
+
+  test('A11.2 a sharded cluster is backed up, and restored after its router was replaced', async () => {
+    const spec = {
+      type: 'ShardedCluster',
+      shardCount: 1,
+      mongodsPerShardCount: 1,
+      configServerCount: 1,
+      mongosCount: 1,
+    };
+    await backUpAndRestore('events', spec, () => belay.kubectl('delete', 'pod/events-mongos-0'));
+  });
+});
