@@ -32,7 +32,7 @@ export function checkManager(current: StoredObject | null, manager: string | und
 /** A document that names a project would take over that project's agents. */
 export function platformProblems(document: unknown, manager: string | undefined): readonly Problem[] {
   if (manager !== undefined || textAt(document, 'kind') !== 'MongoDB') return [];
-  if (mapAt(document, 'spec')['platform'] !== 'kubernetes') return [];
+  if (mapAt(document, 'spec')['kubernetes'] === undefined) return [];
   const message =
     'databases on kubernetes are created by the operator; apply a mongodb.com/v1 resource with kubectl';
   return [{ path: 'spec.platform', message }];
