@@ -103,7 +103,7 @@ async function unchanged(belay: Installation): Promise<readonly BenchResult[]> {
     (text.match(/(?<=\s)\d+/g) ?? []).reduce((total, n) => total + Number(n), 0);
   const peakMebibytes = async () => sum(await inOperator('grep VmHWM /proc/$(pgrep -P 1)/status')) / 1_024;
   const reconciles = async () =>
-    sum(await inOperator('wget -qO- 127.0.0.1:8080/metrics | sed -n /^belay_operator_reconciles_total/p'));
+    sum(await inOperator('wget -qO- 127.0.0.1:8080/metrics | sed -n /^belay_operator_reconcile_duration_seconds_count/p'));
   const writes = () =>
     auditedWrites(`system:serviceaccount:${belay.namespace}:belay-operator`).filter(
       (write) => write.objectRef?.resource !== 'leases',

@@ -9,8 +9,8 @@ provisioner: belay.dev/test
 allowVolumeExpansion: true
 EOF
 
-fields='{.type} {range .object}{.spec.storageClassName} {.metadata.namespace} {.metadata.name} {.metadata.uid}'
-fields+=' {.spec.resources.requests.storage} {.status.capacity.storage}{end}{"\n"}'
+fields='{.type} {.object.spec.storageClassName} {.object.metadata.namespace} {.object.metadata.name} {.object.metadata.uid}'
+fields+=' {.object.spec.resources.requests.storage} {.object.status.capacity.storage}{"\n"}'
 kubectl get pvc --all-namespaces --watch --output-watch-events -o jsonpath="$fields" |
   while read -r event class namespace name uid size capacity; do
     [ "$class" = standard ] || continue
