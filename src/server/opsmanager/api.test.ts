@@ -325,6 +325,41 @@ test('B4.3 B4.4 translates each topology, and reports no process at its goal wit
   );
 });
 
+test('B4.3 horizons reach the spec', async () => {
+  const document = config(1);
+  document.processes[0].args2_6.net.tls.mode = 'requireSSL';
+  document.replicaSets[0].members[0].horizons = { outside: 'db.example.com:30000' };
+  await project('horizons', document);
+  expect((await specOf('horizons')).connectivity.replicaSetHorizons).toEqual([
+    { outside: 'db.example.com:30000' },
+  ]);
+});
+
+test('B4.1 B4.6 OPS-01 the bookkeeping calls of the Go operator work, and a freed project lists no old host', async () => {
+  const { id, at } = await project('bookkeeping', config(1));
+  const policies = {
+    externalManagementSystem: { name: 'operator' },
+    policies: [{ policy: 'EXTERNALLY_MANAGED_LOCK' }],
+  };
+  await om.call('PUT', `${at}/controlledFeature`, policies);
+  expect(await om.call('GET', `${at}/controlledFeature`)).toEqual(policies);
+  const assignment = await om.call('PUT', `/admin/backup${at}`, await om.call('GET', `/admin/backup${at}`));
+  expect((await om.send('PUT', `/admin/backup${at}`, { ...assignment, labelFilter: ['a'] })).status).toBe(
+    400,
+  );
+  await om.call('PUT', `${at}/automationConfig/systemLogRotateConfig`, { sizeThresholdMB: 100 });
+  expect((await applied(id)).belay.warnings.join()).toContain('systemLogRotateConfig: has no effect');
+  const host = await om.call('POST', `${at}/hosts`, endpoints(1)[0]);
+  expect((await om.send('DELETE', `${at}/hosts/${host.id}`)).body.errorCode).toBe(
+    'HOST_MANAGED_BY_AUTOMATION',
+  );
+  await om.call('PUT', `${at}/automationConfig`, {});
+  await om.until(id);
+  await om.call('PUT', `${at}/automationConfig`, replicaSetConfig('next', endpoints(2).slice(1)));
+  expect((await applied(id)).processes).toMatchObject([{ name: 'next-0' }]);
+  expect((await om.call('GET', `${at}/hosts/`)).results).toMatchObject([{ hostname: 'db1.test' }]);
+});
+
 test('TEN-07 a database has one owner, and stays until it is deleted explicitly', async () => {
   const document = config();
   document.auth.usersWanted.push(user());

@@ -40,6 +40,7 @@ const memberSchema = z.object({
   secondaryDelaySecs: z.number().optional(),
   slaveDelay: z.number().optional(),
   tags: map.default({}),
+  horizons: map.default({}),
 });
 
 const userSchema = z.object({

@@ -3,9 +3,8 @@ import { STATUS_CODES } from 'node:http';
 import type { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
 import { problemsFromIssues } from '../../model/index.ts';
-import { withoutNulls } from '../../model/paths.ts';
+import { type Loose, withoutNulls } from '../../model/paths.ts';
 import type { ProblemDocument } from '../rest/problem.ts';
-import type { Json } from '../rest/routes.ts';
 
 export class ApiError extends Error {
   readonly status: number;
@@ -56,7 +55,7 @@ export const fromProblem = ({ status, code, detail, fix, errors }: ProblemDocume
     errors,
   );
 
-export const errorBody = ({ status, errorCode, message, problems }: ApiError): Json => ({
+export const errorBody = ({ status, errorCode, message, problems }: ApiError): Loose => ({
   error: status,
   reason: STATUS_CODES[status],
   errorCode,

@@ -254,8 +254,19 @@ function unshardedFields(context: Context, group: ProcessGroup): Loose {
   if (group.members.length === 0) return options;
   context.origins['spec.members'] = `${group.path}.members`;
   context.origins['spec.memberConfig'] = `${group.path}.members`;
-  return { ...options, members: group.members.length, memberConfig: memberConfig(context, group) };
+  const at = 'spec.connectivity.replicaSetHorizons';
+  context.origins[at] = `${group.path}.members`;
+  for (const i of group.members.keys())
+    context.origins[`${at}[${i}]`] = `${group.path}.members[${i}].horizons`;
+  return {
+    ...options,
+    members: group.members.length,
+    memberConfig: memberConfig(context, group),
+    ...(hasHorizons(group) && { connectivity: { replicaSetHorizons: group.members.map((m) => m.horizons) } }),
+  };
 }
+
+const hasHorizons = ({ members }: ProcessGroup): boolean => members.some((m) => !equalValues(m.horizons, {}));
 
 function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose {
   const [configServers, shards, routers] = [groups[0]!, groups.slice(1, -1), groups.at(-1)!];
@@ -275,6 +286,11 @@ function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose
 }
 
 function refuseMemberSettings(context: Context, group: ProcessGroup): void {
+  if (hasHorizons(group))
+    context.problems.push({
+      path: `${group.path}.members`,
+      message: 'a sharded cluster cannot have horizons',
+    });
   if (memberConfig(context, group).every((member) => equalValues(member, memberSettings(undefined)))) return;
   const message =
     'a replica set of a sharded cluster must have 1, 3, 5 or 7 members with the default settings';

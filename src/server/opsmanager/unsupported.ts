@@ -25,7 +25,6 @@ const IGNORED: Readonly<Record<string, string>> = {
   'processes.*.lastCompact': 'run the compact command',
   'processes.*.defaultRWConcern': 'run the setDefaultRWConcern command',
   'replicaSets.*.settings': 'replica sets use the default settings',
-  'replicaSets.*.members.*.horizons': 'members advertise only their hostnames',
   'sharding.*.collections': 'run the shardCollection command',
   'sharding.*.tags': 'run the updateZoneKeyRange command',
   'sharding.*.shards.*.tags': 'run the addShardToZone command',

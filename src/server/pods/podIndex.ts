@@ -2,6 +2,7 @@ import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { KubernetesSpec } from '../../model/kinds/kubernetes.ts';
+import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
 
 export const PROJECT_LABEL = 'belay.dev/project';
 export const HOSTNAME_ANNOTATION = 'belay.dev/hostname';
@@ -26,7 +27,7 @@ export class PodIndex {
   #update({ before, after }: ObjectChanged): void {
     const [was, is] = [kubernetesOf(before), kubernetesOf(after)];
     if (was && this.#databases.get(was.project) === before) this.#databases.delete(was.project);
-    if (is && after) this.#databases.set(is.project, after);
+    if (is && after) this.#add(is.project, after);
     const [left, joined] = [projectOfHost(before), projectOfHost(after)];
     if (left && before) {
       this.#hosts.get(left)?.delete(before.metadata.uid);
@@ -34,6 +35,13 @@ export class PodIndex {
     }
     if (joined && after)
       this.#hosts.set(joined, (this.#hosts.get(joined) ?? new Map()).set(after.metadata.uid, after));
+  }
+
+  /** A removed database must not hide the project's current one. */
+  #add(project: string, database: StoredObject): void {
+    const { annotations, deletionTimestamp } = database.metadata;
+    const removed = annotations[KEPT_ANNOTATION] !== undefined || deletionTimestamp !== null;
+    if (!removed || !this.#databases.has(project)) this.#databases.set(project, database);
   }
 
   /** The projects that have registered agents. */
