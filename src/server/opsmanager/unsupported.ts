@@ -28,7 +28,7 @@ const IGNORED: Readonly<Record<string, string>> = {
   'sharding.*.collections': 'run the shardCollection command',
   'sharding.*.tags': 'run the updateZoneKeyRange command',
   'sharding.*.shards.*.tags': 'run the addShardToZone command',
-  balancer: 'use belay balancer',
+  balancer: 'use belay balancer on NAME, or belay balancer off NAME',
   indexConfigs: 'run the createIndexes command',
   mongosqlds: 'Belay does not run the BI Connector',
   mongots: 'Belay does not run mongot',
