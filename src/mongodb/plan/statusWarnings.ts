@@ -23,6 +23,8 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
 export function placementWarnings(input: WarningInput): string[] {
+  // The Kubernetes scheduler spreads pods, and the control plane does not see their nodes.
+  if (input.desired.kubernetes !== undefined) return [];
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
   const labels = labelWarnings(input.state, input.desired, input.observed);
