@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { inlineRefs } from '../../../test/support/jsonRefs.ts';
 import { type ApiRig, CA_PEM, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
+import { PUBLIC_ROUTES } from '../opsmanager/api.ts';
 import { apiRoutes } from './api.ts';
 
 const opened: ApiRig[] = [];
@@ -130,7 +131,10 @@ test('/openapi.json is 3.1, every reference leads somewhere, every route of the 
   const printed = apiRoutes(deps, () => CA_PEM).map((r) => `${r.method.toLowerCase()} ${r.path}`);
   expect(new Set(printed)).toEqual(described);
   const routed = app.printRoutes({ commonPrefix: false }).match(/\((?:[A-Z, ]+)\)/g) ?? [];
-  expect(routed.join().match(/GET|POST|PUT|PATCH|DELETE/g)?.length).toBe(printed.length);
+  // The Ops Manager API is not part of the OpenAPI document.
+  expect(routed.join().match(/GET|POST|PUT|PATCH|DELETE/g)?.length).toBe(
+    printed.length + PUBLIC_ROUTES.length,
+  );
 });
 
 test('health, readiness and metrics need no token', async () => {
