@@ -50,7 +50,7 @@ export class OpsManagerClient {
           `${baseUrl} rejected the API key in Secret ${credentials} (${response.status}): ${detail}`,
         ),
       );
-    if (response.status >= 300) throw new ApiError(response.status, detail);
+    if (response.status >= 300 && response.status !== 304) throw new ApiError(response.status, detail);
     this.isBelay ||= response.headers['x-belay-version'] !== undefined;
     const version = /versionString=([0-4]\.[\d.]+)/.exec(
       String(response.headers['x-mongodb-service-version']),

@@ -18,6 +18,7 @@ export class Project {
   readonly #client: OpsManagerClient;
   /** The agent key that came with a new project, or that was created and may not be stored yet. */
   #agentKey: string | undefined;
+  #last: StoredConfig | undefined;
   #publishing: Promise<unknown> = Promise.resolve();
   readonly #storages = new Map<string, Loose>();
 
@@ -45,11 +46,15 @@ export class Project {
     this.#agentKey = undefined;
   }
 
+  /** Conditional, because the control plane audits each full read as access to secrets. */
   async read(): Promise<StoredConfig> {
-    const { body, headers } = await this.#client.send('GET', this.#path('automationConfig'));
-    if (!Array.isArray(mapAt(body)['processes']))
-      throw new Error('The automationConfig response is malformed');
-    return { config: mapAt(body), etag: headers.etag };
+    const last = this.#last;
+    const condition = last?.etag === undefined ? {} : { 'if-none-match': last.etag };
+    const { status, body, headers } = await this.#client.send('GET', this.#path('automationConfig'), undefined, condition);
+    if (status === 304 && last !== undefined) return last;
+    if (!Array.isArray(mapAt(body)['processes'])) throw new Error('The automationConfig response is malformed');
+    this.#last = { config: mapAt(body), etag: headers.etag };
+    return this.#last;
   }
 
   /** Fails with 412 if the config has changed since `base` was read. */
