@@ -1,4 +1,5 @@
 /** Reconciles a MongoDBUser. Its status records a user name before the user is created, so that none is left behind. */
+import { equalValues } from '../../base/equal.ts';
 import type { MongoDBUser } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import type { ScramCredentials } from '../../model/scram.ts';
@@ -63,12 +64,18 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
     await scope.saveStatus({ mongodb: id, username, db });
     stored = await project.read();
   }
-  await scope.asLeader(project).publish(withUser(stored.config, spec, entry), stored);
+  const config = withUser(stored.config, spec, entry);
+  // The phase changes first, so that Updated always refers to the published entry.
+  if (!equalValues(config, stored.config) && scope.resource.status?.['phase'] === 'Updated')
+    await scope.saveStatus({ phase: 'Pending' });
+  await scope.asLeader(project).publish(config, stored);
   Object.assign(scope.status, { project: project.name, projectId: project.id });
 
   const goal = await project.goal();
   const state = findUser(goal.belay?.users ?? [], spec);
-  if (!(project.isBelay ? state?.ready : isReached(stored.config, goal)))
+  // Other changes to the project do not make a confirmed user Pending again.
+  const confirmed = scope.resource.status?.['phase'] === 'Updated';
+  if (!confirmed && !(project.isBelay ? state?.ready : isReached(stored.config, goal)))
     return pending('GoalStateNotReached', state?.message || `Waiting for MongoDB ${id} to apply the user`);
   // Written last, so that applications never read credentials that do not work yet.
   const secret =

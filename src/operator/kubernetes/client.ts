@@ -117,9 +117,10 @@ export class KubeClient {
     return this.#send('PATCH', objectPath(object), patch, 'application/merge-patch+json');
   }
 
-  /** Never deletes a newer object of the same name. */
+  /** Fails with 409 if the object has changed, so that a stale cache deletes nothing. */
   async delete(object: KubeObject, propagationPolicy: 'Background' | 'Orphan' = 'Background'): Promise<void> {
-    const options = { preconditions: { uid: object.metadata.uid }, propagationPolicy };
+    const { uid, resourceVersion } = object.metadata;
+    const options = { preconditions: { uid, resourceVersion }, propagationPolicy };
     await this.#send('DELETE', objectPath(object), options).catch(ignoreNotFound);
   }
 
