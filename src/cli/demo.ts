@@ -23,7 +23,8 @@ import { type Terminal, terminalOf } from './output.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';
 import { follow } from './progress.ts';
 import { statusOf } from './rows.ts';
-import { type Local, offerProfile, simulatedBuilds, startLocal, untilSignal } from './up.ts';
+import { untilSignal } from './signals.ts';
+import { type Local, offerProfile, simulatedBuilds, startLocal } from './up.ts';
 
 export interface DemoOptions extends InstallFlags {
   readonly simulate?: boolean;

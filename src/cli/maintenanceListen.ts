@@ -1,5 +1,6 @@
 import { BelayError } from '../base/error.ts';
-import { parseAddress, type ServerOptions } from '../server/start.ts';
+import { parseAddress } from '../server/address.ts';
+import type { ServerOptions } from '../server/start.ts';
 
 /** Options of the processes that serve YDB's maintenance service. */
 export interface MaintenanceListen {

@@ -6,9 +6,9 @@ import { isDnsLabel } from '../model/network.ts';
 import { isMap, type Loose } from '../model/paths.ts';
 import { runOperator } from '../operator/operator.ts';
 import { makeLog } from '../security/log.ts';
+import { parseAddress } from '../server/address.ts';
 import { systemClock } from '../server/clock.ts';
-import { parseAddress } from '../server/start.ts';
-import { untilSignal } from './up.ts';
+import { untilSignal } from './signals.ts';
 
 interface OperatorFlags {
   readonly image: string;

@@ -8,10 +8,11 @@ import { type NetworkFlags, networkOptions } from '../agent/routes/settings.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
-import { parseAddress, startServer } from '../server/start.ts';
+import { parseAddress } from '../server/address.ts';
+import { startServer } from '../server/start.ts';
 import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './access/serverOptions.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
-import { untilSignal } from './up.ts';
+import { untilSignal } from './signals.ts';
 import { ownVersion } from './version.ts';
 
 export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, SignInFlags {

@@ -14,18 +14,14 @@ import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { CATALOG } from '../model/index.ts';
 import { makeLog } from '../security/log.ts';
-import {
-  isLoopback,
-  parseAddress,
-  type RunningServer,
-  type ServerOptions,
-  startServer,
-} from '../server/start.ts';
+import { parseAddress } from '../server/address.ts';
+import { isLoopback, type RunningServer, type ServerOptions, startServer } from '../server/start.ts';
 import { type SignInFlags, signInOf } from './access/serverOptions.ts';
 import type { Io } from './io.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { type Terminal, terminalOf } from './output.ts';
 import { type Profile, writeProfile } from './profile.ts';
+import { untilSignal } from './signals.ts';
 import { ownVersion } from './version.ts';
 
 export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags, SignInFlags {
@@ -239,29 +235,6 @@ export function offerProfile(profile: Profile, env: Io['env'], terminal: Termina
     terminal.err(`cannot save the profile (${(error as Error).message}); in other terminals, run:`);
     terminal.err(`  export BELAY_SERVER=${profile.server} BELAY_TOKEN=$(cat '${profile.tokenFile}')`);
   }
-}
-
-/**
- * Resolves at the first SIGINT or SIGTERM; a second one ends the process at once. Keeps the process alive meanwhile, since
- * a lost connection must not end it, until `release` is called or a signal came.
- */
-export function untilSignal(): { readonly stopped: Promise<void>; readonly release: () => void } {
-  let release = (): void => {};
-  const stopped = new Promise<void>((resolve) => {
-    const alive = setInterval(() => undefined, 2 ** 30);
-    release = () => {
-      clearInterval(alive);
-      process.off('SIGINT', stop);
-      process.off('SIGTERM', stop);
-    };
-    function stop(): void {
-      release();
-      resolve();
-    }
-    process.once('SIGINT', stop);
-    process.once('SIGTERM', stop);
-  });
-  return { stopped, release };
 }
 
 /** Outside a checkout, the example is in the installed package. */

@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { Log } from '../base/log.ts';
+import { parseAddress } from './address.ts';
 import { masterKeyFile, rotateMasterKeyOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
-import { isLoopback, parseAddress, type RunningServer, type ServerOptions, startServer } from './start.ts';
+import { isLoopback, type RunningServer, type ServerOptions, startServer } from './start.ts';
 
 const folders: string[] = [];
 const running: RunningServer[] = [];

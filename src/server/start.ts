@@ -12,6 +12,7 @@ import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { hasMasterKey } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
+import type { Address } from './address.ts';
 import { namesOf } from './auth/agentListener.ts';
 import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
@@ -28,11 +29,6 @@ import { makeMetrics } from './metrics.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi, type ServerFactory } from './rest/api.ts';
-
-export interface Address {
-  readonly host: string;
-  readonly port: number;
-}
 
 export interface ServerOptions {
   readonly dataDir: string;
@@ -73,19 +69,6 @@ export interface RunningServer {
   /** A single-use console URL with the rights of the token in `tokenFile`. */
   createSignInLink(): Promise<string>;
   close(): Promise<void>;
-}
-
-/** `host:port`, `[::1]:port` or `:port` (all addresses). */
-export function parseAddress(text: string): Address {
-  const match = /^(?:\[([^\]]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
-  const port = Number(match?.[3]);
-  if (match === null || port > 65_535) {
-    throw new BelayError('Usage', `${text} is not a valid listen address`, {
-      retry: 'never',
-      fix: 'use host:port, such as 127.0.0.1:7717',
-    });
-  }
-  return { host: match[1] ?? (match[2] === '' || match[2] === undefined ? '0.0.0.0' : match[2]), port };
 }
 
 export const isLoopback = (host: string): boolean => /^(localhost|::1|127(\.\d+){3})$/.test(host);

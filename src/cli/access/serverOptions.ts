@@ -5,9 +5,10 @@ import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import { grantsFor, ROLES } from '../../security/grants.ts';
+import { parseAddress } from '../../server/address.ts';
 import type { OidcOptions } from '../../server/auth/oidc.ts';
 import type { SignInOptions } from '../../server/deps.ts';
-import { isLoopback, parseAddress, type ServerOptions } from '../../server/start.ts';
+import { isLoopback, type ServerOptions } from '../../server/start.ts';
 
 const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });

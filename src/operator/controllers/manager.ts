@@ -150,7 +150,7 @@ async function run(controller: Controller, scope: Scope): Promise<Outcome | unde
   return undefined;
 }
 
-/** Writes the status and Events for what is new. Returns whether the phase or reason changed. */
+/** Writes the status and Events for what is new. Returns whether there was progress, which counters in the message are not. */
 async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
   const before = scope.resource.status;
   const { phase, reason, message = `Phase is ${phase}` } = outcome;
@@ -163,5 +163,6 @@ async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
     await scope.event(phase === 'Failed' || phase === 'Unsupported' ? 'Warning' : 'Normal', reason, message);
   const added = warnings.filter((warning) => !listAt(before, 'warnings').includes(warning));
   if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
-  return changed;
+  const wording = (text: unknown): string => String(text).replace(/\d+/g, '');
+  return changed || wording(before?.['message']) !== wording(outcome.message);
 }

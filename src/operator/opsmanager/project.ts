@@ -50,9 +50,15 @@ export class Project {
   async read(): Promise<StoredConfig> {
     const last = this.#last;
     const condition = last?.etag === undefined ? {} : { 'if-none-match': last.etag };
-    const { status, body, headers } = await this.#client.send('GET', this.#path('automationConfig'), undefined, condition);
+    const { status, body, headers } = await this.#client.send(
+      'GET',
+      this.#path('automationConfig'),
+      undefined,
+      condition,
+    );
     if (status === 304 && last !== undefined) return last;
-    if (!Array.isArray(mapAt(body)['processes'])) throw new Error('The automationConfig response is malformed');
+    if (!Array.isArray(mapAt(body)['processes']))
+      throw new Error('The automationConfig response is malformed');
     this.#last = { config: mapAt(body), etag: headers.etag };
     return this.#last;
   }

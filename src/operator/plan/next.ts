@@ -187,7 +187,9 @@ function outcomeOf(
   if (!isReached(config, goal)) {
     const message =
       goal.belay?.message || `Waiting for the goal state on ${lagging(config, goal).join(', ')}`;
-    return (goal.belay?.blocked ? failed : pending)(goal.belay?.reason || 'GoalStateNotReached', message);
+    return goal.belay?.blocked
+      ? failed(goal.belay.reason || 'Blocked', message)
+      : pending('GoalStateNotReached', message);
   }
   if (waiting !== undefined) return waiting;
   const unlisted = database.groups.find(({ name, size }) => podsFor(name, hostnamesOf(config)) !== size);
