@@ -35,6 +35,8 @@ const DATABASE = { MongoDB: '.spec.mongodbResourceRef.name' };
 const phaseStatus = z.object({
   phase: z.string().optional().describe('Summary of the state.'),
   message: z.string().optional().describe('What the resource waits for, or why it failed.'),
+  observedGeneration: z.int().optional().describe('The metadata.generation that this status describes.'),
+  warnings: z.array(z.string()).optional().describe('Risks, and fields that have no effect.'),
 });
 
 const RESOURCES: readonly Resource[] = [

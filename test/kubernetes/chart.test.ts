@@ -56,7 +56,7 @@ test('with existing Secrets, the chart generates nothing', async () => {
 });
 
 test('B5.1 a database in another namespace outlives an upgrade and a reinstallation', async () => {
-  const [belay, team] = [await namespace(), await namespace()];
+  const [team, belay] = [await namespace(), await namespace()];
   const values = { watchNamespaces: [belay.namespace, team.namespace], projectNamespaces: [team.namespace] };
   await belay.upgrade(ONE_OPERATOR, values);
   expect(await operatorMay(belay, 'list', 'secrets', team.namespace)).toBe(true);
@@ -141,5 +141,6 @@ test.runIf(ownCluster())(
     expect(message).toMatch(/belay-project|belay-credentials/);
     await belay.upgrade({ projectNamespaces: [team.namespace] });
     await team.phase('mdb/orders', 'Running');
+    await team.kubectl('delete', 'mdb/orders', '--timeout=5m');
   },
 );

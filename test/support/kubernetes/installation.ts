@@ -212,7 +212,15 @@ export class Installation {
   async remove(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     if (process.env['BELAY_TEST_KEEP']) return;
-    await helm(['uninstall', 'belay', '--namespace', this.namespace, '--ignore-not-found']);
+    await helm([
+      'uninstall',
+      'belay',
+      '--namespace',
+      this.namespace,
+      '--ignore-not-found',
+      '--wait',
+      '--cascade=foreground',
+    ]);
     await kubectl(['delete', 'namespace', this.namespace, '--wait=false', '--ignore-not-found']);
     // No operator is left to remove the finalizers.
     const kinds = 'mdb,mdbu,backups.belay.dev,restores.belay.dev,backupstorages.belay.dev';

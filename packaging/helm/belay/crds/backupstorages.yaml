@@ -59,3 +59,8 @@ spec:
               properties:
                 phase: {description: Summary of the state., type: string}
                 message: {description: "What the resource waits for, or why it failed.", type: string}
+                observedGeneration: {description: The metadata.generation that this status describes., type: integer}
+                warnings:
+                  description: Risks, and fields that have no effect.
+                  type: array
+                  items: {type: string}

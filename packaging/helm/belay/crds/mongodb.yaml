@@ -187,6 +187,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     replicaSetHorizons:
+                      description: 'For each member, its external addresses by horizon name, such as external: "db0.example.com:27017". Requires TLS. Belay does not route these addresses.'
                       type: array
                       items:
                         type: object
@@ -260,7 +261,7 @@ spec:
                           items: {type: string, enum: [X509, SCRAM, SCRAM-SHA-1, MONGODB-CR, SCRAM-SHA-256, LDAP, OIDC]}
                         internalCluster: {type: string}
                         ignoreUnknownUsers: {type: boolean}
-                        requireClientTLSAuthentication: {type: boolean}
+                        requireClientTLSAuthentication: {description: Reject clients that present no certificate from the database’s CA. Needs requireTLS. Defaults to false., type: boolean}
                         agents:
                           type: object
                           required: [mode]
@@ -342,6 +343,7 @@ spec:
                 port: {description: Port of the first member on a host; additional members on that host use the following ports. Defaults to the first free ports from 27017., x-kubernetes-preserve-unknown-fields: true}
                 maintenance: {description: Maintenance windows and downtime policy., x-kubernetes-preserve-unknown-fields: true}
                 placement: {description: "Hosts that members can be scheduled on, and how members are spread across them.", x-kubernetes-preserve-unknown-fields: true}
+                exposure: {description: "External access to the database. If omitted, the database is private.", x-kubernetes-preserve-unknown-fields: true}
                 resources: {description: CPU and memory per member., x-kubernetes-preserve-unknown-fields: true}
                 storage: {description: Data volume of each member., x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
@@ -356,3 +358,8 @@ spec:
               properties:
                 phase: {description: Summary of the state., type: string}
                 message: {description: "What the resource waits for, or why it failed.", type: string}
+                observedGeneration: {description: The metadata.generation that this status describes., type: integer}
+                warnings:
+                  description: Risks, and fields that have no effect.
+                  type: array
+                  items: {type: string}
