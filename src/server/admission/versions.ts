@@ -185,8 +185,9 @@ async function record(
   const { name, annotations, resourceVersion } = object.metadata;
   const spec = mapAt(object, 'spec');
   const request = { series: String(spec['version']), preferred: annotations[REQUESTED_VERSION] };
+  const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. These have no members yet.
-  const constraints = JSON.stringify([request, spec['type'], spec['platform'], spec['placement']]);
+  const constraints = JSON.stringify([request, type, platform, placement, kubernetes]);
   const choice = choices.get(constraints) ?? chooseBuild(request, hostBuilds(agents, spec, object));
   choices.set(constraints, choice);
   if (choice.kind !== 'chosen') return true;
