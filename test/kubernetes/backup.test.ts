@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
-import { until } from '../support/kubernetes/kubectl.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -70,16 +69,18 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
     await belay.phase('backupstorages.belay.dev/main', 'Ready');
   });
 
-  test('A11.5 B2.10 a backup outlives its database, fills a new one, and takes its files along when deleted', async () => {
+  test('A11.5 B2.10 a backup outlives its database, fills a new one, and is deleted with its files', async () => {
     await belay.kubectl('delete', 'mdbu/orders-app', 'mdb/orders', '--timeout=240s');
     await belay.apply(mongodb('copy', { members: 1, backup: BACKUP, dataSource: { backup: 'orders' } }));
     await belay.phase('mdb/copy', 'Running');
     expect(await (await itemsOf(await belay.addUser('copy'))).distinct('written')).toEqual(['before']);
+    const pbmName = String((await belay.get('backups.belay.dev/orders')).status?.['pbmName']);
     const files = async () =>
-      (await s3.keys(`${belay.namespace}/orders-`)).filter((key) => key.includes('shop.items'));
+      (await s3.keys(`${belay.namespace}/orders-`)).filter((key) => key.includes(pbmName));
     expect(await files()).not.toEqual([]);
+    await belay.kubectl('annotate', 'backups.belay.dev/orders', 'belay.dev/delete-files=true');
     await belay.kubectl('delete', 'backups.belay.dev/orders', '--timeout=240s');
-    await until('the deletion of the files', async () => (await files()).length === 0);
+    expect(await files()).toEqual([]);
     await belay.kubectl('delete', 'mdbu/copy-app', 'mdb/copy', '--timeout=240s');
   });
 
