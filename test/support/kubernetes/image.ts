@@ -31,11 +31,7 @@ function add(root: string, source: string, target: string = source): void {
   const file = path.join(root, target);
   if (fs.existsSync(file)) return;
   fs.mkdirSync(path.dirname(file), { recursive: true });
-  try {
-    fs.linkSync(fs.realpathSync(source), file);
-  } catch {
-    fs.copyFileSync(source, file);
-  }
+  fs.copyFileSync(source, file);
 }
 
 const librariesOf = async (program: string): Promise<readonly string[]> =>
