@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import {
   type Document,
   OpsManagerClient,
@@ -16,7 +16,8 @@ import { MINUTE } from '../../base/units.ts';
 import { type RunningServer, startServer } from '../start.ts';
 import { PUBLIC_ROUTES } from './api.ts';
 import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts';
-import { PROJECT_KIND, verifyAgentKey } from './projects.ts';
+import { PROJECT_KIND, readProject, verifyAgentKey } from './projects.ts';
+import { automationStatus, observeProject } from './status.ts';
 
 const orgId = 'a'.repeat(24);
 const PRIVATE_KEY = 'a-private-key-of-the-test';
@@ -296,7 +297,9 @@ test('B4.2 B4.3 refuses a bad document at its own path and changes nothing', asy
 test('B4.3 B4.4 translates each topology, and reports no process at its goal without an agent', async () => {
   const four = config(4);
   four.auth.disabled = true;
-  const status = await applied((await project('even', four)).id);
+  const status = await om.until((await project('even', four)).id, ({ belay }) =>
+    belay.message.includes('db0.test'),
+  );
   expect((await specOf('even')).memberConfig.map((member: Document) => member.votes)).toEqual([1, 1, 1, 0]);
   expect((await specOf('even')).maintenance.interruption).toBe('Never');
   expect(status.processes.map((process) => process.lastGoalVersionAchieved)).toEqual([-1, -1, -1, -1]);
@@ -442,6 +445,45 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
   expect((await om.call('GET', `${(await project('backups/b')).at}/belay/backups`)).results).toEqual([]);
   expect((await om.call('PATCH', settings, { statusName: 'STOPPED' })).statusName).toBe('STOPPED');
   expect((await om.call('PATCH', settings, { statusName: 'TERMINATING' })).statusName).toBe('INACTIVE');
+});
+
+test('a key that is limited to a namespace reaches neither the hosts nor the project names of others', async () => {
+  const team = await clientFor({ namespaces: ['team'] });
+  expect(await auditOf(`target=ApiKey/${team.publicKey}`)).toEqual(['change createApiKey']);
+  const misnamed = { name: 'shop/orders', orgId, belay: { namespace: 'team' } };
+  expect((await team.send('POST', '/groups', misnamed)).status).toBe(403);
+  const url = `${(await project('team/a')).at}/belay/backupstorages/files`;
+  const spec = { type: 'Filesystem', path: dir };
+  for (const refused of [spec, { type: 'S3', bucket: 'bucket', endpointUrl: server.url }])
+    expect((await team.send('PUT', url, { spec: refused })).status).toBe(403);
+  expect(await auditOf('namespace=team&type=denial')).toHaveLength(2);
+  await om.call('PUT', url, { spec });
+  await team.call('PUT', url, { spec });
+});
+
+test('a write with an unknown outcome is audited', async () => {
+  const { at } = await project('uncertain');
+  vi.spyOn(server.controlPlane.pods, 'forgetProject').mockRejectedValueOnce(new Error('store failure'));
+  expect((await om.send('DELETE', at)).status).toBe(500);
+  expect(await auditOf('namespace=uncertain')).toContain(`change DELETE ${PUBLIC_API}${at}`);
+});
+
+test('B4.4 a retained database explains a refusal, and its members stay listed until they have left', async () => {
+  const { id, at } = await project('retained', config());
+  const before = await observeProject(
+    server.controlPlane.store,
+    (await readProject(server.controlPlane.store, id))!,
+  );
+  const goal = { ...before.project.goal, processes: before.project.goal.processes.slice(0, 1) };
+  const { processes } = automationStatus({ ...before, project: { ...before.project, goal } });
+  expect(processes.slice(1)).toMatchObject(
+    [1, 2].map((i) => ({ hostname: `db${i}.test`, plan: ['RemoveMember'] })),
+  );
+  await om.call('PUT', `${at}/automationConfig`, {});
+  await om.until(id);
+  await expect(
+    om.call('PUT', `${at}/automationConfig`, shardedConfig('orders', endpoints(4))),
+  ).rejects.toThrow('was retained');
 });
 
 test('B4.3 a restart carries out an accepted config and replaces the bootstrap key', async () => {

@@ -45,6 +45,7 @@ export function normalizeUrl(url: string): string {
 
 /** Keys whose digest was verified. */
 const keys = new WeakMap<FastifyRequest, ApiKey>();
+const audits = new WeakMap<FastifyRequest, PublicCall['audit']>();
 
 export function addOpsManagerApi(parent: FastifyInstance, deps: ApiDeps): void {
   let nonceKey: Secret<string> | undefined;
@@ -116,13 +117,13 @@ function inProject(base: string, route: ProjectRoute): PublicRoute {
       const id = call.param('groupId');
       const project = await readProject(call.deps.store, id);
       if (project === null) throw projectNotFound(id);
+      Object.assign(call.audit, { namespace: project.namespace, target: `Project/${id}` });
       if (!allowsProject(call.key, project))
         throw new ApiError(
           403,
           'USER_CANNOT_ACCESS_GROUP',
           `API key ${call.key.publicKey} has no access to project ${id}`,
         );
-      Object.assign(call.audit, { namespace: project.namespace, target: `Project/${id}` });
       return route.handle({ ...call, project });
     },
   };
@@ -156,6 +157,7 @@ async function handle(
     body: request.body,
     audit: { changed: writes },
   };
+  audits.set(request, call.audit);
   const body = await route.handle(call);
   const { changed, ...subject } = call.audit;
   if (changed || (route.secret && body !== undefined))
@@ -186,12 +188,15 @@ async function sendError(
     failure instanceof ApiError
       ? failure
       : fromProblem(problemDocument(fromFastify(failure, INPUT_LIMITS.fileBytes), deps.log, request.id));
-  if ([401, 403].includes(error.status) && error.errorCode !== CHALLENGE)
+  const { changed, ...subject } = audits.get(request) ?? { changed: false };
+  const denied = [401, 403].includes(error.status) && error.errorCode !== CHALLENGE;
+  if (denied || (changed && error.status >= 500))
     await deps.audit.record({
       ...actorOf(request),
-      type: 'denial',
+      ...subject,
+      type: denied ? 'denial' : 'change',
       action: requestLine(request),
-      detail: error.errorCode,
+      detail: denied ? error.errorCode : `failed with status ${error.status}; it may have taken effect`,
     });
   return reply.status(error.status).send(errorBody(error));
 }

@@ -1,5 +1,6 @@
 /** A project's BackupStorages, Backups and Restores, for clients that have only an Ops Manager key. */
 import { z } from 'zod';
+import { equalValues } from '../../base/equal.ts';
 import { secret } from '../../base/secret.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -103,7 +104,7 @@ async function applyStorage(call: ProjectCall): Promise<Json | null> {
     throw invalidRequest([
       { path: 'credentials', message: 'is required instead of spec.credentialsSecretRef' },
     ]);
-  if (credentials === undefined) return apply(call, 'BackupStorage', given);
+  if (credentials === undefined) return applyWithHostAccess(call, given);
   const spec = { ...given, credentialsSecretRef: { name } };
   await apply(call, 'BackupStorage', spec, true);
   const values = {
@@ -114,6 +115,18 @@ async function applyStorage(call: ProjectCall): Promise<Json | null> {
   const object = await apply(call, 'BackupStorage', spec);
   call.audit.changed ||= outcome !== 'unchanged';
   return object;
+}
+
+/** Shared hosts check and list storages too, and their directories and cloud identity reach other namespaces' backups. */
+async function applyWithHostAccess(call: ProjectCall, spec: Loose): Promise<Json | null> {
+  const { deps, project, key, audit } = call;
+  if (key.namespaces === null) return apply(call, 'BackupStorage', spec);
+  const wanted = await apply(call, 'BackupStorage', spec, true);
+  const stored = await ownObject(deps.store, project, 'BackupStorage', nameOf(call));
+  audit.changed = false;
+  if (stored !== null && equalValues(stored.spec, wanted?.['spec'])) return presentObject(stored);
+  const detail = `API key ${key.publicKey} is limited to namespaces, so its storages must be S3 with credentials; add credentials, or have this storage created with an unlimited key`;
+  throw new ApiError(403, 'USER_UNAUTHORIZED', detail);
 }
 
 async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {

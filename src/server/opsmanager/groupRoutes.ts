@@ -198,12 +198,15 @@ async function createGroup(call: PublicCall): Promise<Json> {
   const { deps, key } = call;
   const { name, orgId, tags = [], belay } = parse(groupSchema, call.body);
   checkTags(tags);
-  const namespace = belay?.namespace ?? defaultNamespace(name, key.namespaces);
-  if (key.namespaces?.includes(namespace) === false)
+  const named = defaultNamespace(name, key.namespaces);
+  const namespace = belay?.namespace ?? named;
+  // The operator finds a project by its name, and would deploy the named namespace's database into this one.
+  const denied = [namespace, named].find((one) => key.namespaces?.includes(one) === false);
+  if (denied !== undefined)
     throw new ApiError(
       403,
       'USER_UNAUTHORIZED',
-      `API key ${key.publicKey} has no access to namespace ${namespace}`,
+      `API key ${key.publicKey} has no access to namespace ${denied}`,
     );
   const org = await (orgId ? organization(call, orgId) : newOrganization(call, name));
   const agentKey = newAgentKey('created with the project', deps.clock.now());

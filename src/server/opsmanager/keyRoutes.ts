@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { labelText } from '../../model/fields.ts';
 import type { ApiDeps } from '../deps.ts';
+import { noteAudit } from '../rest/auditRequest.ts';
 import { jsonBody, type Route } from '../rest/routes.ts';
 import { createKey, ensureOrganization, listKeys, readKey, revokeKey } from './keys.ts';
 import { shortText } from './records.ts';
@@ -27,10 +28,15 @@ export function apiKeyRoutes(deps: ApiDeps): readonly Route[] {
       summary: 'Create a key for the Ops Manager API; the private key is shown only once',
       body: jsonBody(NEW_KEY),
       answers: { 200: { description: 'publicKey, privateKey, orgId' } },
-      handle: async ({ body }) => {
+      handle: async ({ body, request }) => {
         const { organization, ...settings } = body as z.output<typeof NEW_KEY>;
         const orgId = organization === null ? null : (await ensureOrganization(deps.store, organization)).id;
-        return createKey(deps, { orgId, ...settings });
+        const key = await createKey(deps, { orgId, ...settings });
+        noteAudit(request, {
+          target: `ApiKey/${key.publicKey}`,
+          detail: JSON.stringify({ orgId, ...settings }),
+        });
+        return key;
       },
     },
     {
@@ -56,6 +62,7 @@ export function apiKeyRoutes(deps: ApiDeps): readonly Route[] {
             fix: 'see: belay api-key list',
           });
         await revokeKey(deps, publicKey);
+        noteAudit(call.request, { target: `ApiKey/${publicKey}` });
         return call.reply.status(204).send();
       },
     },

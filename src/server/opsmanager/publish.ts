@@ -142,6 +142,11 @@ async function checkAdmission(deps: ApiDeps, project: Project, translation: Tran
       ...found.map((p) => atOrigin({ spec: user.path, 'spec.username': `${user.path}.user` }, p)),
     );
   }
+  if (refused.length > 0 && current !== null && project.goal.processes.length === 0)
+    problems.push({
+      path: 'processes',
+      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard its data: belay delete mongodb ${name} -n ${project.namespace} --keep-backups`,
+    });
   if (problems.length > 0) throw invalidConfig(problems);
 }
 

@@ -86,7 +86,7 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
   const ofDatabase = databaseObstacle(project, database);
   const obstacle = ofDatabase ?? (isStopped(database) ? null : userObstacle(users));
   const observed = isApplied(project) && (database === null || isObserved(database));
-  const leaving = project.goal.removed.filter(
+  const leaving = removedProcesses(project, database).filter(
     (process) => ofDatabase !== null && (!observed || memberOf(database, process) !== undefined),
   );
   return {
@@ -109,6 +109,22 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       users,
     },
   };
+}
+
+/**
+ * Includes members that left the config while the database was stopped. Their pods must run again, because only a
+ * majority of the old members can remove them.
+ */
+function removedProcesses({ goal }: Project, database: StoredObject | null): readonly ProcessAddress[] {
+  const known = new Set(
+    [...goal.processes, ...goal.removed].map(({ hostname, port }) => `${hostname}:${port}`),
+  );
+  const unlisted = (knownStatus(database?.status)?.members ?? []).flatMap(({ name, host, port }) =>
+    host === undefined || port === undefined || known.has(`${host}:${port}`)
+      ? []
+      : { name, hostname: host, port },
+  );
+  return [...goal.removed, ...unlisted];
 }
 
 function databaseObstacle(project: Project, database: StoredObject | null): Obstacle | null {
