@@ -1,6 +1,7 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { StoredObject } from '../../engine/store.ts';
+import { withBackupPreview } from '../../mongodb/plan/backup/preview.ts';
 import {
   type DetailedPreview,
   detailedPreview,
@@ -114,7 +115,8 @@ async function previewOf(
   const uid = current?.metadata.uid ?? 'new';
   const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
   const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
-  return annotatePlan(deps, { ...object, metadata }, state, detailedPreview(observed, desired, state, now));
+  const preview = withBackupPreview(detailedPreview(observed, desired, state, now), desired, now);
+  return annotatePlan(deps, { ...object, metadata }, state, preview);
 }
 
 /** Adds duration estimates and blocking maintenance tasks. */
