@@ -128,12 +128,13 @@ const setUsers = (
 const storageOf = (work: Work, { source }: ActiveRestore): Promise<PbmStorage> =>
   work.storages.resolve(source.namespace, source.storage, source.prefix);
 
-/** The name is derived from the uid, so a repeated step finds the same Restore. */
-async function queueClone({ object, store, informer }: Work): Promise<Effect> {
-  const { namespace, name, uid } = object.metadata;
+/** Named after the backup prefix: a repeated step finds the same Restore, and pods that start empty again get a new one. */
+async function queueClone({ object, state, store, informer }: Work): Promise<Effect> {
+  const { namespace, name } = object.metadata;
+  const suffix = state.backupPrefix.slice(`${namespace}/${name}-`.length).slice(-8);
   const { dataSource } = object.spec as MongoDBSpec;
   check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
-  const key = { kind: 'Restore', namespace, name: `${name}-clone-${uid.slice(0, 8)}` };
+  const key = { kind: 'Restore', namespace, name: `${name}-clone-${suffix}` };
   informer.upsert(
     (await store.get(key)) ?? (await store.create({ ...key, spec: cloneSpec(name, dataSource) })),
   );
