@@ -215,7 +215,7 @@ test('two clusters that want one port: a fixed one is refused with who has it, a
   const other = { port, owner: owner({ clusterUid: 'uid-2' }) };
   const sibling = await carryOut({ kind: 'import', id: 'o3', spec: spec({ ...other, portFixed: true }) });
   expect(sibling).toMatchObject({ code: 'PortTaken' });
-  expect((sibling as { message: string }).message).toContain('orders-0 of cluster uid-1');
+  expect((sibling as { message: string }).message).toContain('by a member of cluster uid-1');
   const moved = resultOf(await carryOut({ kind: 'import', id: 'o4', spec: spec(other) }));
   expect(Number(moved['port'])).toBeGreaterThan(port);
 });

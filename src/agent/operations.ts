@@ -299,7 +299,8 @@ export class Operations {
   /** Who else uses the port, in words; a sibling may be stopped just now and still owns its port. */
   #portUser(serviceId: string, port: number): string | null {
     const sibling = this.#sibling(serviceId, port);
-    if (sibling) return `${sibling.owner.member} of cluster ${sibling.owner.clusterUid}`;
+    // The member's name may belong to another namespace.
+    if (sibling) return `a member of cluster ${sibling.owner.clusterUid}`;
     if (this.#options.routes?.reservedPorts().includes(port)) return 'a public route';
     const listener = this.#system.listenerFor(port, this.#options.runningPid(serviceId));
     return listener.kind === 'other' ? listener.by : null;

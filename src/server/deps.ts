@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Agents } from '../channel/agents.ts';
+import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
@@ -25,6 +26,7 @@ export interface SignInOptions {
 export interface ApiDeps {
   readonly store: Store;
   readonly secrets: Secrets;
+  readonly informer: Pick<Informer, 'get'>;
   readonly agents: Agents;
   readonly clock: Clock;
   readonly log: Log;

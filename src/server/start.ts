@@ -220,6 +220,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     clock,
     log,
     tokens,
+    informer: engine.informer,
     audit: controlPlane.audit,
     maintenance,
     caRotation,

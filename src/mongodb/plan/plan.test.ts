@@ -353,14 +353,14 @@ test('A4.9 placement: spread over hosts, next free ports, a taken fixed port and
     'local:30002',
   ]);
   const taken = plan(
-    observed({ hosts: [host('db1', { portsTaken: [{ port: 27017, by: 'MongoDB default/other' }] })] }),
+    observed({ hosts: [host('db1', { portsTaken: [{ port: 27017, by: 'default/other-0' }] })] }),
     desired({ port: 27017 }),
     s,
     0,
   );
   expect(taken.blocks[0]).toMatchObject({
     by: 'PortTaken',
-    detail: 'port 27017 on host db1 is in use by MongoDB default/other',
+    detail: 'port 27017 on host db1 is in use by default/other-0',
   });
   expect(plan(observed({ hosts: [host('db1', { executables: {} })] }), d, s, 0).blocks[0]?.by).toBe(
     'NoExecutables',

@@ -82,6 +82,8 @@ test('A11.6 a backup that a clone needs is deleted neither alone nor with its da
     spec: { ...spec, dataSource: { backup: 'b', namespace: 'default' } },
   });
   for (const path of [`${BASE}/backups/b`, ORDERS])
-    expect((await api.call('DELETE', path)).text).toContain('MongoDB staging/clone needs backup b');
+    expect((await api.call('DELETE', path)).text).toMatch(
+      /"a MongoDB in another namespace \(uid [^)]+\) needs backup b/,
+    );
   expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(202);
 });

@@ -9,6 +9,7 @@ import {
   backupStatusOf,
   databaseKeyOf,
   dependentOf,
+  describeDependent,
   describeObject,
   isBackupOf,
   storageNamesOf,
@@ -198,7 +199,7 @@ async function refuseNeeded(
   for (const { metadata } of backups) {
     const dependent = dependentOf(metadata, readers, find);
     if (dependent !== undefined)
-      throw refused(`${describeObject(dependent)} needs backup ${metadata.name}`, fix);
+      throw refused(`${describeDependent(dependent, metadata)} needs backup ${metadata.name}`, fix);
   }
 }
 

@@ -1,11 +1,12 @@
 /** Compares requested volume sizes with host disks. */
 
 import { formatBytes } from '../../base/units.ts';
-import type { Agents } from '../../channel/agents.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
+import type { ApiDeps } from '../deps.ts';
+import { matchesSelector } from './hostSelector.ts';
 
 /** The spec path and status name of each role. */
 const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> = {
@@ -16,7 +17,7 @@ const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> =
 
 /** Warns if a size exceeds the disk of a member's host, or of every eligible host. */
 export function diskWarnings(
-  agents: Pick<Agents, 'hosts'>,
+  { agents, informer }: Pick<ApiDeps, 'agents' | 'informer'>,
   spec: MongoDBSpec,
   current: StoredObject | null,
 ): readonly Warning[] {
@@ -31,7 +32,9 @@ export function diskWarnings(
     if (path === undefined || size === 0) continue;
     const carrying = members.flatMap((m) => (m.role === name && m.hostName ? [m.hostName] : []));
     const could = (host: string): boolean =>
-      carrying.length > 0 ? carrying.includes(host) : (desired.hosts ?? [host]).includes(host);
+      carrying.length > 0
+        ? carrying.includes(host)
+        : (desired.hosts ?? [host]).includes(host) && matchesSelector(informer, spec, host);
     const disks = sharedHosts(agents).filter((h) => could(h.facts.name) && h.facts.diskTotalBytes > 0);
     const small = disks.filter((h) => h.facts.diskTotalBytes < size);
     if (small.length === 0 || (carrying.length === 0 && small.length < disks.length)) continue;

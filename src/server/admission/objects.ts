@@ -251,13 +251,13 @@ async function withNames(
 
 /** Disk warnings are transient and not stored. */
 function withDisks(
-  { agents }: ApiDeps,
+  deps: ApiDeps,
   { key, spec }: AdmittedObject,
   current: StoredObject | null,
   applied: Applied,
 ): Applied {
   if (key.kind !== 'MongoDB') return applied;
-  const more = diskWarnings(agents, spec as MongoDBSpec, current);
+  const more = diskWarnings(deps, spec as MongoDBSpec, current);
   return { ...applied, warnings: [...applied.warnings, ...more] };
 }
 

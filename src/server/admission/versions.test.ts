@@ -75,3 +75,31 @@ test('A1.6 a mongodb.com/v1 document that was stored with the Percona pin keeps 
   await apply('8.0.32-14');
   expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.32-14');
 });
+
+test('A15.1 the version and the disk warning come from the hosts that the selector matches', async () => {
+  const api = await makeApi(({ agents }) => ({
+    agents: Object.assign(Object.create(agents), {
+      hosts: () =>
+        agents.hosts().map((h) => ({
+          ...h,
+          facts: { ...h.facts, executables: { mongod: [h.facts.name === 'db2' ? '8.0.9' : '8.0.23'] } },
+        })),
+    }),
+  }));
+  onTestFinished(() => api.close());
+  const apply = async (body: object, query = '') =>
+    (await api.call('POST', `/api/v1/apply${query}`, { body })).body;
+  const labels = { disk: 'ssd' };
+  await apply({ apiVersion: 'belay.dev/v1', kind: 'Host', metadata: { name: 'db2', labels }, spec: {} });
+  const document = orders({
+    version: '8.0',
+    storage: { size: '200Gi' },
+    placement: { hostSelector: { matchLabels: labels } },
+  });
+  await expect
+    .poll(() => apply(document, '?dryRun=validate'))
+    .toMatchObject({
+      objects: [{ spec: { version: '8.0.9' } }],
+      warnings: [{ message: '200 GiB exceeds the disk size of host db2 (100 GiB)' }],
+    });
+});

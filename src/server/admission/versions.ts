@@ -27,6 +27,7 @@ import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
+import { matchesSelector } from './hostSelector.ts';
 
 /** The version of the last `mongodb.com/v1` document. It tells a re-applied document from one with a new version. */
 const REQUESTED_VERSION = 'belay.dev/requested-version';
@@ -37,6 +38,7 @@ const PATH = 'spec.version';
 
 interface Deps {
   readonly agents: Pick<Agents, 'hosts' | 'onChange'>;
+  readonly informer: Pick<Informer, 'get'>;
   readonly clock: Clock;
 }
 
@@ -103,21 +105,26 @@ const unavailable = (series: string): Problem => ({
 });
 
 async function choose(
-  { agents, clock }: Deps,
+  deps: Deps,
   request: BuildRequest,
   spec: Loose,
   stored: StoredObject | null,
 ): Promise<BuildChoice> {
+  const { clock } = deps;
   const deadline = clock.now() + PROBE_WAIT;
   for (;;) {
-    const choice = chooseBuild(request, hostBuilds(agents, spec, stored));
+    const choice = chooseBuild(request, hostBuilds(deps, spec, stored));
     if (choice.kind !== 'probing' || clock.now() >= deadline) return choice;
     await new Promise<void>((resolve) => clock.at(clock.now() + RETRY_DELAY, resolve));
   }
 }
 
 /** The builds of the hosts that run the database's members or, before it has any, of the hosts that its placement allows. */
-function hostBuilds(agents: Deps['agents'], spec: Loose, stored: StoredObject | null): readonly HostBuilds[] {
+function hostBuilds(
+  { agents, informer }: Deps,
+  spec: Loose,
+  stored: StoredObject | null,
+): readonly HostBuilds[] {
   const used = (knownStatus(stored?.status)?.members ?? []).flatMap(({ hostName }) => hostName ?? []);
   const onHosts = (spec['platform'] ?? 'hosts') === 'hosts';
   const allowed = onHosts
@@ -129,6 +136,7 @@ function hostBuilds(agents: Deps['agents'], spec: Loose, stored: StoredObject | 
   return agents
     .hosts()
     .filter(({ connected, facts }) => connected && counts(facts.name))
+    .filter(({ facts }) => used.length > 0 || matchesSelector(informer, spec, facts.name))
     .map(({ facts: { executables, installable = [] } }) => ({
       installed: (executables['mongod'] ?? []).filter(
         (version) => spec['type'] !== 'ShardedCluster' || executables['mongos']?.includes(version),
@@ -138,7 +146,7 @@ function hostBuilds(agents: Deps['agents'], spec: Loose, stored: StoredObject | 
 }
 
 interface ResolverDeps extends Deps {
-  readonly informer: Pick<Informer, 'onChange'>;
+  readonly informer: Pick<Informer, 'get' | 'onChange'>;
   readonly store: Store;
   readonly log: Log;
 }
@@ -162,6 +170,7 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
   };
   const stopObjects = deps.informer.onChange(({ before, after }) => {
     if (before !== null) unresolved.delete(before.metadata.uid);
+    if (after?.kind === 'Host') schedule(RETRY_DELAY);
     if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null) return;
     if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series') return;
     unresolved.set(after.metadata.uid, after);
@@ -178,17 +187,18 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
 
 /** False when the store failed. After a conflict, the informer delivers the newer object. */
 async function record(
-  { agents, store, log }: ResolverDeps,
+  deps: ResolverDeps,
   object: StoredObject,
   choices: Map<string, BuildChoice>,
 ): Promise<boolean> {
+  const { store, log } = deps;
   const { name, annotations, resourceVersion } = object.metadata;
   const spec = mapAt(object, 'spec');
   const request = { series: String(spec['version']), preferred: annotations[REQUESTED_VERSION] };
   const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. These have no members yet.
   const constraints = JSON.stringify([request, type, platform, placement, kubernetes]);
-  const choice = choices.get(constraints) ?? chooseBuild(request, hostBuilds(agents, spec, object));
+  const choice = choices.get(constraints) ?? chooseBuild(request, hostBuilds(deps, spec, object));
   choices.set(constraints, choice);
   if (choice.kind !== 'chosen') return true;
   try {

@@ -168,7 +168,7 @@ async function createScratch(work: Work, name: string, spec: unknown): Promise<D
   const { store, drill, input } = work;
   const metadata = { name, namespace: drill.metadata.namespace, labels: { 'belay.dev/drill': 'true' } };
   const { document } = await withExactVersion(
-    work,
+    { ...work, informer: work.engine.informer },
     { apiVersion: API_VERSION, kind: 'MongoDB', metadata, spec },
     null,
   );

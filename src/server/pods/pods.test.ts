@@ -5,6 +5,8 @@ import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { PodSite } from '../../../test/support/pods.ts';
 import { MINUTE } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
+import { validate } from '../../model/index.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
 import { Storages } from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { Pods } from './pods.ts';
@@ -68,4 +70,33 @@ test('B2.10 the Host of an unlisted pod is deleted once the pod is gone', async 
   await expect.poll(() => clock.advance(MINUTE).then(() => pods.agentsOf(gone.project))).toEqual([]);
   expect(pods.agentsOf(running.project)).toHaveLength(1);
   pods.close();
+});
+
+test('a registration is audited as a sign-in of its project', async () => {
+  const { project } = await connectedPod('audited');
+  expect(await plane().store.audit({ target: `Project/${project}`, limit: 1 })).toMatchObject([
+    { type: 'sign-in', namespace: 'default', detail: 'db-0.db-svc' },
+  ]);
+});
+
+test('A1.6 a database gets a build of its own pods while another project has none', async () => {
+  const { store, agents } = plane();
+  const { project, host } = await connectedPod('versions');
+  Object.assign(agents.host(host)!.facts, { executables: { mongod: ['8.0.9'] } });
+  const key = (name: string) => ({ kind: 'MongoDB', namespace: 'default', name });
+  for (const [name, id] of [
+    ['absent', 'b'.repeat(24)],
+    ['present', project],
+  ] as const) {
+    const kubernetes = {
+      project: id,
+      groups: [{ replicaSet: name, processes: [{ hostname: 'db-0.db-svc', port: 27017 }] }],
+    };
+    const spec = { type: 'Standalone', version: '8.0', paused: true, platform: 'kubernetes', kubernetes };
+    const { object } = validate({ apiVersion: 'belay.dev/v1', kind: 'MongoDB', metadata: { name }, spec });
+    await store.create({ ...key(name), spec: { ...mapAt(object, 'spec'), version: '8.0' } });
+  }
+  const version = async (name: string) => textAt(await store.get(key(name)), 'spec', 'version');
+  await expect.poll(() => version('present'), { timeout: 20_000 }).toMatch(/^8\.0\.\d/);
+  expect(await version('absent')).toBe('8.0');
 });

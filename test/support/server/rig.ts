@@ -88,6 +88,7 @@ export async function makeApi(
   const base: ApiDeps = {
     pods,
     store: rig.store,
+    informer: objects,
     secrets: control.secrets,
     agents: rig.fleet,
     clock: rig.clock,

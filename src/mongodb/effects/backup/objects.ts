@@ -73,6 +73,12 @@ export function dependentOf(
 
 export const describeObject = ({ kind, metadata }: StoredObject): string => `${kind} ${pathOf(metadata)}`;
 
+/** For users of the backup's namespace, who may have no access to the dependent's. An admin can find it by its uid. */
+export const describeDependent = (dependent: StoredObject, { namespace }: Named): string =>
+  dependent.metadata.namespace === namespace
+    ? describeObject(dependent)
+    : `a ${dependent.kind} in another namespace (uid ${dependent.metadata.uid})`;
+
 /** Looks up related objects in memory, at no cost to databases without backups. */
 export class BackupIndex {
   readonly #informer: Informer;
@@ -103,7 +109,7 @@ export class BackupIndex {
     const dependent = dependentOf(metadata, this.#group('source', metadata), (key) =>
       this.#informer.get(key),
     );
-    return dependent === undefined ? null : describeObject(dependent);
+    return dependent === undefined ? null : describeDependent(dependent, metadata);
   }
 
   /** Oldest first. */

@@ -136,7 +136,18 @@ function chooseHost(
       );
     return err(noBinaries(input, connected, product, needed));
   }
-  const best = spread(candidates, used, own, replacement, hosts, peersInDomain(input, peers));
+  const inDomain = peersInDomain(input, peers);
+  const exposed = input.desired.allowlist !== undefined && (isRouter(member) || member.role === 'replicaSet');
+  const noRoute = (h: Machine): number => Number(exposed && h.publicAddresses === undefined);
+  // Sharing a host for its public address could cost the majority, so separate hosts come first.
+  const best = spread(
+    candidates,
+    used,
+    own,
+    replacement,
+    hosts,
+    (a, b) => inDomain(a) - inDomain(b) || noRoute(a) - noRoute(b),
+  );
   return best.maintenance === undefined
     ? ok(best)
     : err(inMaintenance(input, best.name, best.maintenance, member));
@@ -225,7 +236,7 @@ function spread(
   set: Used,
   replacement: Replacement | null,
   hosts: readonly Machine[],
-  inDomain: (host: Machine) => number,
+  bySpec: (a: Machine, b: Machine) => number,
 ): Machine {
   const byDomains = byDomainLoad(
     hosts,
@@ -248,7 +259,7 @@ function spread(
   const best = [...pool].sort(
     (a, b) =>
       own(a) - own(b) ||
-      inDomain(a) - inDomain(b) ||
+      bySpec(a, b) ||
       byDomains(a, b) ||
       held(a) - held(b) ||
       old(a) - old(b) ||
@@ -282,12 +293,13 @@ function choosePort(
   const by = taken.get(port);
   if (by === undefined) return ok(port);
   const free = firstFree(input.desired.port, taken, own);
+  const holder = by.startsWith(`${input.desired.namespace}/`) ? by : 'another database';
   const example = free === null ? '' : ` such as ${free}`;
   return err(
     blocked(
       'PortTaken',
       'spec',
-      `port ${port} on host ${host.name} is in use by ${by}`,
+      `port ${port} on host ${host.name} is in use by ${holder}`,
       `set spec.port to a free port${example}, or remove it`,
     ),
   );

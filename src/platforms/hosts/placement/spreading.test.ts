@@ -49,3 +49,18 @@ test('A15.1 the status names a zone with a majority, an unknown zone and a host 
     /-2 no longer matches.*-2 has no zone.*2 of 3 voting members .* zone=a/s,
   );
 });
+
+test('A10.1 exposed members prefer hosts with a public address, but do not share one for it', () => {
+  const hosts = [
+    ...hostsIn('ab'),
+    ...['x', 'y'].map((name) => host(name, { publicAddresses: [`${name}.example.com`] })),
+  ];
+  expect(place(hosts, { allowlist: ['203.0.113.0/24'] })).toBe('x y a0');
+  expect(place(hosts, {})).toBe('a0 b1 x');
+});
+
+test('a port conflict names no member of another namespace', () => {
+  const hosts = [host('a', { portsTaken: [{ port: 27017, by: 'shop/carts-0' }] })];
+  expect(place(hosts, { port: 27017 })).toMatch(/in use by another database$/);
+  expect(place(hosts, { port: 27017, namespace: 'shop' })).toContain('shop/carts-0');
+});
