@@ -227,8 +227,15 @@ const SUBJECTS: readonly Subject[] = [
   database({ type: 'Standalone' }),
   database({ type: 'ReplicaSet', members: 3 }),
   database(
-    { type: 'ShardedCluster', shardCount: 1, mongodsPerShardCount: 3, configServerCount: 3, mongosCount: 2 },
-    ['shard.storage.class', 'configSrv.storage.class'],
+    {
+      type: 'ShardedCluster',
+      shardCount: 2,
+      mongodsPerShardCount: 3,
+      configServerCount: 3,
+      mongosCount: 2,
+      shardOverrides: [{ shardIndexes: [1], members: 5 }],
+    },
+    ['shard.storage.class', 'configSrv.storage.class', 'shardOverrides[0].storage.class'],
     ['additionalMongodConfig'],
   ),
   {

@@ -91,7 +91,7 @@ test.each([
     resource(`${RS}, security: {authentication: {enabled: false, modes: [SCRAM]}}`),
   ],
   ['restarts cause downtime', resource(SH.replace('configServerCount: 3', 'configServerCount: 1'))],
-  ['one vote, priority 1', resource(`${SH}, memberConfig: [{priority: "2"}]`)],
+  ['has such a member', resource(`${SH}, memberConfig: [{}, {}, {}, {priority: "2"}]`)],
   [
     'multiple.data  is overridden',
     resource(`${RS}, podSpec: {persistence: {single: {storage: 5Gi}, multiple: {data: {storage: 50Gi}}}}`),

@@ -12,7 +12,6 @@ export * from './kinds/event.ts';
 export * from './kinds/host.ts';
 export * from './kinds/maintenance.ts';
 export * from './kinds/mongodb.ts';
-export { MAX_SHARDS } from './kinds/mongodb.ts';
 export type {
   BackupPolicy,
   DataAccess,
@@ -27,6 +26,7 @@ export * from './kinds/mongodbStatus.ts';
 export * from './kinds/operation.ts';
 export { inheritanceOrder } from './kinds/roleRules.ts';
 export * from './kinds/security.ts';
+export { MAX_SHARDS } from './kinds/shards.ts';
 export { healthProblems, START_AHEAD, startProblems } from './kinds/topologyRules.ts';
 export * from './kinds/user.ts';
 export * from './managedKeys.ts';

@@ -533,5 +533,7 @@ test('C1.1 an action of a maintenance task names exactly one component', () => {
 test('VAL-02 counts that only some numbers fit are told with these numbers', () => {
   for (const field of ['mongodsPerShardCount', 'configServerCount'])
     for (const count of [0, 51, 'three'])
-      expect(problems(shards({ [field]: count }))).toContain(`spec.${field}: must be 1, 3, 5 or 7`);
+      expect(problems(shards({ [field]: count }))).toContain(
+        `spec.${field}: must be 1, 3, 5 or 7, or up to 50 with non-voting members`,
+      );
 });

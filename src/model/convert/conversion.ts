@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose } from '../paths.ts';
+import { formatPath, isMap, type Loose, splitPath } from '../paths.ts';
 
 /** How one field of an operator resource was converted. */
 export interface ReportEntry {
@@ -28,6 +28,10 @@ export function unsupported(path: string, message: string): ConversionResult {
 
 /** The warning for pod, service and other Kubernetes settings. */
 export const KUBERNETES_ONLY = 'has no effect outside Kubernetes';
+export const AGENT = 'has no effect: Belay does not use the Ops Manager agent';
+
+export const withoutUndefined = (map: Loose): Loose =>
+  Object.fromEntries(Object.entries(map).filter(([, value]) => value !== undefined));
 
 /** Annotation with the original API version of a converted object. */
 export const ORIGIN_ANNOTATION = 'belay.dev/origin';
@@ -46,15 +50,15 @@ export class Conversion {
   /** Sets a field unless the value is undefined. Two sources that disagree are an error. */
   set(to: string, value: unknown, from: string = to): void {
     if (value === undefined) return;
-    const parts = to.split('.');
+    const parts = splitPath(to);
     let at = this.spec;
-    for (const part of parts.slice(0, -1)) {
-      const section = at[part] ?? {};
+    for (const [i, part] of parts.slice(0, -1).entries()) {
+      const isList = typeof parts[i + 1] === 'number';
+      const section = at[part] ?? (isList ? [] : {});
       // Validation reports a section of the wrong type.
-      if (!isMap(section)) return;
-      const next = { ...section };
-      at[part] = next;
-      at = next;
+      if (!isList && !isMap(section)) return;
+      at[part] = Object.assign(isList ? [] : {}, section);
+      at = at[part] as Record<string, unknown>;
     }
     const key = parts.at(-1) ?? to;
     if (at[key] !== undefined && at[key] !== value) {

@@ -16,6 +16,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   version: ['8.0.5', '7.0.5'],
   featureCompatibilityVersion: ['8.0', 'AlwaysMatchVersion'],
   additionalMongodConfig: [{ 'systemLog.verbosity': 1 }, { 'systemLog.verbosity': 2 }],
+  shardNames: ['a-0', 'a-1'],
   votes: [0, 1],
   priority: ['2', '3'],
   hidden: [true, false],

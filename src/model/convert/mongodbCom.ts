@@ -9,12 +9,14 @@ import { fieldsOf, namesAt, schemaAt } from '../shapes.ts';
 import { nearest } from '../suggest.ts';
 import { convertBackup } from './backup.ts';
 import {
+  AGENT,
   Conversion,
   type ConversionResult,
   KEPT_FIELDS_ANNOTATION,
   KUBERNETES_ONLY,
   ORIGIN_ANNOTATION,
   unsupported,
+  withoutUndefined,
 } from './conversion.ts';
 import {
   operatorMongodbSpec,
@@ -22,10 +24,11 @@ import {
   SPEC_EXTENSIONS,
   USER_EXTENSIONS,
 } from './mongodbComSchema.ts';
-import { convertConfig, type TlsSetting } from './mongodbConfig.ts';
+import { convertConfig } from './mongodbConfig.ts';
 import { operatorRules } from './operatorRules.ts';
 import { convertPodSpec } from './podSpec.ts';
 import { convertSecurity } from './security.ts';
+import { convertMembers, convertSharded } from './topology.ts';
 
 /** API version of the MongoDB Kubernetes operator's resources. */
 export const MONGODB_COM = 'mongodb.com/v1';
@@ -44,7 +47,7 @@ export function convertMongodbCom(document: Loose, stored?: unknown): Conversion
     return unsupported('spec.topology', 'MultiCluster is not supported; declare one MongoDB per cluster');
   if (kind === 'MongoDB')
     return convert(document, operatorMongodbSpec, (spec, conversion) =>
-      convertMongodb(spec, conversion, stored),
+      convertMongodb(textAt(document, 'metadata', 'name') ?? '', spec, conversion, stored),
     );
   if (kind === 'MongoDBUser') return convert(document, operatorUserSpec, convertUser);
   const message = Object.hasOwn(UNSUPPORTED_KINDS, kind) ? UNSUPPORTED_KINDS[kind] : undefined;
@@ -123,7 +126,6 @@ function convertMetadata(metadata: unknown, kept: string | undefined): unknown {
 }
 
 const OPS_MANAGER = 'has no effect: Belay replaces Ops Manager';
-const AGENT = 'has no effect: Belay does not use the Ops Manager agent';
 
 /** Fields that have no effect, each with its warning. */
 const IGNORED: Readonly<Record<string, string>> = {
@@ -140,7 +142,7 @@ const IGNORED: Readonly<Record<string, string>> = {
   prometheus: 'has no effect: the control plane serves its metrics at /metrics',
 };
 
-function convertMongodb(spec: Loose, conversion: Conversion, stored: unknown): void {
+function convertMongodb(name: string, spec: Loose, conversion: Conversion, stored: unknown): void {
   conversion.problems.push(...operatorRules(spec));
   if (spec['arbiters'] !== undefined && spec['arbiters'] !== 0) conversion.problem('arbiters', NO_ARBITERS);
   conversion.set('type', spec['type']);
@@ -151,7 +153,7 @@ function convertMongodb(spec: Loose, conversion: Conversion, stored: unknown): v
   convertHorizons(spec, conversion);
   for (const key of Object.keys(SPEC_EXTENSIONS)) conversion.set(key, spec[key]);
   const tls = convertConfig(spec['additionalMongodConfig'], 'additionalMongodConfig', conversion);
-  const componentTls = convertSharded(spec, conversion);
+  const componentTls = convertSharded(name, spec, conversion);
   convertPodSpec(spec, 'podSpec', '', conversion);
   convertSecurity(spec, componentTls ?? [tls], conversion);
   for (const [key, reason] of Object.entries(IGNORED)) conversion.ignored(key, spec[key], reason);
@@ -187,90 +189,6 @@ function convertVersion(spec: Loose, conversion: Conversion): void {
 function fcvOf(spec: Loose): unknown {
   const fcv = textAt(spec, 'featureCompatibilityVersion');
   return fcv !== undefined && /^(\d+\.\d+|AlwaysMatchVersion)$/.test(fcv) ? fcv : undefined;
-}
-
-function convertMembers(spec: Loose, conversion: Conversion): void {
-  if (spec['type'] === 'Standalone') {
-    conversion.ignored('members', spec['members'], 'has no effect: a Standalone has one member');
-    conversion.ignored('memberConfig', spec['memberConfig'], 'has no effect: a Standalone has one member');
-    return;
-  }
-  if (spec['type'] !== 'ReplicaSet') {
-    conversion.ignored('members', spec['members'], 'applies only to type ReplicaSet');
-    conversion.ignored(
-      'memberConfig',
-      spec['memberConfig'],
-      'has no effect: Belay does not support it for sharded clusters, so every shard member and config server has one vote, priority 1 and no tags',
-    );
-    return;
-  }
-  if (spec['members'] !== 0) conversion.set('members', spec['members']);
-  if (!Array.isArray(spec['memberConfig'])) return;
-  const config = listAt(spec, 'memberConfig').map((entry, index) => {
-    if (!isMap(entry)) return {};
-    const priority = numeric(entry['priority']);
-    if (typeof entry['priority'] === 'string' && priority === undefined) {
-      const message = 'must be a quoted number such as "1.5"';
-      conversion.problem(`memberConfig[${index}].priority`, message);
-    }
-    const { votes, tags, arbiterOnly, hidden, secondaryDelaySecs } = entry;
-    return withoutUndefined({ votes, priority, tags, arbiterOnly, hidden, secondaryDelaySecs });
-  });
-  conversion.set('memberConfig', config);
-}
-
-function numeric(value: unknown): number | undefined {
-  if (typeof value === 'number') return value;
-  if (typeof value !== 'string' || !/^\d+(\.\d+)?$/.test(value.trim())) return undefined;
-  return Number(value);
-}
-
-const withoutUndefined = (map: Loose): Loose =>
-  Object.fromEntries(Object.entries(map).filter(([, value]) => value !== undefined));
-
-/** Returns the TLS setting of each component, or undefined if the database is not sharded. */
-function convertSharded(spec: Loose, conversion: Conversion): readonly TlsSetting[] | undefined {
-  const parts = [
-    ['shard', 'shardPodSpec'],
-    ['configSrv', 'configSrvPodSpec'],
-    ['mongos', 'mongosPodSpec'],
-  ] as const;
-  const counts = ['shardCount', 'mongodsPerShardCount', 'configServerCount', 'mongosCount'];
-  if (spec['type'] !== 'ShardedCluster') {
-    for (const key of [
-      ...counts,
-      ...parts.map(([, pods]) => pods),
-      'shardSpecificPodSpec',
-      'shardOverrides',
-    ]) {
-      conversion.ignored(key, spec[key], 'applies only to type ShardedCluster');
-    }
-    return undefined;
-  }
-  conversion.ignored(
-    'statefulSet',
-    spec['statefulSet'],
-    'has no effect on a sharded cluster; set resources and volumes in spec.shardPodSpec, spec.configSrvPodSpec and spec.mongosPodSpec',
-  );
-  const tls: TlsSetting[] = [];
-  for (const key of counts) if (spec[key] !== 0) conversion.set(key, spec[key]);
-  for (const [part, pods] of parts) {
-    const section = mapAt(spec, part);
-    tls.push(convertConfig(section['additionalMongodConfig'], `${part}.additionalMongodConfig`, conversion));
-    conversion.ignored(`${part}.agent`, section['agent'], AGENT);
-    conversion.ignored(
-      `${part}.clusterSpecList`,
-      section['clusterSpecList'],
-      'applies only to topology MultiCluster',
-    );
-    convertPodSpec(spec, pods, `${part}.`, conversion);
-  }
-  for (const key of ['shardOverrides', 'shardSpecificPodSpec']) {
-    if (listAt(spec, key).length > 0) {
-      conversion.problem(key, 'per-shard settings are not supported yet; remove this field');
-    }
-  }
-  return tls;
 }
 
 // The operator restarts single-member replica sets without asking; Belay needs permission for that downtime.

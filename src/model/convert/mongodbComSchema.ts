@@ -84,6 +84,8 @@ const component = open({
   clusterSpecList: z.array(z.unknown()).optional(),
 });
 
+const dataComponent = component.extend({ memberConfig: z.array(memberConfig).optional() });
+
 const role = open({
   role: z.string(),
   db: z.string(),
@@ -173,13 +175,27 @@ export const operatorMongodbSpec = open({
     .optional()
     .describe('Pods and volumes of each shard, in order.'),
   shardOverrides: z
-    .array(open({ shardNames: z.array(z.string()).min(1) }))
+    .array(
+      open({
+        shardNames: z
+          .array(z.string())
+          .min(1)
+          .describe('Shards that these settings apply to: NAME-0, NAME-1 and so on.'),
+        members: wholeNumber(1, 50).optional(),
+        memberConfig: z.array(memberConfig).optional(),
+        additionalMongodConfig: anyMap.optional(),
+        podSpec: podSpecSchema.optional().describe('Pods and volumes of these shards.'),
+        statefulSet: statefulSet.optional().describe('Merged into the StatefulSets of these shards.'),
+        agent: component.shape.agent,
+        clusterSpecList: component.shape.clusterSpecList,
+      }),
+    )
     .optional()
     .describe('Settings for individual shards.'),
   statefulSet: statefulSet.optional().describe('Merged into the generated StatefulSet.'),
   additionalMongodConfig: anyMap.optional(),
-  shard: component.optional(),
-  configSrv: component.optional(),
+  shard: dataComponent.optional(),
+  configSrv: dataComponent.optional(),
   mongos: component.optional(),
   connectivity: open({ replicaSetHorizons: z.array(textMap).optional() })
     .optional()

@@ -1,5 +1,5 @@
 /** Converts the CPU, memory and data volume of pod and StatefulSet settings, and reports the rest as ignored. */
-import { isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../paths.ts';
+import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
 import { type Conversion, KUBERNETES_ONLY } from './conversion.ts';
 
 const DATABASE_CONTAINER = 'mongodb-enterprise-database';
@@ -16,15 +16,17 @@ interface Candidate {
  * Limits take precedence over requests, and `statefulSet` over the pod spec.
  */
 export function convertPodSpec(spec: Loose, field: string, prefix: string, conversion: Conversion): void {
-  const podSpec = mapAt(spec, field);
-  const statefulSet = prefix === '' && spec['type'] !== 'ShardedCluster' ? spec['statefulSet'] : undefined;
+  const podSpec = mapAt(valueAt(spec, splitPath(field)));
+  const setPath = `${prefix}statefulSet`;
+  const hasOwnSet = prefix === '' ? spec['type'] !== 'ShardedCluster' : field === `${prefix}podSpec`;
+  const statefulSet = hasOwnSet ? valueAt(spec, splitPath(setPath)) : undefined;
   const candidates = [
     ...['limits', 'requests'].flatMap((bound) => [
-      ...containerResources(mapAt(statefulSet, 'spec', 'template'), 'statefulSet.spec.template', bound),
+      ...containerResources(mapAt(statefulSet, 'spec', 'template'), `${setPath}.spec.template`, bound),
       ...containerResources(podSpec['podTemplate'], `${field}.podTemplate`, bound),
     ]),
     ...resources(podSpec, field),
-    ...volumeClaim(statefulSet),
+    ...volumeClaim(statefulSet, setPath),
     ...(prefix === 'mongos.'
       ? []
       : volumes(mapAt(podSpec, 'persistence'), `${field}.persistence`, conversion)),
@@ -40,7 +42,7 @@ export function convertPodSpec(spec: Loose, field: string, prefix: string, conve
       converted.length === 0 ? KUBERNETES_ONLY : `sets ${converted.join(', ')}; the rest ${KUBERNETES_ONLY}`,
     );
   };
-  ignoreRest('statefulSet', statefulSet);
+  ignoreRest(setPath, statefulSet);
   if (Object.keys(podSpec).some((key) => !['persistence', 'cpu', 'memory'].includes(key)))
     ignoreRest(field, podSpec);
   if (prefix === 'mongos.')
@@ -82,7 +84,7 @@ function containerResources(template: unknown, path: string, bound: string): rea
   );
 }
 
-function volumeClaim(statefulSet: unknown): readonly Candidate[] {
+function volumeClaim(statefulSet: unknown, at: string): readonly Candidate[] {
   const claims = listAt(statefulSet, 'spec', 'volumeClaimTemplates');
   const index = claims.findIndex((claim) => textAt(claim, 'metadata', 'name') === 'data');
   const fields = {
@@ -90,7 +92,7 @@ function volumeClaim(statefulSet: unknown): readonly Candidate[] {
     'storage.class': 'spec.storageClassName',
   };
   return Object.entries(fields).map(([to, path]) => ({
-    from: `statefulSet.spec.volumeClaimTemplates[${index}].${path}`,
+    from: `${at}.spec.volumeClaimTemplates[${index}].${path}`,
     to,
     value: valueAt(claims[index], path.split('.')),
   }));

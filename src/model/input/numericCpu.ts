@@ -8,6 +8,10 @@ export function withCpuStrings(document: Loose): Loose {
     const component = spec[name];
     if (isMap(component)) spec[name] = withCpuString(component);
   }
+  if (Array.isArray(spec['shardOverrides']))
+    spec['shardOverrides'] = spec['shardOverrides'].map((entry) =>
+      isMap(entry) ? withCpuString(entry) : entry,
+    );
   return { ...document, spec };
 }
 

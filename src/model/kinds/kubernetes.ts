@@ -4,6 +4,7 @@ import type { Problem } from '../../base/error.ts';
 import { checkedText, type DeepReadonly, labelText, wholeNumber } from '../fields.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
 import { isMap, type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
+import { shardSize } from './shards.ts';
 
 export const podHostnameText = (): z.ZodString =>
   checkedText('orders-0.orders-svc.shop.svc.cluster.local', (text) =>
@@ -89,6 +90,11 @@ const groupsIn = (spec: Loose): readonly unknown[] => listAt(spec, 'kubernetes',
 const endpointOf = (process: unknown): string =>
   `${textAt(process, 'hostname')}:${numberAt(process, 'port')}`;
 
+function shardedSize(spec: Loose, group: number, routers: boolean): number | undefined {
+  if (routers) return numberAt(spec, 'mongosCount');
+  return group === 0 ? numberAt(spec, 'configServerCount') : shardSize(spec, group - 1).value;
+}
+
 function groupProblems(name: string, spec: Loose): readonly Problem[] {
   const groups = groupsIn(spec);
   const sharded = spec['type'] === 'ShardedCluster';
@@ -101,8 +107,7 @@ function groupProblems(name: string, spec: Loose): readonly Problem[] {
     const refuse = (field: string, message: string) =>
       problems.push({ path: `${GROUPS}[${i}].${field}`, message });
     const routers = sharded && i === count - 1;
-    const field = routers ? 'mongosCount' : i === 0 ? 'configServerCount' : 'mongodsPerShardCount';
-    const size = numberAt(spec, sharded ? field : 'members') ?? 1;
+    const size = (sharded ? shardedSize(spec, i, routers) : numberAt(spec, 'members')) ?? 1;
     if (listAt(group, 'processes').length !== size)
       refuse('processes', `must have one entry per member: ${size}`);
     const set = textAt(group, 'replicaSet');

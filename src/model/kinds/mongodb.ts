@@ -15,13 +15,12 @@ import {
 } from './mongodbParts.ts';
 import { mongodbStatusSchema } from './mongodbStatus.ts';
 import { securitySchema } from './security.ts';
+import { MAX_SHARDS } from './shards.ts';
 
 /** Default port of a member. */
 export const DEFAULT_PORT = 27017;
 /** Most members of a set, voting or not; a limit of the server. */
 export const MAX_MEMBERS = 50;
-/** Most shards of a cluster; a limit of this product, far above what one control plane was tried with. */
-export const MAX_SHARDS = 100;
 /** Most routers of a cluster; a limit of this product. */
 export const MAX_ROUTERS = 100;
 /** Numbers of voting members that make a sound majority (A6.1). */
@@ -86,7 +85,10 @@ const componentSchema = z.strictObject({
   resources: resourcesSchema.prefault({}).describe('CPU and memory per process.'),
 });
 
+const shardedMemberConfig = z.array(memberConfigSchema).optional();
+
 const dataComponentSchema = componentSchema.extend({
+  memberConfig: shardedMemberConfig.describe('Settings by member index. Replaces the inherited list.'),
   storage: storageSchema
     .extend({
       size: bytesText()
@@ -154,19 +156,35 @@ const replicaSetFields = {
     .describe('Addresses that the replica set advertises to external clients.'),
 } as const;
 
-/** All of their members vote. */
-const votingCount = () => wholeNumber(1, MAX_MEMBERS, 'must be 1, 3, 5 or 7');
+const memberCount = (what: string) =>
+  wholeNumber(
+    1,
+    MAX_MEMBERS,
+    `must be 1, 3, 5 or 7, or up to ${MAX_MEMBERS} with non-voting members`,
+  ).describe(`Number of ${what}, of which 1, 3, 5 or 7 must be voting members.`);
+
+const shardOverrideSchema = z.strictObject({
+  shardIndexes: z
+    .array(wholeNumber(0, MAX_SHARDS - 1))
+    .min(1, { error: 'must contain at least one shard index' })
+    .describe('Shards that these settings apply to, counted from 0.'),
+  members: memberCount('members of these shards').optional(),
+  ...dataComponentSchema.shape,
+});
 
 const shardedFields = {
   shardCount: wholeNumber(1, MAX_SHARDS).describe(
     'Number of shards. Can be increased; can be decreased only by shards that have not been provisioned yet.',
   ),
-  mongodsPerShardCount: votingCount().describe('Number of members per shard: 1, 3, 5 or 7.'),
-  configServerCount: votingCount().describe(
-    'Number of members in the config server replica set: 1, 3, 5 or 7.',
-  ),
+  mongodsPerShardCount: memberCount('members per shard'),
+  configServerCount: memberCount('config servers'),
   mongosCount: wholeNumber(1, MAX_ROUTERS).describe('Number of mongos routers.'),
   shard: dataComponentSchema.prefault({}).describe('Settings of the shard members.'),
+  shardOverrides: z
+    .array(shardOverrideSchema)
+    .max(MAX_SHARDS, { error: 'must have at most one entry per shard' })
+    .optional()
+    .describe('Settings of individual shards. Omitted settings and options are inherited from spec.shard.'),
   configSrv: dataComponentSchema.prefault({}).describe('Settings of the config servers.'),
   mongos: componentSchema.prefault({}).describe('Settings of the routers.'),
 } as const;
@@ -188,6 +206,9 @@ export const replicaSetSpecSchema = z.strictObject({
 export const shardedClusterSpecSchema = z.strictObject({
   type: z.literal('ShardedCluster').describe(typeText),
   ...shardedFields,
+  memberConfig: shardedMemberConfig.describe(
+    'Settings by member index for every shard and the config servers.',
+  ),
   ...common,
 });
 
@@ -202,6 +223,7 @@ export const anyMongodbSpecSchema = z.strictObject({
   configServerCount: shardedFields.configServerCount.optional(),
   mongosCount: shardedFields.mongosCount.optional(),
   shard: shardedFields.shard,
+  shardOverrides: shardedFields.shardOverrides,
   configSrv: shardedFields.configSrv,
   mongos: shardedFields.mongos,
   ...common,

@@ -8,6 +8,7 @@ import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
+import { inherited, shardSections, splitByOverride } from './shards.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 
@@ -103,19 +104,33 @@ const SIZES: readonly (readonly [readonly string[], readonly string[]])[] = [
 
 // A6.6: compared with what is there, not with what was once wished for: a wish that no disk could hold can be taken back.
 function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Problem[]): void {
+  const { shards, rest } = splitByOverride(before, next);
   for (const [place, roles] of SIZES) {
     const path = [...place, 'storage', 'size'];
-    const [was, is] = sizeChange(old, next, path);
-    const [from, to] = [parseBytes(was ?? ''), parseBytes(is ?? '')];
-    if (!from.ok || !to.ok || to.value >= from.value) continue;
     const own = place.length > 0 ? roles : roles.filter((role) => !hasOwnSize(next, role));
-    const there = largestVolume(before, own);
-    if (there !== null && to.value >= there.bytes) continue;
-    const what =
-      there === null ? was : `${sizeText(there.bytes)} (the current volume size of ${there.member})`;
-    const message = `cannot shrink from ${what} to ${is}: volumes can only be expanded`;
-    problems.push({ path: `spec.${path.join('.')}`, message });
+    const message = shrinkProblem(sizeChange(old, next, path), largestVolume(rest, own));
+    if (message !== null) problems.push({ path: `spec.${path.join('.')}`, message });
   }
+  for (const { index, stored } of shards) {
+    const [was, is] = [old, next].map((spec) => inherited(shardSections(spec, index), 'storage', 'size'));
+    const inherits = was?.path === 'spec.shard.storage.size' && is?.path === 'spec.storage.size';
+    const sizes = inherits
+      ? sizeChange(old, next, ['shard', 'storage', 'size'])
+      : [textAt(was?.value), textAt(is?.value)];
+    const message = shrinkProblem(sizes, largestVolume(stored, ['shard']));
+    if (is !== undefined && message !== null) problems.push({ path: is.path, message });
+  }
+}
+
+function shrinkProblem(
+  [was, is]: readonly (string | undefined)[],
+  there: ReturnType<typeof largestVolume>,
+): string | null {
+  const [from, to] = [parseBytes(was ?? ''), parseBytes(is ?? '')];
+  if (!from.ok || !to.ok || to.value >= from.value) return null;
+  if (there !== null && to.value >= there.bytes) return null;
+  const what = there === null ? was : `${sizeText(there.bytes)} (the current volume size of ${there.member})`;
+  return `cannot shrink from ${what} to ${is}: volumes can only be expanded`;
 }
 
 /** The old and new size at a path. A component without a size inherits spec.storage.size. */

@@ -2,7 +2,7 @@
 import type { Problem } from '../../base/error.ts';
 import { compareVersions, distributionOf, majorOf, newestOfSeries, seriesOf } from '../catalog.ts';
 import { flattenConfig, managedKey } from '../managedKeys.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../paths.ts';
+import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
 import {
   CHECKED_RELEASES,
@@ -18,6 +18,7 @@ import {
 } from '../serverOptions.ts';
 import { hasCurrentRevision } from '../specRevision.ts';
 import { nearest } from '../suggest.ts';
+import { overrideSections, shardSections, splitByOverride } from './shards.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 type Options = ReadonlyMap<string, unknown>;
@@ -36,23 +37,37 @@ const CONFIG_FIELDS = [
   ['spec.mongos.additionalMongodConfig', 'router'],
 ] as const;
 
+export const configFields = (spec: Loose): readonly (readonly [path: string, role: string])[] => [
+  ...CONFIG_FIELDS,
+  ...overrideSections(spec).map(({ path }) => [`${path}.additionalMongodConfig`, 'shard'] as const),
+];
+
 const NAMES: readonly string[] = [...SERVER_OPTIONS.keys()];
 /** Limits the time spent on spelling suggestions for a document with thousands of wrong keys. */
 const MAX_FINDINGS = 100;
 
 const optionsAt = (document: Loose, field: string): Options =>
   new Map(
-    flattenConfig(mapAt(document, ...field.split('.'))).filter(
+    flattenConfig(mapAt(valueAt(document, splitPath(field)))).filter(
       ([key, value]) => !isMap(value) && managedKey(key) === undefined,
     ),
   );
+
+/** A shard override adds to the options of spec.shard. */
+const effectiveOptions = (document: Loose, field: string): Options =>
+  new Map([
+    ...(field.startsWith('spec.shardOverrides')
+      ? optionsAt(document, 'spec.shard.additionalMongodConfig')
+      : []),
+    ...optionsAt(document, field),
+  ]);
 
 /** Refuses options with which the requested build would not start. Skips keys that already have a problem. */
 export function checkOptions(document: Loose, found: Found): void {
   const reported = new Set(found.problems.map(({ path }) => path));
   const version = textAt(document, 'spec', 'version') ?? '';
   const tls = textAt(document, 'spec', 'security', 'tls', 'mode') !== 'disabled';
-  for (const [field, role] of CONFIG_FIELDS) {
+  for (const [field, role] of configFields(mapAt(document, 'spec'))) {
     if (reported.has(field)) continue;
     const target: Target = { program: role === 'router' ? 'mongos' : 'mongod', version, tls };
     const options = optionsAt(document, field);
@@ -60,7 +75,7 @@ export function checkOptions(document: Loose, found: Found): void {
       const path = `${field}.${key}`;
       if (!reported.has(path)) checkOption({ path, key, value }, target, found);
     }
-    found.problems.push(...conflicts(options, field));
+    found.problems.push(...conflicts(effectiveOptions(document, field), field));
   }
 }
 
@@ -156,9 +171,19 @@ function suggestion(key: string): string | undefined {
 
 /** Refuses option changes that cannot be applied to existing data files. */
 export function checkOptionChanges(before: Loose, after: Loose, found: Found): void {
-  for (const [field, role] of CONFIG_FIELDS) {
-    if (role === 'router' || !mayHaveData(before, role)) continue;
-    const [old, next] = [optionsAt(before, field), optionsAt(after, field)];
+  const { shards, rest } = splitByOverride(before, mapAt(after, 'spec'));
+  const fieldOf = (document: Loose, index: number): string =>
+    `${shardSections(mapAt(document, 'spec'), index)[0]?.path}.additionalMongodConfig`;
+  const changes = [
+    ...CONFIG_FIELDS.filter(([, role]) => role !== 'router' && mayHaveData(rest, role)).map(
+      ([field]) => [field, field] as const,
+    ),
+    ...shards
+      .filter(({ stored }) => mayHaveData(stored, 'shard'))
+      .map(({ index }) => [fieldOf(before, index), fieldOf(after, index)] as const),
+  ];
+  for (const [oldField, field] of changes) {
+    const [old, next] = [effectiveOptions(before, oldField), effectiveOptions(after, field)];
     for (const [key, fallback] of Object.entries(LAYOUT_OPTIONS)) {
       if (settingOf(old, key, fallback) !== settingOf(next, key, fallback))
         checkLayoutChange(before, `${field}.${key}`, found);

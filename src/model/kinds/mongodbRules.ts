@@ -4,26 +4,35 @@ import { resolveVersion } from '../catalog.ts';
 import { keyPath, managedKeyProblems, routerlessKeys, unclearKeyProblems } from '../managedKeys.ts';
 import { envelope } from '../meta.ts';
 import { isDnsLabel, isDnsName, isWholeInternet } from '../network.ts';
-import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
+import {
+  booleanAt,
+  isMap,
+  type Loose,
+  listAt,
+  mapAt,
+  numberAt,
+  splitPath,
+  textAt,
+  valueAt,
+} from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
 import { backupPolicyProblems } from './backupRules.ts';
 import { horizonProblems } from './horizons.ts';
 import { kubernetesProblems } from './kubernetes.ts';
+import { checkMembers } from './memberRules.ts';
 import {
   anyMongodbSpecSchema,
   FIELDS_BY_TYPE,
-  type MemberConfig,
-  memberSettings,
   mongodbSchema,
   replicaSetSpecSchema,
   shardedClusterSpecSchema,
   standaloneSpecSchema,
-  VOTING_COUNTS,
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
-import { checkOptions } from './mongodbOptions.ts';
+import { checkOptions, configFields } from './mongodbOptions.ts';
 import { checkRoles } from './roleRules.ts';
+import { overrideSections } from './shards.ts';
 
 const STATUS = mongodbSchema.shape.status;
 const BY_TYPE: Readonly<Record<string, z.ZodType>> = {
@@ -55,7 +64,8 @@ export function explainMongodbField(
     return `applies only to type ${owner}, not to ${textAt(document, 'spec', 'type')}`;
   }
   if (at === 'spec' && name === 'arbiters') return NO_ARBITERS;
-  if (/^spec\.memberConfig\.\d+$/.test(at) && /^arbiter/i.test(name)) return NO_ARBITERS;
+  if (/\.memberConfig\.\d+$/.test(at) && /^arbiter/i.test(name)) return NO_ARBITERS;
+  if (name === 'shardNames') return 'list the shards by number in shardIndexes, such as [0, 1]';
   if (at === 'spec.security.tls' && name === 'enabled') return 'set spec.security.tls.mode instead';
   return undefined;
 }
@@ -126,108 +136,11 @@ function checkVersion(spec: Loose, found: Found): void {
   found.problems.push(...fcvFormProblems(spec));
 }
 
-const VOTING_TEXT = 'a replica set must have 1, 3, 5 or 7 voting members';
-
-function checkMembers(spec: Loose, found: Found): void {
-  const members = numberAt(spec, 'members');
-  const config = listAt(spec, 'memberConfig');
-  if (members !== undefined && Number.isInteger(members) && members >= 1 && members <= 50) {
-    checkVoters(members, config, found.problems);
-  }
-  for (const [index, entry] of config.entries()) checkMember(entry, `spec.memberConfig[${index}]`, found);
-  for (const key of ['mongodsPerShardCount', 'configServerCount']) {
-    const count = numberAt(spec, key);
-    if (
-      count === undefined ||
-      count < 1 ||
-      count > 50 ||
-      !Number.isInteger(count) ||
-      VOTING_COUNTS.includes(count)
-    )
-      continue;
-    found.problems.push({ path: `spec.${key}`, message: `${count} is not allowed: ${VOTING_TEXT}` });
-  }
-  checkConfigServers(spec, found.problems);
-}
-
-/** Every shard depends on the config servers: one alone is a risk that has to be taken in so many words. */
-function checkConfigServers(spec: Loose, problems: Problem[]): void {
-  if (numberAt(spec, 'configServerCount') !== 1) return;
-  if (textAt(spec, 'maintenance', 'interruption') === 'Allowed') return;
-  const message =
-    '1 is not allowed: a single config server is a single point of failure; use 3, or accept downtime with spec.maintenance.interruption: Allowed';
-  problems.push({ path: 'spec.configServerCount', message });
-}
-
-function checkVoters(members: number, config: readonly unknown[], problems: Problem[]): void {
-  if (config.length > members) {
-    const message = `has ${config.length} entries for ${members} members; specify at most one per member`;
-    problems.push({ path: 'spec.memberConfig', message });
-  }
-  const settings = Array.from({ length: members }, (_, index) => memberSettings(asMember(config[index])));
-  const voters = settings.filter(({ votes }) => votes === 1).length;
-  if (!VOTING_COUNTS.includes(voters)) {
-    const message =
-      voters === members
-        ? `${members} is not allowed: ${VOTING_TEXT}; add non-voting members with votes: 0 in spec.memberConfig`
-        : `${members} members with ${voters} votes are not allowed: ${VOTING_TEXT}`;
-    problems.push({ path: 'spec.members', message });
-  }
-  if (!settings.some(({ votes, priority }) => votes === 1 && priority > 0)) {
-    const message = 'no member is electable: at least one needs a vote and a priority above 0';
-    problems.push({ path: 'spec.memberConfig', message });
-  }
-}
-
-// Fields of the wrong type have their own problem already; they count as absent here.
-function asMember(entry: unknown): MemberConfig {
-  const votes = numberAt(entry, 'votes');
-  const priority = numberAt(entry, 'priority');
-  const hidden = booleanAt(entry, 'hidden');
-  const secondaryDelaySecs = numberAt(entry, 'secondaryDelaySecs');
-  return {
-    ...(votes === undefined ? {} : { votes }),
-    ...(priority === undefined ? {} : { priority }),
-    ...(hidden === undefined ? {} : { hidden }),
-    ...(secondaryDelaySecs === undefined ? {} : { secondaryDelaySecs }),
-  };
-}
-
-/** The server's own rules for one member (static validation of a set's configuration). */
-function checkMember(entry: unknown, path: string, found: Found): void {
-  const { votes, priority, hidden, secondaryDelaySecs: delay = 0 } = asMember(entry);
-  const given = priority !== undefined && priority > 0;
-  const zero = { path: `${path}.priority` };
-  if (given && votes === 0) {
-    found.problems.push({ ...zero, message: 'must be 0 for a non-voting member (votes: 0)' });
-  }
-  if (given && hidden === true) found.problems.push({ ...zero, message: 'must be 0 for a hidden member' });
-  if (given && delay > 0) {
-    found.problems.push({ ...zero, message: 'must be 0 for a delayed member (secondaryDelaySecs)' });
-  }
-  if (Object.keys(mapAt(entry, 'tags')).some((name) => name.includes('\0')))
-    found.problems.push({ path: `${path}.tags`, message: 'tag names must not contain a NUL character' });
-  if (delay > 0 && hidden !== true) {
-    found.warnings.push({
-      path: `${path}.secondaryDelaySecs`,
-      message: 'a delayed member should be hidden, or clients may read stale data',
-    });
-  }
-  if (delay > 0 && votes !== 0) {
-    found.warnings.push({
-      path: `${path}.secondaryDelaySecs`,
-      message: 'a delayed member should have votes: 0, or majority writes may wait for it',
-    });
-  }
-}
-
 function checkConfig(spec: Loose, problems: Problem[]): void {
-  const places = ['', 'shard.', 'configSrv.', 'mongos.'];
-  for (const place of places) {
-    const field = `${place}additionalMongodConfig`;
-    const config = place === '' ? spec[field] : mapAt(spec, place.slice(0, -1))['additionalMongodConfig'];
+  for (const [field] of configFields(spec)) {
+    const config = valueAt({ spec }, splitPath(field));
     for (const { key, message } of [...managedKeyProblems(config), ...unclearKeyProblems(config)]) {
-      problems.push({ path: keyPath(`spec.${field}`, key), message });
+      problems.push({ path: keyPath(field, key), message });
     }
   }
   const routers = mapAt(spec, 'mongos')['additionalMongodConfig'];
@@ -346,9 +259,9 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
 
 /** Groups of a sharded cluster that can spare nobody when there is one of them. */
 const SINGLES = [
-  ['mongodsPerShardCount', 'member in each shard'],
-  ['configServerCount', 'config server'],
-  ['mongosCount', 'router'],
+  ['spec.mongodsPerShardCount', 'member in each shard'],
+  ['spec.configServerCount', 'config server'],
+  ['spec.mongosCount', 'router'],
 ] as const;
 
 function checkSingles(spec: Loose, found: Found): void {
@@ -361,11 +274,12 @@ function checkSingles(spec: Loose, found: Found): void {
         'restarting a single member causes downtime, so upgrades and repairs are blocked until this is Allowed',
     });
   }
+  const overridden = overrideSections(spec).map(({ path }) => [`${path}.members`, 'member'] as const);
   if (type === 'ShardedCluster' && textAt(spec, 'maintenance', 'interruption') !== 'Allowed')
-    for (const [field, what] of SINGLES)
-      if (numberAt(spec, field) === 1)
+    for (const [path, what] of [...SINGLES, ...overridden])
+      if (valueAt({ spec }, splitPath(path)) === 1)
         found.warnings.push({
-          path: `spec.${field}`,
+          path,
           message: `with 1 ${what}, every restart causes downtime, so upgrades and repairs are blocked until you add more or set spec.maintenance.interruption to Allowed`,
         });
   const dataAccess = listAt(spec, 'dataAccess', 'databases');

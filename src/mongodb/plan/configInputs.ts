@@ -3,16 +3,15 @@ import { type Bytes, GIB } from '../../base/units.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
 import type { MemberGoalConfig } from './goalConfig.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
-import { componentOf, isBeforeInitiate, memberHost, serviceHostname, stayingMembers } from './topology.ts';
-import type {
-  AssignedCertificate,
-  AssignedConfig,
-  Desired,
-  Goal,
-  MemberRole,
-  MemberState,
-  State,
-} from './types.ts';
+import {
+  type ComponentKey,
+  componentOf,
+  isBeforeInitiate,
+  memberHost,
+  serviceHostname,
+  stayingMembers,
+} from './topology.ts';
+import type { AssignedCertificate, AssignedConfig, Desired, Goal, MemberState, State } from './types.ts';
 
 /** The WiredTiger cache size. Without a memory limit it is the minimum, so that many members fit on one host. */
 export function cacheGb(desired: { readonly memoryBytes: Bytes | null }): number {
@@ -88,8 +87,10 @@ export function goalOf(
       : nextTlsMode(current, desired.tlsMode);
   return {
     tlsMode,
-    hash: hashOf(desired, 'replicaSet', tlsMode),
-    ...(desired.sharded === null ? {} : { roles: roleHashes(state, desired, tlsMode) }),
+    hash: hashOf(desired, { role: 'replicaSet' }, tlsMode),
+    ...(desired.sharded === null
+      ? {}
+      : { roles: roleHashes(state, desired, tlsMode), ...shardHashes(desired, tlsMode) }),
   };
 }
 
@@ -100,28 +101,39 @@ function roleHashes(
   tlsMode: TlsMode,
 ): NonNullable<Goal['roles']> {
   return {
-    configServer: hashOf(desired, 'configServer', tlsMode),
-    shardServer: hashOf(desired, 'shardServer', tlsMode),
-    router: `${hashOf(desired, 'router', tlsMode)} ${configServerList(state) ?? ''}`,
+    configServer: hashOf(desired, { role: 'configServer' }, tlsMode),
+    shardServer: hashOf(desired, { role: 'shardServer' }, tlsMode),
+    router: `${hashOf(desired, { role: 'router' }, tlsMode)} ${configServerList(state) ?? ''}`,
   };
 }
 
+function shardHashes(desired: Desired, tlsMode: TlsMode): Pick<Goal, 'shards'> {
+  const hash = (shardIndex: number | null): string =>
+    hashOf(desired, { role: 'shardServer', shardIndex }, tlsMode);
+  const different = Object.keys(desired.sharded?.overrides ?? {})
+    .map(Number)
+    .filter((index) => hash(index) !== hash(null));
+  return different.length === 0 ? {} : { shards: Object.fromEntries(different.map((i) => [i, hash(i)])) };
+}
+
 /** Memoized, because every reconcile needs it and `desired` is immutable. */
-function hashOf(desired: Desired, role: MemberRole, tlsMode: TlsMode): string {
+function hashOf(desired: Desired, of: ComponentKey, tlsMode: TlsMode): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${role} ${tlsMode}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode}`;
   const there = known.get(key);
   if (there !== undefined) return there;
-  const { mongodConfig, memoryBytes, cpus } = componentOf(desired, role) ?? desired;
+  const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
   const hash = configFingerprint({ ...desired, tlsMode, mongodConfig, memoryBytes, cpus });
   known.set(key, hash);
   return hash;
 }
 const hashes = new WeakMap<Desired, Map<string, string>>();
 
-export const goalHash = (goal: Goal, role: MemberRole): string =>
-  (role === 'replicaSet' ? undefined : goal.roles?.[role]) ?? goal.hash;
+export const goalHash = (goal: Goal, { role, shardIndex = null }: ComponentKey): string =>
+  (shardIndex === null ? undefined : goal.shards?.[shardIndex]) ??
+  (role === 'replicaSet' ? undefined : goal.roles?.[role]) ??
+  goal.hash;
 
 /**
  * The routers' `configDB` (`cfg/host:port,…`); null if there are no config servers yet. A replacement member is swapped
@@ -153,8 +165,8 @@ export function assignedConfig(
   return {
     configVersion,
     tlsMode: goal.tlsMode,
-    configHash: goalHash(goal, record?.role ?? 'replicaSet'),
-    cacheGb: cacheGb(componentOf(desired, record?.role ?? 'replicaSet') ?? desired),
+    configHash: goalHash(goal, record ?? { role: 'replicaSet' }),
+    cacheGb: cacheGb(componentOf(desired, record ?? { role: 'replicaSet' }) ?? desired),
     certificate,
     restartToken: restartToken(state, record),
     loginToken: agentCredentialPhase(state)?.token ?? record?.activated?.loginToken ?? null,
@@ -182,7 +194,7 @@ export function configInputs(
   configVersion: number,
 ): ConfigInputs {
   const goal = state.goal ?? goalOf(state, desired);
-  const component = componentOf(desired, member.role) ?? desired;
+  const component = componentOf(desired, member) ?? desired;
   const servers = member.role === 'router' ? configServerList(state) : null;
   return {
     configVersion,
@@ -202,7 +214,7 @@ export function configInputs(
     cacheGb: cacheGb(component),
     userConfig: component.mongodConfig,
     limits: { memoryBytes: component.memoryBytes, cpus: component.cpus },
-    hash: goalHash(goal, member.role),
+    hash: goalHash(goal, member),
     restartToken: restartToken(state, member),
     certificatesOnline: false,
   };

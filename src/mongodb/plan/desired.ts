@@ -124,23 +124,40 @@ function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): Desire
   const component = (count: number, part: ShardedPart): DesiredComponent => {
     const own = nestConfig(part.additionalMongodConfig);
     const shared = configOf(spec.additionalMongodConfig);
+    const memberConfig = part === spec.mongos ? [] : (part.memberConfig ?? spec.memberConfig);
     return {
-      members: Array.from({ length: count }, () => memberSettings(undefined)),
+      members: Array.from({ length: count }, (_, i) => memberSettings(memberConfig?.[i])),
       mongodConfig: part === spec.mongos ? configOf(part.additionalMongodConfig) : merged(shared, own),
       memoryBytes: bytes(part.resources?.memory ?? spec.resources.memory),
       cpus: cpus(part.resources?.cpu ?? spec.resources.cpu),
-      volumeBytes: bytes((part as { storage?: { size?: string } }).storage?.size ?? spec.storage.size),
+      volumeBytes: bytes(part.storage?.size ?? spec.storage.size),
     };
   };
+  const overrides = (spec.shardOverrides ?? []).flatMap((override) => {
+    const shard = component(override.members ?? spec.mongodsPerShardCount, overridden(spec.shard, override));
+    return override.shardIndexes.map((index) => [index, shard] as const);
+  });
   return {
     shardCount: spec.shardCount,
+    ...(overrides.length === 0 ? {} : { overrides: Object.fromEntries(overrides) }),
     shard: component(spec.mongodsPerShardCount, spec.shard),
     config: component(spec.configServerCount, spec.configSrv),
     router: component(spec.mongosCount, spec.mongos),
   };
 }
 
-type ShardedPart = ShardedClusterSpec['mongos'];
+type DataPart = ShardedClusterSpec['shard'];
+type ShardedPart = ShardedClusterSpec['mongos'] & Partial<DataPart>;
+
+const overridden = (shard: DataPart, override: DataPart): DataPart => ({
+  memberConfig: override.memberConfig ?? shard.memberConfig,
+  additionalMongodConfig: merged(
+    nestConfig(shard.additionalMongodConfig),
+    nestConfig(override.additionalMongodConfig),
+  ),
+  resources: { ...shard.resources, ...override.resources },
+  storage: { ...shard.storage, ...override.storage },
+});
 
 /** Deep merge. */
 function merged(

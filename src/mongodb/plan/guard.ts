@@ -95,7 +95,7 @@ export function guardNoRestart({ member }: OnMember, { state }: Cluster): Refusa
   if (record === null || record.activated === null || record.serviceId === null)
     return refuse('NotPlaced', `${member} has no service`);
   const { activated } = record;
-  const same = state.goal === null || activated.configHash === goalHash(state.goal, record.role);
+  const same = state.goal === null || activated.configHash === goalHash(state.goal, record);
   return same && activated.restartToken === restartToken(state, record)
     ? null
     : refuse('OperationPending', `${member} has another change pending`);

@@ -84,6 +84,13 @@ function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
       'spec.configSrv.storage.class',
       NO_CLASSES,
     ),
+    ...(spec.shardOverrides ?? []).flatMap((override, i) =>
+      when(
+        spec.platform === 'hosts' && override.storage.class !== undefined,
+        `spec.shardOverrides[${i}].storage.class`,
+        NO_CLASSES,
+      ),
+    ),
     ...when(
       overridden && storage.size !== DEFAULT_VOLUME_SIZE,
       'spec.storage.size',

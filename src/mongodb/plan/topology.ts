@@ -5,6 +5,7 @@ import type {
   Desired,
   DesiredComponent,
   DesiredMember,
+  DesiredShards,
   MemberRole,
   MemberState,
   ReplicaSetState,
@@ -48,7 +49,7 @@ function makeGroups(desired: Desired): readonly Group[] {
       name: `${name}-s${i}`,
       role: 'shardServer',
       shardIndex: i,
-      component: sharded.shard,
+      component: shardComponent(sharded, i),
     }),
   );
   return [
@@ -71,8 +72,19 @@ function withPods(all: readonly Group[], { name, sharded, kubernetes }: Desired)
 export const processOf = ({ pods }: Group, { process }: MemberState): PodProcess | undefined =>
   pods?.processes.find(({ hostname, port }) => hostname === process?.hostname && port === process.port);
 
-export const componentOf = (desired: Desired, role: MemberRole): DesiredComponent | null =>
-  groupsOf(desired).find((g) => g.role === role)?.component ?? null;
+/** Identifies the settings that apply to a member. */
+export type ComponentKey = Pick<MemberState, 'role'> & { readonly shardIndex?: number | null };
+
+const shardComponent = (sharded: DesiredShards, index: number | null): DesiredComponent =>
+  (index === null ? undefined : sharded.overrides?.[index]) ?? sharded.shard;
+
+export function componentOf(
+  desired: Desired,
+  { role, shardIndex = null }: ComponentKey,
+): DesiredComponent | null {
+  if (role === 'shardServer' && desired.sharded !== null) return shardComponent(desired.sharded, shardIndex);
+  return groupsOf(desired).find((g) => g.role === role)?.component ?? null;
+}
 
 export const wantedMembers = (desired: Desired): number =>
   groupsOf(desired).reduce((sum, g) => sum + g.component.members.length, 0);

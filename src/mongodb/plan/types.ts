@@ -35,6 +35,8 @@ export interface DesiredComponent {
 export interface DesiredShards {
   readonly shardCount: number;
   readonly shard: DesiredComponent;
+  /** Replaces `shard`, by shard index. */
+  readonly overrides?: Readonly<Record<number, DesiredComponent>>;
   readonly config: DesiredComponent;
   readonly router: DesiredComponent;
 }
@@ -301,6 +303,8 @@ export interface Goal {
   readonly tlsMode: TlsMode;
   /** Fingerprints by role in a sharded cluster, so that a change restarts only the affected members. */
   readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
+  /** By shard index, the fingerprints that differ from that of the role. */
+  readonly shards?: Readonly<Record<number, string>>;
 }
 
 export interface State extends ExposureState {

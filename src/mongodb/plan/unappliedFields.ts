@@ -28,8 +28,8 @@ export function unappliedFields(
 function warningsOf(desired: Desired, state: State, view: MemberView): readonly string[] {
   const { member, facts } = view;
   const warnings: string[] = [];
-  const upToDate = state.goal !== null && member.activated?.configHash === goalHash(state.goal, member.role);
-  const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member.role) ?? desired;
+  const upToDate = state.goal !== null && member.activated?.configHash === goalHash(state.goal, member);
+  const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member) ?? desired;
   if (upToDate && enforcedMechanisms(mongodConfig) !== null && facts?.enforced?.authenticationModes !== true)
     warnings.push(
       `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run belay restart ${desired.name}`,

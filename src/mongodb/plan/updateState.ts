@@ -1,5 +1,6 @@
 /** Pure updates of the persisted state from an observation. */
 
+import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import { updateBackups } from './backup/update.ts';
 import { goalOf } from './configInputs.ts';
@@ -141,7 +142,7 @@ function clearLostRuntimes(state: State, observed: Observed): State {
 function fillVolumeSizes(state: State, desired: Desired): State {
   let next = state;
   for (const member of state.members) {
-    const wanted = componentOf(desired, member.role)?.volumeBytes ?? null;
+    const wanted = componentOf(desired, member)?.volumeBytes ?? null;
     const known = member.volumeBytes ?? null;
     if (member.volumeId === null || known !== null || wanted === null) continue;
     next = withMember(next, member.name, { volumeBytes: wanted });
@@ -382,7 +383,8 @@ function updateGoal(state: State, desired: Desired, observed: Observed): State {
   };
 }
 
-const sameRoles = (a: Goal, b: Goal): boolean => JSON.stringify(a.roles) === JSON.stringify(b.roles);
+const sameRoles = (a: Goal, b: Goal): boolean =>
+  equalValues(a.roles, b.roles) && equalValues(a.shards, b.shards);
 
 function updateReplicaSets(state: State, observed: Observed): State {
   let next = state;

@@ -76,6 +76,7 @@ export function describeDatabase(resource: KubeObject, model: MongoDBSpec, clust
     role: 'config',
     size: model.configServerCount,
     options: model.configSrv.additionalMongodConfig,
+    memberConfig: model.configSrv.memberConfig ?? base.memberConfig,
     podSpecs: [spec.podSpec, spec.configSrvPodSpec],
   };
   const shards = range(model.shardCount).map((index): Group => {
@@ -86,7 +87,7 @@ export function describeDatabase(resource: KubeObject, model: MongoDBSpec, clust
       role: 'shard',
       size: override?.members ?? model.mongodsPerShardCount,
       options: merge(model.shard.additionalMongodConfig, nestConfig(override?.additionalMongodConfig ?? {})),
-      memberConfig: override?.memberConfig ?? base.memberConfig,
+      memberConfig: override?.memberConfig ?? model.shard.memberConfig ?? base.memberConfig,
       podSpecs: [spec.podSpec, spec.shardPodSpec, spec.shardSpecificPodSpec?.[index], override?.podSpec],
       statefulSet: merge(base.statefulSet, override?.statefulSet),
     };

@@ -1,7 +1,7 @@
 /** Decides at admission whether a MongoDB moves to the current spec revision (see model/specRevision.ts). */
 import { equalValues } from '../../base/equal.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { type MongoDBSpec, memberSettings, parseBytes, type Warning } from '../../model/index.ts';
+import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts';
 import { mongodbSpecSchema } from '../../model/kinds/mongodb.ts';
 import {
   CURRENT_REVISION,
@@ -9,6 +9,7 @@ import {
   hasCurrentRevision,
   REVISION_ANNOTATION,
 } from '../../model/specRevision.ts';
+import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
 
 interface Revised {
   readonly spec: MongoDBSpec;
@@ -63,11 +64,8 @@ function withStoredSizes(given: MongoDBSpec, stored: MongoDBSpec): MongoDBSpec {
 
 function canRestart(spec: MongoDBSpec): boolean {
   if (spec.maintenance.interruption === 'Allowed') return true;
-  if (spec.type === 'Standalone') return false;
-  if (spec.type === 'ShardedCluster')
-    return Math.min(spec.mongodsPerShardCount, spec.configServerCount, spec.mongosCount) > 1;
-  const members = Array.from({ length: spec.members }, (_, index) =>
-    memberSettings(spec.memberConfig[index]),
+  const metadata = { uid: '', namespace: '', name: '', generation: 0, deletionTimestamp: null };
+  return groupsOf(desiredFrom({ metadata, spec })).every(
+    ({ component }) => component.members.filter(({ priority }) => priority > 0).length > 1,
   );
-  return members.filter(({ priority }) => priority > 0).length > 1;
 }

@@ -207,8 +207,7 @@ const FIXED_OPTIONS: Loose = {
 const isOwnOption = ([key, value]: readonly [string, unknown]): boolean =>
   !CONSUMED_OPTIONS.has(key) && FIXED_OPTIONS[key] !== value && !equalValues(value, {});
 
-function optionsOf(context: Context, groups: readonly ProcessGroup[], at: string): Loose {
-  const processes = groups.flatMap((group) => group.processes);
+function optionsOf(context: Context, { processes }: ProcessGroup, at: string): Loose {
   context.origins[`${at}.additionalMongodConfig`] = `${processes[0]?.path}.args2_6`;
   const keys = new Set(
     processes.flatMap(({ args }) =>
@@ -250,7 +249,7 @@ function memberConfig({ problems, warnings }: Context, { members, path }: Proces
 }
 
 function unshardedFields(context: Context, group: ProcessGroup): Loose {
-  const options = optionsOf(context, [group], 'spec');
+  const options = optionsOf(context, group, 'spec');
   if (group.members.length === 0) return options;
   context.origins['spec.members'] = `${group.path}.members`;
   context.origins['spec.memberConfig'] = `${group.path}.members`;
@@ -273,26 +272,33 @@ function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose
   const { spec } = context.config.belay;
   context.origins['spec.configServerCount'] = `${configServers.path}.members`;
   context.origins['spec.mongodsPerShardCount'] = `${shards[0]?.path}.members`;
-  for (const group of groups) refuseMemberSettings(context, group);
+  for (const { path } of groups.filter(hasHorizons))
+    context.problems.push({ path: `${path}.members`, message: 'a sharded cluster cannot have horizons' });
+  const overrides = shards.map((shard, i) => {
+    const at = `spec.shardOverrides[${i}]`;
+    context.origins[`${at}.members`] = `${shard.path}.members`;
+    return { members: shard.members.length, ...componentFields(context, shard, at) };
+  });
+  const { members, ...first } = overrides[0] ?? {};
+  const identical = overrides.every((override) => equalValues(override, overrides[0]));
+  for (const field of ['memberConfig', 'additionalMongodConfig'])
+    context.origins[`spec.shard.${field}`] =
+      context.origins[`spec.shardOverrides[0].${field}`] ?? 'replicaSets';
   return {
     shardCount: shards.length,
-    mongodsPerShardCount: common(context, shards, 'members.length', (shard) => shard.members.length),
+    mongodsPerShardCount: members,
     configServerCount: configServers.members.length,
     mongosCount: routers.processes.length,
-    shard: { ...spec.shard, ...optionsOf(context, shards, 'spec.shard') },
-    configSrv: { ...spec.configSrv, ...optionsOf(context, [configServers], 'spec.configSrv') },
-    mongos: { ...spec.mongos, ...optionsOf(context, [routers], 'spec.mongos') },
+    shard: { ...spec.shard, ...(identical && first) },
+    shardOverrides: identical ? undefined : overrides.map((fields, i) => ({ shardIndexes: [i], ...fields })),
+    configSrv: { ...spec.configSrv, ...componentFields(context, configServers, 'spec.configSrv') },
+    mongos: { ...spec.mongos, ...optionsOf(context, routers, 'spec.mongos') },
   };
 }
 
-function refuseMemberSettings(context: Context, group: ProcessGroup): void {
-  if (hasHorizons(group))
-    context.problems.push({
-      path: `${group.path}.members`,
-      message: 'a sharded cluster cannot have horizons',
-    });
-  if (memberConfig(context, group).every((member) => equalValues(member, memberSettings(undefined)))) return;
-  const message =
-    'a replica set of a sharded cluster must have 1, 3, 5 or 7 members with the default settings';
-  context.problems.push({ path: `${group.path}.members`, message });
+function componentFields(context: Context, group: ProcessGroup, at: string): Loose {
+  context.origins[`${at}.memberConfig`] = `${group.path}.members`;
+  const settings = memberConfig(context, group);
+  const isDefault = settings.every((member) => equalValues(member, memberSettings(undefined)));
+  return { ...optionsOf(context, group, at), ...(!isDefault && { memberConfig: settings }) };
 }

@@ -48,7 +48,7 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
   const { desired, state, installation, credentials } = work;
   const target = member(work, name);
   const hostname = serviceHostname(desired, name);
-  const { volumeBytes, cpus, memoryBytes } = componentOf(desired, target.role) ?? desired;
+  const { volumeBytes, cpus, memoryBytes } = componentOf(desired, target) ?? desired;
   return {
     hostname,
     owner: await credentials.marker(installation, state.uid, name, hostname),

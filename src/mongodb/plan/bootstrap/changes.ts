@@ -28,7 +28,7 @@ export const planChangedBeforeBootstrap: Planner = (input) => {
   // A replica set starts on one version. Binaries come first, so that no member starts twice.
   const redeploy = given.filter((m) => m.deployedVersion !== versionOf(m));
   const stale = given.filter(
-    (m) => hasUnacknowledgedConfig(m) || m.activated?.configHash !== goalHash(goal, m.role),
+    (m) => hasUnacknowledgedConfig(m) || m.activated?.configHash !== goalHash(goal, m),
   );
   const action = redeploy.length > 0 ? 'deploy' : 'publish';
   const todo = (redeploy.length > 0 ? redeploy : stale).filter(

@@ -1,4 +1,5 @@
 /** Decides the next action of a restore drill. Its status is its only persisted state. */
+
 import {
   type Bytes,
   formatBytes,
@@ -10,8 +11,10 @@ import {
 import {
   type MongoDBSpec,
   type MongoDBStatus,
+  parseBytes,
   parseDuration,
   type Restore,
+  type ShardedClusterSpec,
   seriesOf,
 } from '../../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../../model/kinds/drill.ts';
@@ -165,7 +168,8 @@ function scratchSpec(
   const shape = cloneShape(backup.status, 1);
   const version = source?.spec.version ?? '';
   const resources = { memory: spec.memory };
-  const shardStorage = source?.spec.type === 'ShardedCluster' ? { storage: source.spec.shard.storage } : {};
+  const shardStorage =
+    source?.spec.type === 'ShardedCluster' ? { storage: largestShardStorage(source.spec) } : {};
   return {
     ...shape,
     ...(seriesOf(version) === shape['version'] ? { version } : {}),
@@ -174,6 +178,17 @@ function scratchSpec(
     placement: { hosts },
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
   };
+}
+
+function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shard']['storage'] {
+  const bytes = (size = spec.shard.storage.size ?? spec.storage.size): number => {
+    const parsed = parseBytes(size);
+    return parsed.ok ? parsed.value : 0;
+  };
+  return (spec.shardOverrides ?? []).reduce(
+    (largest, { storage }) => (bytes(storage.size) > bytes(largest.size) ? storage : largest),
+    spec.shard.storage,
+  );
 }
 
 function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {

@@ -151,7 +151,7 @@ function rejected(input: PlannerInput, member: MemberState): string | null {
   if (goal === null) return null;
   const given = input.all.filter(
     ({ member: other }) =>
-      other.role === member.role && other.activated?.configHash === goalHash(goal, member.role),
+      other.role === member.role && other.activated?.configHash === goalHash(goal, member),
   );
   const bad = given.find(({ facts }) => facts !== null && facts.configError !== null);
   return bad === undefined || given.some(runsAssignedConfig)

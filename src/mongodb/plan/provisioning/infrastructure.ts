@@ -192,7 +192,7 @@ export const planFirstPublish: Planner = (input) => {
     (m) =>
       m.activated !== null &&
       goal !== null &&
-      (hasUnacknowledgedConfig(m) || m.activated.configHash !== goalHash(goal, m.role)),
+      (hasUnacknowledgedConfig(m) || m.activated.configHash !== goalHash(goal, m)),
   );
   const todo = [...first, ...stale];
   if (todo.length === 0 || !wantsRuntime(input)) return null;

@@ -88,7 +88,7 @@ export function availabilityObstacle(
 
 const MORE: Readonly<Record<MemberRole, string>> = {
   replicaSet: 'add members',
-  shardServer: 'raise spec.mongodsPerShardCount',
+  shardServer: 'raise spec.mongodsPerShardCount (or members in its spec.shardOverrides entry)',
   configServer: 'raise spec.configServerCount',
   router: 'raise spec.mongosCount',
 };

@@ -10,9 +10,7 @@ import type { Desired, MemberState } from '../types.ts';
 
 /** The requested size in MB, or null when there is none or it has been applied to this member. */
 export function pendingOplogSize(desired: Desired, member: MemberState): number | null {
-  const size = Number(
-    valueAt(componentOf(desired, member.role)?.mongodConfig, ['replication', 'oplogSizeMB']),
-  );
+  const size = Number(valueAt(componentOf(desired, member)?.mongodConfig, ['replication', 'oplogSizeMB']));
   return size >= MIN_OPLOG_RESIZE_MB && size !== member.oplogSizeMB ? size : null;
 }
 

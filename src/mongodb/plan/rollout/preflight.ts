@@ -15,10 +15,10 @@ export function preflightsNeeded(state: State, desired: Desired): readonly Prefl
   // Observation comes before the state is updated, so the stored goal may be that of the previous spec.
   const goal = goalOf(state, desired);
   return state.members.flatMap((member): PreflightRequest[] => {
-    const { host, activated, deployedVersion, role, stage } = member;
+    const { host, activated, deployedVersion, stage } = member;
     if (host === null || activated === null || stage === 'removing' || isBeingReplaced(state, member))
       return [];
-    if (deployedVersion === desired.version && activated.configHash === goalHash(goal, role)) return [];
+    if (deployedVersion === desired.version && activated.configHash === goalHash(goal, member)) return [];
     const inputs = configInputs({ ...state, goal }, desired, member, state.configVersion);
     const target = { ...inputs, version: desired.version };
     const current = inputs.version === desired.version ? undefined : optionsIn(activated.configHash);

@@ -208,7 +208,7 @@ test('S2 the roller begins with nobody while a voter has not taken over what it 
   const learnt = advance(play.state, changed, o, 1);
   const goal = learnt.goal;
   if (goal === null) throw new Error('it has a goal');
-  const has = { ...given(9), configHash: goalHash(goal, 'replicaSet') };
+  const has = { ...given(9), configHash: goalHash(goal, { role: 'replicaSet' }) };
   const steps = (version: number): readonly string[] => {
     const state = withMember(learnt, 'orders-2', { activated: has });
     const members = o.members.map((m) =>

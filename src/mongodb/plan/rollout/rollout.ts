@@ -134,7 +134,7 @@ export const needsConfig = (state: State, member: MemberState): boolean =>
 function isStale(state: State, member: MemberState): boolean {
   const { activated } = member;
   if (activated === null) return false;
-  const stale = state.goal !== null && activated.configHash !== goalHash(state.goal, member.role);
+  const stale = state.goal !== null && activated.configHash !== goalHash(state.goal, member);
   return stale || activated.restartToken !== restartToken(state, member);
 }
 
@@ -407,8 +407,7 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
   if (need === 'upgrade') return 'VersionChanged';
   if (need === 'certificate') return certificateReason(input, member);
   const { goal } = input.state;
-  if (goal !== null && member.activated?.configHash === goalHash(goal, member.role))
-    return 'RestartRequested';
+  if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
   return member.activated?.tlsMode !== input.state.goal?.tlsMode ? 'TlsChanged' : 'ConfigurationChanged';
 }
 

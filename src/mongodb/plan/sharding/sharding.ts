@@ -1,6 +1,6 @@
 import { majorOf } from '../../../model/index.ts';
 import type { Decision, Step } from '../decisions.ts';
-import { type MemberView, primaryOf } from '../interpret.ts';
+import { configRowOf, type MemberView, primaryOf } from '../interpret.ts';
 import { BALANCER_PROPAGATION } from '../limits.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { fcvOf } from '../rollout/fcv.ts';
@@ -47,7 +47,12 @@ function register(input: PlannerInput, set: ReplicaSetState, router: MemberView)
   const behind = behindCluster(input, set.name, members);
   if (behind !== null)
     return wait('WaitingForMembers', soon(input), `${set.name} will be added as a shard when ${behind}`);
-  const shard = shardAddress(input.state, set.name);
+  // addShard rejects a seed that `hello` does not list.
+  const listed = members.filter((view) => {
+    const row = configRowOf(view, members);
+    return !row?.hidden && !row?.secondaryDelaySecs;
+  });
+  const shard = shardAddress({ members: listed.map((view) => view.member) }, set.name);
   return (
     backingOff(input, 'addShard', set.name) ??
     act(

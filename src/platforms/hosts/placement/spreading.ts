@@ -53,7 +53,7 @@ export function spreadHosts(
   const votes = (m: MemberState): boolean =>
     (m.replacement?.settings ?? wantedMember(state, desired, m))?.votes === 1;
   if (label === undefined || isRouter(member) || !votes(member)) return ok(free);
-  const voters = (componentOf(desired, member.role) ?? desired).members.filter((m) => m.votes === 1).length;
+  const voters = (componentOf(desired, member) ?? desired).members.filter((m) => m.votes === 1).length;
   const limit = Math.max(1, Math.floor((voters - 1) / 2));
   const count = peersInDomain(
     input,
