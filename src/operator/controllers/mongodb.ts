@@ -14,6 +14,7 @@ import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { type Action, nextConfig, type Observed, planWorkloads, type Restart } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
+import { servicesOf } from '../plan/services.ts';
 import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { changeProblems } from '../plan/volumes.ts';
@@ -73,6 +74,9 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   let observed = await observe(scope, project, stored.config);
   const config = nextConfig(database, { isBelay, certificates, roles, backup, generated }, observed);
   if (config !== undefined) {
+    // A Service name that is taken must be found before it becomes part of the hostnames.
+    if (observed.statefulSets.length === 0)
+      for (const service of servicesOf(database)) await scope.checkOwnership(service);
     // Recorded first, so that a role is still removed later if the operator stops right after publishing.
     const configuredRoles = [
       ...new Set([...listAt(resource.status, 'configuredRoles'), ...roles.map(roleId)]),

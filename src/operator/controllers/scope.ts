@@ -68,12 +68,17 @@ export class Scope extends Reader {
     return this.asLeader(this.context.client);
   }
 
-  async apply(desired: Manifest): Promise<void> {
+  /** Halts if another object has that name. */
+  async checkOwnership(desired: Manifest): Promise<void> {
     const { kind, metadata } = desired;
     // The cache does not hold objects that others created.
     const stored = await this.context.client.get(kind, metadata.namespace, metadata.name);
     const conflict = stored && ownershipConflict(stored, desired);
     if (conflict !== undefined) throw new Halt(conflict);
+  }
+
+  async apply(desired: Manifest): Promise<void> {
+    await this.checkOwnership(desired);
     const applied = this.context.cache.record(await this.writer.apply(stamped(desired)));
     this.context.accepted.set(applied.metadata.uid, specHash(applied));
   }

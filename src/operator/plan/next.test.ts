@@ -148,6 +148,16 @@ describe('outdated pods', () => {
   });
 });
 
+test('B2.8 a blocked database is Failed, unless it only waits for its pods', () => {
+  const db = database();
+  const phases = ['InvalidCertificate', 'QuorumLost'].map((reason) => {
+    const belay = { databaseReady: false, blocked: true, reason, warnings: [], users: [] };
+    return plan(db, { ...settled(db), pods: [pod('db', 0)], goal: { ...settled(db).goal, belay } }).outcome
+      .phase;
+  });
+  expect(phases).toEqual(['Failed', 'Pending']);
+});
+
 test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSet', () => {
   const large = database({ podSpec: volume('2Gi') });
   const withClaim = (request: string, capacity: string): Observed => ({

@@ -187,7 +187,9 @@ function outcomeOf(
   if (!isReached(config, goal)) {
     const message =
       goal.belay?.message || `Waiting for the goal state on ${lagging(config, goal).join(', ')}`;
-    return goal.belay?.blocked
+    // Pods that are being recreated bring the majority back by themselves.
+    const recovering = goal.belay?.reason === 'QuorumLost' && waiting !== undefined;
+    return goal.belay?.blocked && !recovering
       ? failed(goal.belay.reason || 'Blocked', message)
       : pending('GoalStateNotReached', message);
   }
