@@ -8,8 +8,8 @@ import { owned } from './controllers/mongodb.ts';
 import { type Context, Reader } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
 import { describeDatabase } from './plan/database.ts';
-import { isDeleting, type KubeObject, OWNER_LABEL } from './plan/objects.ts';
-import { isRunning } from './plan/pods.ts';
+import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } from './plan/objects.ts';
+import { isAboutToStop, isRunning } from './plan/pods.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
 import { check, describeProblem } from './plan/validate.ts';
 import { changeProblems } from './plan/volumes.ts';
@@ -71,6 +71,11 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
   if (pod === undefined || isDeleting(pod) || !isRunning(pod)) return undefined;
   const project = await reconnect(new Reader(context), database);
   if (!project.isBelay) return undefined;
+  const set = pod.metadata.labels?.[STATEFULSET_LABEL];
+  const stopping = context.cache
+    .related('Pod', idOf(database))
+    .find((peer) => peer.metadata.labels?.[STATEFULSET_LABEL] === set && isAboutToStop(peer));
+  if (stopping !== undefined) return `${stopping.metadata.name} is terminating and will be unavailable`;
   const dryRun =
     request['dryRun'] === true || listAt(request, 'object', 'deleteOptions', 'dryRun').length > 0;
   const hostname = `${name}.${pod.metadata.annotations?.[DOMAIN_ANNOTATION]}`;

@@ -159,6 +159,14 @@ export async function findProject(
   const orgId = query.orgId ?? textAt(await search('/orgs', name), 'id');
   const found =
     orgId === undefined ? undefined : await search(`/orgs/${encodeURIComponent(orgId)}/groups`, name);
+  // Whoever has access to that namespace would get this database's passwords and backups.
+  if (create && (textAt(found, 'belay', 'namespace') ?? query.namespace) !== query.namespace)
+    throw new Halt(
+      failed(
+        'ProjectInUse',
+        `Project ${name} belongs to another namespace; change or remove projectName in the project ConfigMap`,
+      ),
+    );
   if (found !== undefined) return new Project(client, found);
   if (!create) return undefined;
   const belay = client.isBelay ? { namespace: query.namespace } : undefined;

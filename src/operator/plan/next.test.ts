@@ -139,6 +139,12 @@ describe('outdated pods', () => {
     ]);
   });
 
+  test('S2 no pod is replaced while a deleted one is still serving', () => {
+    const deleted = merge(pod('db', 0, 'old'), { metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } });
+    const pods = [deleted, pod('db', 1, 'old'), pod('db', 2, 'old')];
+    expect(plan(db, { ...settled(db), pods })).toMatchObject({ restarts: [], outcome: { phase: 'Pending' } });
+  });
+
   test('a template that does not start spreads no further, and the status says why', () => {
     const pods = [pod('db', 0, 'new', false), pod('db', 1, 'old', false), pod('db', 2, 'old')];
     expect(plan(db, { ...settled(db), pods })).toMatchObject({

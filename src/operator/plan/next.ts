@@ -12,7 +12,7 @@ import {
 } from './automationConfig.ts';
 import type { Database, Group } from './database.ts';
 import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
-import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
+import { isAboutToStop, isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
 import { servicesOf } from './services.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
 import { failed, Halt, type Outcome, pending, ready } from './status.ts';
@@ -162,7 +162,7 @@ function planGroup(
         .filter(({ requested }) => !requested)
         .map(({ claim, size }): Action => ({ type: 'expand', object: claim, size })),
     ],
-    restarts: outdated
+    restarts: (pods.some(isAboutToStop) ? [] : outdated)
       .filter(isRunning)
       .map((pod) => ({ pod, hostname: `${pod.metadata.name}.${group.domain}` })),
   };

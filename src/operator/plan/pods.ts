@@ -11,6 +11,10 @@ export const isRunning = (pod: KubeObject): boolean =>
 const conditionOf = (pod: KubeObject, type: string): unknown =>
   listAt(pod.status, 'conditions').find((condition) => textAt(condition, 'type') === type);
 
+/** Deleted but still serving, as during a preStop hook. The control plane counts it as healthy, and its lock may have ended. */
+export const isAboutToStop = (pod: KubeObject): boolean =>
+  isDeleting(pod) && textAt(conditionOf(pod, 'Ready'), 'status') === 'True';
+
 /** Whether the StatefulSet controller has seen the current spec. */
 export const isObserved = (set: KubeObject): boolean =>
   numberAt(set.status, 'observedGeneration') === set.metadata.generation;
