@@ -104,16 +104,17 @@ test('C2.5 the config servers stand behind every shard, and routers are limited 
     return replicaSet === undefined ? rest : { ...rest, replicaSet };
   };
   const { replicaSets, limits, nodes } = fleetOf([
-    part('s0-0', 'shard', 's0'),
-    part('c-0', 'config', 'cfg'),
-    part('s1-0', 'shard', 's1'),
+    part('s0-0', 'shard', 'orders-s0'),
+    part('c-0', 'config', 'orders-cfg'),
+    // Only an automation config can choose a name that another database may have too.
+    part('s1-0', 'shard', 'east'),
     part('r-0', 'router'),
     part('r-1', 'router'),
   ]);
   expect(replicaSets?.map((r) => [r.key, r.role, r.configSet])).toEqual([
-    ['default/s0', 'shard', 'default/cfg'],
-    ['default/cfg', 'config', undefined],
-    ['default/s1', 'shard', 'default/cfg'],
+    ['default/orders-s0', 'shard', 'default/orders-cfg'],
+    ['default/orders-cfg', 'config', undefined],
+    ['default/orders/east', 'shard', 'default/orders-cfg'],
   ]);
   expect(limits).toEqual([
     {

@@ -51,7 +51,7 @@ test.each<[Loose, string, Loose?]>([
   [{ 'security.authenticationMechanisms': ['PLAIN'] }, 'authentication.modes'],
   [{ 'net.tls.disabledProtocols': 'TLS1_0' }, 'needs TLS', { security: { tls: { mode: 'disabled' } } }],
   [{ 'net.tls.disabledProtocols': 'TLS1_2,TLS1_3' }, 'agent cannot connect'],
-  [{ 'net.tls.allowConnectionsWithoutCertificates': false }, 'cannot require client certificates'],
+  [{ 'net.tls.allowConnectionsWithoutCertificates': false }, 'requireClientTLSAuthentication'],
   [{}, 'NUL', { memberConfig: [{ tags: { 'a\0': 'b' } }] }],
 ])('%j is refused: %s', (config, message, spec = {}) => {
   expect(validate(documentOf(config, spec)).problems).toMatchObject(saying(message));
@@ -109,6 +109,8 @@ test('advice for managed keys names only fields that take effect', () => {
   expect([...named].sort()).toEqual([
     'spec.port',
     'spec.security.authentication.modes',
+    'spec.security.authentication.requireClientTLSAuthentication',
+    'spec.security.tls.certsSecretPrefix',
     'spec.security.tls.mode',
     'spec.storage.size',
   ]);

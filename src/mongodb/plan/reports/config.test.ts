@@ -97,9 +97,11 @@ test('UPG-01 the compatibility version of a new cluster is "X.Y" of its binary; 
   expect(problems({ featureCompatibilityVersion: '8.0' })).toEqual([]);
 });
 
-test('A4.9 what this version cannot carry out is refused, so that it cannot go wrong half-way: exposure', () => {
+test('A4.9 what this version cannot carry out is refused, so that it cannot go wrong half-way: exposure of pods', () => {
   const refused = (spec: unknown) => unsupportedFeatures(spec as MongoDBSpec).map((p) => p.path);
   const spec = admitted({});
   expect(refused(spec)).toEqual([]);
-  expect(refused({ ...spec, exposure: { enabled: true } })).toEqual(['spec.exposure']);
+  expect(refused({ ...spec, platform: 'kubernetes', kubernetes: {}, exposure: { enabled: true } })).toEqual([
+    'spec.exposure',
+  ]);
 });
