@@ -195,6 +195,21 @@ test('B2.5 the processes that leave the list are removed, even a dead one, and c
   expect(await writer?.stop()).toMatchObject({ lost: 0 });
 });
 
+test('B2.10 a deleted resource that returns with fewer members keeps its data', async () => {
+  await writer?.close();
+  const written = await countWrites();
+  await apply({ ...spec(), suspend: true }, { [KEPT_ANNOTATION]: 'true' });
+  await reaches('Suspended');
+  await Promise.all(pods.map((pod) => pod.stop()));
+  await apply(spec([0]));
+  await start(...ALL);
+  await reaches('Ready');
+  expect((await status()).members).toMatchObject([{ host: HOSTS[0] }]);
+  expect(await countWrites()).toBe(written);
+  await apply(spec());
+  await reaches('Ready');
+});
+
 test('B2.10 a deleted resource resumes on its volumes, and starts empty only when all of them are gone', async () => {
   const written = await countWrites();
   expect(written).toBeGreaterThan(0);
