@@ -101,9 +101,14 @@ async function unchanged(belay: Installation): Promise<readonly BenchResult[]> {
     belay.kubectl('exec', 'deployment/belay-operator', '--', 'sh', '-c', script);
   const sum = (text: string): number =>
     (text.match(/(?<=\s)\d+/g) ?? []).reduce((total, n) => total + Number(n), 0);
-  const peakMebibytes = async () => sum(await inOperator('grep VmHWM /proc/$(pgrep -P 1)/status')) / 1_024;
+  const peakMebibytes = async () =>
+    sum(await inOperator('grep -hs VmHWM /proc/*/status | sort -nk2 | tail -1')) / 1_024;
   const reconciles = async () =>
-    sum(await inOperator('wget -qO- 127.0.0.1:8080/metrics | sed -n /^belay_operator_reconcile_duration_seconds_count/p'));
+    sum(
+      await inOperator(
+        'wget -qO- 127.0.0.1:8080/metrics | sed -n /^belay_operator_reconcile_duration_seconds_count/p',
+      ),
+    );
   const writes = () =>
     auditedWrites(`system:serviceaccount:${belay.namespace}:belay-operator`).filter(
       (write) => write.objectRef?.resource !== 'leases',

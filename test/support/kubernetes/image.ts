@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { findPbm, pbmInstaller } from '../../../src/agent/install/pbm.ts';
 import { setup as installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { pbmBuild } from '../pbm.ts';
 import { run, TOOLS } from './tools.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../../..');
@@ -51,7 +51,6 @@ const shell: Layer = {
   },
 };
 
-/** PBM is included if it is installed: building it takes minutes, and only backup tests need it. */
 const databases: Layer = {
   key: 'databases',
   async fill(root) {
@@ -62,10 +61,9 @@ const databases: Layer = {
       for (const file of [...programs, ...(await Promise.all(programs.map(librariesOf))).flat()])
         add(root, file, file.replace(build, `/opt/mongodb/${version}`));
     }
-    const pbm = await findPbm(pbmInstaller({ installSources: 'none' }, process.env), '');
-    if (pbm !== null)
-      for (const name of ['pbm', 'pbm-agent'])
-        add(root, path.join(pbm.directory, name), `usr/local/bin/${name}`);
+    const pbm = await pbmBuild();
+    for (const name of ['pbm', 'pbm-agent'])
+      add(root, path.join(pbm.directory, name), `usr/local/bin/${name}`);
     return [];
   },
 };

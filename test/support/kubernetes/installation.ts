@@ -84,6 +84,8 @@ export class Installation {
   async upgrade(...values: readonly object[]): Promise<void> {
     const args = [
       ...['upgrade', '--install', 'belay', CHART, '--namespace', this.namespace, '--create-namespace'],
+      // A reused cluster may have older CRDs.
+      '--force-conflicts',
       ...[
         '--reset-then-reuse-values',
         '--set',
