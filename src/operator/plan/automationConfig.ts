@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { type MemberConfig, memberSettings, seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../../model/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
-import { type Database, type Group, hostnameOf } from './database.ts';
+import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { merge } from './merge.ts';
 import { idOf, type KubeObject, range } from './objects.ts';
 import { TLS_DIRECTORY } from './statefulSet.ts';
@@ -163,7 +163,7 @@ function processOf(
   };
 }
 
-function replicaSetOf({ spec }: Database, group: Group, current: Loose): Loose {
+function replicaSetOf(database: Database, group: Group, current: Loose): Loose {
   const existing = listAt(current, 'members');
   let nextId = Math.max(-1, ...existing.map((member) => numberAt(member, '_id') ?? -1)) + 1;
   const members = range(group.size).map((ordinal) => {
@@ -178,7 +178,7 @@ function replicaSetOf({ spec }: Database, group: Group, current: Loose): Loose {
         ...config,
         priority: priority === undefined ? undefined : Number(priority),
       } as MemberConfig),
-      horizons: valueAt(spec, ['connectivity', 'replicaSetHorizons', ordinal]),
+      horizons: horizonsOf(database, ordinal),
     };
   });
   return { protocolVersion: '1', ...current, _id: group.name, members };

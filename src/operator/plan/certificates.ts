@@ -1,7 +1,8 @@
 /** Checks supplied certificates and names their files by content, so that a renewal changes the automation config. */
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
-import { mapAt, textAt, valueAt } from '../../model/paths.ts';
-import { type Database, type Group, hostnameOf } from './database.ts';
+import { horizonHost } from '../../model/kinds/horizons.ts';
+import { textAt } from '../../model/paths.ts';
+import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { range, type StringMap } from './objects.ts';
 
 export const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);
@@ -18,15 +19,13 @@ export function certificateSecret({ spec }: Database, group: Group): string {
   return `${prefix ? `${prefix}-` : ''}${group.name}-cert`;
 }
 
-function requiredNames({ model, spec }: Database, group: Group): readonly string[] {
+function requiredNames(database: Database, group: Group): readonly string[] {
   return range(group.size).flatMap((ordinal) => [
     hostnameOf(group, ordinal),
-    ...model.security.tls.additionalCertificateDomains.map(
+    ...database.model.security.tls.additionalCertificateDomains.map(
       (domain) => `${group.name}-${ordinal}.${domain.replace(/^\*\./, '')}`,
     ),
-    ...Object.values(mapAt(valueAt(spec, ['connectivity', 'replicaSetHorizons', ordinal]))).map((address) =>
-      String(address).replace(/:\d+$/, ''),
-    ),
+    ...Object.values(horizonsOf(database, ordinal) ?? {}).map(horizonHost),
   ]);
 }
 

@@ -3,7 +3,7 @@ import { DEFAULT_PORT, type MongoDBSpec, nestConfig } from '../../model/index.ts
 import { type Loose, listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
 import type { KubernetesFields, PodSpec } from './fields.ts';
 import { merge } from './merge.ts';
-import { type KubeObject, range } from './objects.ts';
+import { type KubeObject, range, type StringMap } from './objects.ts';
 
 export interface Group {
   /** Name of the StatefulSet and of the replica set. */
@@ -32,6 +32,9 @@ export interface Database {
 
 export const hostnameOf = (group: Group, ordinal: number): string =>
   `${group.name}-${ordinal}.${group.domain}`;
+
+export const horizonsOf = ({ model }: Database, ordinal: number): StringMap | undefined =>
+  model.type === 'ReplicaSet' ? model.connectivity?.replicaSetHorizons?.[ordinal] : undefined;
 
 export const servesClients = ({ role }: Group): boolean => role !== 'config' && role !== 'shard';
 

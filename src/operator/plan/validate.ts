@@ -2,14 +2,9 @@
 import type { Problem } from '../../base/error.ts';
 import { type BelayObject, problemsFromIssues, validate } from '../../model/index.ts';
 import { formatPath, type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
-import {
-  ABSENT_CONTAINERS,
-  type KubernetesFields,
-  kubernetesFields,
-  RESERVED_STATEFULSET_FIELDS,
-} from './fields.ts';
+import { ABSENT_CONTAINERS, kubernetesFields, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
 import { merge } from './merge.ts';
-import { type Manifest, range } from './objects.ts';
+import type { Manifest } from './objects.ts';
 
 export interface Checked {
   /** The belay.dev/v1 form, with defaults. */
@@ -87,8 +82,6 @@ function checkDatabase(resource: Manifest, spec: Loose): Checked {
       path: 'opsManager.configMapRef.name',
       message: 'is required: the name of the project ConfigMap',
     });
-  if (malformed.length === 0 && spec['type'] === 'ShardedCluster')
-    problems.push(...shardNameProblems(resource.metadata.name, spec));
   const unknown = issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys' ? issue.keys.map((key) => formatPath([...issue.path, key])) : [],
   );
@@ -123,23 +116,8 @@ function databaseFields(spec: Loose): Loose {
   return merge(
     spec,
     Object.fromEntries(removed.map((key) => [key, null])),
-    overrides.some((entry) => Object.keys(entry).length > 1) && { shardOverrides: overrides },
+    spec['type'] === 'ShardedCluster' && { shardOverrides: overrides },
     onlyRefs && { security: { roleRefs: null } },
-  );
-}
-
-function shardNameProblems(name: string, spec: Loose): readonly Problem[] {
-  const count = Math.min(Number(spec['shardCount']) || 0, 1_000);
-  const names = range(count).map((index) => `${name}-${index}`);
-  const unused = new Set(names);
-  return ((spec as KubernetesFields).shardOverrides ?? []).flatMap(({ shardNames }, entry) =>
-    shardNames.flatMap((shard, index) => {
-      if (unused.delete(shard)) return [];
-      const message = names.includes(shard)
-        ? `${shard} is listed more than once`
-        : `name ${shard} is incorrect, it must follow the following format: ${name}-{shard index} with shardIndex < ${count} (shardCount)`;
-      return { path: `shardOverrides[${entry}].shardNames[${index}]`, message };
-    }),
   );
 }
 
