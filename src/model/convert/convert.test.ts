@@ -406,7 +406,7 @@ test('unsupported kinds are refused with advice', () => {
   const kind = (apiVersion: string, name: string) =>
     validate({ apiVersion, kind: name, metadata: { name: 'a' }, spec: {} }).problems;
   expect(kind('mongodb.com/v1', 'ClusterMongoDBRole')[0]?.message).toMatch(
-    /not supported yet; copy its roles/,
+    /supported only in Kubernetes; copy its roles/,
   );
   expect(kind('mongodb.com/v1', 'MongoDBOpsManager')[0]?.message).toMatch(/replaces Ops Manager/);
   expect(kind('psmdb.percona.com/v1', 'PerconaServerMongoDB')[0]?.message).toMatch(

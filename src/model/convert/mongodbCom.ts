@@ -34,7 +34,8 @@ import { convertMembers, convertSharded } from './topology.ts';
 export const MONGODB_COM = 'mongodb.com/v1';
 
 const UNSUPPORTED_KINDS: Readonly<Record<string, string>> = {
-  ClusterMongoDBRole: 'is not supported yet; copy its roles into spec.security.roles of each MongoDB',
+  ClusterMongoDBRole:
+    'is supported only in Kubernetes; copy its roles into spec.security.roles of each MongoDB',
   MongoDBMultiCluster: 'is not supported; declare one MongoDB per cluster',
   MongoDBCommunity: 'is not supported; declare a MongoDB',
   MongoDBOpsManager: 'is not needed: Belay replaces Ops Manager',

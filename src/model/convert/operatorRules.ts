@@ -139,7 +139,7 @@ function roleRules(spec: Loose): Problem[] {
   }
   if (listAt(security, 'roleRefs').length > 0) {
     const message =
-      'ClusterMongoDBRole is not supported by Belay yet; copy the roles into spec.security.roles and remove roleRefs';
+      'ClusterMongoDBRole is supported only in Kubernetes; copy the roles into spec.security.roles and remove roleRefs';
     problems.push({ path: 'spec.security.roleRefs', message });
   }
   return problems;
