@@ -58,6 +58,8 @@ export interface AgentOptions {
   /** Absent: this host opens no public routes. */
   readonly public?: PublicSettings;
   readonly labels?: Readonly<Record<string, string>>;
+  /** In a runtime created for one member: the platform's ids, which the member and its volume then have. */
+  readonly container?: { readonly serviceId: string; readonly volumeId: string };
   /** Absent outside pods, where the control plane reads no files. */
   readonly readCertificateFile?: (path: string) => Promise<string>;
   readonly log: Log;
@@ -144,6 +146,7 @@ class Agent implements LocalAgent {
     });
     this.#operations = new Operations({
       routes: this.#routes,
+      fixedIds: options.container,
       host: options.name,
       journal: openJournal(this.#layout),
       inventory: this.#inventory,

@@ -195,4 +195,4 @@ export class Inventory {
 }
 
 /** Ids are folder names; nothing that climbs out of its folder is one. */
-export const isId = (id: string): boolean => /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/.test(id);
+export const isId = (id: string): boolean => /^[A-Za-z0-9_-]{1,64}$/.test(id);

@@ -36,6 +36,8 @@ export interface OperationsOptions {
   readonly journal: OperationJournal;
   readonly inventory: Omit<Inventory, 'facts' | 'emptyTrash' | 'noteRun' | 'noteReplicaSet'>;
   readonly executables: Pick<Executables, 'find'>;
+  /** Used instead of random ids. */
+  readonly fixedIds?: Pick<Place, 'serviceId' | 'volumeId'> | undefined;
   readonly system?: typeof LOCAL_SYSTEM;
   readonly routes?: Pick<Routes, 'run' | 'reservedPorts'>;
   /** Awaited before an operation changes anything. The agent installs a missing binary here. */
@@ -156,7 +158,8 @@ export class Operations {
 
   /** What is there already and ours is adopted (A3.4); the rest gets new ids, and a free port where one may be chosen. */
   #placeFor(spec: ServiceSpec): Place {
-    const { inventory } = this.#options;
+    const { inventory, fixedIds } = this.#options;
+    if (fixedIds !== undefined) return { ...fixedIds, port: spec.port };
     const service = inventory.services().find((record) => sameOwner(record.owner, spec.owner));
     const volumeId =
       spec.volume.id ??

@@ -14,8 +14,9 @@ import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './access/serve
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './signals.ts';
 import { ownVersion } from './version.ts';
+import { type ZeropsFlags, zeropsOf } from './zeropsFlags.ts';
 
-export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, SignInFlags {
+export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
   readonly data: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -36,6 +37,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
     ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
     ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
     opsManagerBootstrap: options.opsManagerBootstrap,
+    zerops: zeropsOf(options),
     ...maintenanceOf(options),
     ...tlsOf(options),
     signIn: signInOf(options, process.env),

@@ -26,6 +26,7 @@ import {
   text,
   timeOption,
 } from './verbKit.ts';
+import { withZeropsFlags } from './zeropsFlags.ts';
 
 const fileOption = (): Option =>
   new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
@@ -489,7 +490,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./demo.ts')).demo(o, io));
-  listen(program.command('server').description('run the control plane'))
+  withZeropsFlags(listen(program.command('server').description('run the control plane')))
     .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
     .option('--tls', 'serve the API over TLS with a certificate from the control-plane CA')

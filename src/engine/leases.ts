@@ -68,6 +68,12 @@ export class LeaseKeeper {
     return good ? held.fence : null;
   }
 
+  /** For work that outlasts its effect. */
+  holds({ lease, epoch }: Fence): boolean {
+    const held = this.#leases.get(this.#names.indexOf(lease));
+    return held?.fence.epoch === epoch && this.#monotonic() < held.until;
+  }
+
   /** Partitions held now. */
   get held(): number {
     return [...this.#leases.values()].filter((h) => this.#monotonic() < h.until).length;

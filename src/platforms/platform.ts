@@ -43,6 +43,8 @@ export interface ServiceQuery {
   readonly desired: Desired;
   /** The hosts of the database's members. */
   readonly hosts: readonly string[];
+  /** The service hostnames of all its members, including those without a host. */
+  readonly hostnames?: readonly string[];
   /** Hosts whose services must not come from a cache. Null stands for a member that has no host yet. */
   readonly refresh: ReadonlySet<string | null>;
 }
@@ -52,6 +54,8 @@ export interface Listing {
   readonly items: readonly ServiceFacts[];
   /** False if too much is missing to plan with. */
   readonly usable: boolean;
+  /** Why it is not usable, for the status. */
+  readonly error?: string;
   /** Whether absence from `items` proves that a service is not on this host. */
   covers(host: string): boolean;
 }
@@ -94,6 +98,8 @@ export interface Platform<L extends Listing = Listing> {
   deleteVolume(volume: ResourceRef, attempt: Attempt): Started;
   /** Never shrinks, and needs no runtime. Fails with `DiskFull`. */
   growVolume(volume: ResourceRef, sizeBytes: Bytes, attempt: Attempt): Started;
+  /** Sets CPU and memory without a restart. Required with the `dedicatedRuntimes` capability. */
+  resize?(runtime: ResourceRef, resources: MemberSpec['resources'], attempt: Attempt): Started;
 
   operation(operationId: string): Promise<OperationFacts>;
   /** Looks up a step whose response was lost. `unknown` lets the planner issue it again. */

@@ -12,6 +12,7 @@ import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/ef
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
 import { KubernetesPlatform } from '../platforms/kubernetes/platform.ts';
 import type { Platforms } from '../platforms/platform.ts';
+import type { ZeropsPlatform } from '../platforms/zerops/platform.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../security/ca.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
@@ -30,6 +31,7 @@ import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
 import { PROJECT_KIND } from './opsmanager/projects.ts';
 import { Pods } from './pods/pods.ts';
+import type { ZeropsOptions } from './zerops.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
   readonly storeUrl: string;
@@ -40,6 +42,7 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly clock?: Clock;
   /** Platforms besides `hosts` and `kubernetes`. */
   readonly platforms?: Platforms;
+  readonly zerops?: ZeropsOptions | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
   /** The O attribute of certificate subjects. */
@@ -57,6 +60,7 @@ export interface ControlPlane {
   readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
   readonly pods: Pods;
+  readonly zerops: ZeropsPlatform | undefined;
   readonly audit: AuditLog;
   readonly agents: AgentServer;
   readonly engine: Engine;
@@ -122,9 +126,27 @@ async function compose(
   undo.push(() => agents.close());
   const listener = await listenForAgents(options, { store, ca, tokens, agents, clock, log });
   undo.push(() => listener.close());
+  const zerops =
+    options.zerops &&
+    (await (
+      await import('./zerops.ts')
+    ).openZerops(options.zerops, {
+      store,
+      tokens,
+      ca,
+      agents,
+      clock,
+      log,
+      informer: engine.informer,
+      agentUrls: listener.urls,
+      dataDir: options.dataDir,
+      holds: (fence) => engine.leases.holds(fence),
+    }));
+  undo.push(() => zerops?.close());
   const platforms = {
     hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }),
     kubernetes: new KubernetesPlatform({ agents, clock, log }),
+    ...(zerops && { zerops }),
     ...options.platforms,
   };
   const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
@@ -177,6 +199,7 @@ async function compose(
     ...common,
     tokens,
     pods,
+    zerops,
     audit: openAuditLog(common),
     provider,
     maintenance,
@@ -202,6 +225,7 @@ async function compose(
         maintenance,
         fleet,
         pods,
+        zerops,
         stopResolving,
         stopDrills,
       }),
@@ -220,6 +244,7 @@ async function closeAll(parts: {
   readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
   readonly pods: Pods;
+  readonly zerops: ZeropsPlatform | undefined;
   readonly stopResolving: () => void;
   readonly stopDrills: () => void;
 }): Promise<void> {
@@ -228,6 +253,7 @@ async function closeAll(parts: {
   parts.pods.close();
   parts.caRotation.close();
   await parts.engine.close();
+  parts.zerops?.close();
   parts.provider.close();
   await parts.maintenance.close();
   parts.fleet.close();

@@ -36,6 +36,8 @@ export interface ApiDeps {
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
   readonly pods: Pods;
+  /** Absent unless a Zerops project is configured. */
+  readonly zerops?: { readonly namespaces: readonly string[]; readProject(): Promise<void> } | undefined;
   readonly audit: AuditLog;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;

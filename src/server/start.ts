@@ -29,6 +29,7 @@ import { makeMetrics } from './metrics.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi, type ServerFactory } from './rest/api.ts';
+import type { ZeropsOptions } from './zerops.ts';
 
 export interface ServerOptions {
   readonly dataDir: string;
@@ -40,6 +41,7 @@ export interface ServerOptions {
   readonly masterKeyFile?: string;
   /** A directory with the first organisation and key of the Ops Manager API. */
   readonly opsManagerBootstrap?: string | undefined;
+  readonly zerops?: ZeropsOptions | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
   /** Enables the gRPC maintenance endpoint. */
@@ -97,6 +99,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     masterKey,
     log,
     agentListen: options.agentListen,
+    zerops: options.zerops,
     ...(options.publicUrls === undefined ? {} : { agentUrls: options.publicUrls }),
   });
   try {
@@ -225,6 +228,10 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     maintenance,
     caRotation,
     pods: controlPlane.pods,
+    zerops: options.zerops && {
+      namespaces: options.zerops.namespaces ?? [],
+      readProject: async () => controlPlane.zerops?.readProject(),
+    },
     databaseCaPem: async (uid) => (await controlPlane.databaseCas.read(uid)).caPem,
     reservedNames: async (uid) => {
       const { ca, databaseCas, agentUrls } = controlPlane;

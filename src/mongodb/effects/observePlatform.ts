@@ -52,7 +52,7 @@ export async function observePlatform(
   deps: PlatformDeps,
   cluster: Cluster,
   { fresh, mayPlace }: { readonly fresh: boolean; readonly mayPlace: boolean },
-): Promise<Pick<Observed, 'operations' | 'services' | 'hosts' | 'capabilities' | 'place'>> {
+): Promise<Pick<Observed, 'operations' | 'services' | 'servicesError' | 'hosts' | 'capabilities' | 'place'>> {
   const { desired, state } = cluster;
   const platform = platformOf(deps.platforms, desired);
   const { pending } = state;
@@ -63,8 +63,14 @@ export async function observePlatform(
       deps.agents.host(host)?.connected === true &&
       deps.agents.member({ host, serviceId }) === null,
   );
+  const isSilent = ({ host }: { readonly host: string | null }): boolean =>
+    host !== null && !deps.agents.host(host)?.connected;
   // A member that its connected agent does not report may have lost its runtime.
-  const listed = needsServices(cluster) || mayPlace || unreported.length > 0;
+  const listed =
+    needsServices(cluster) ||
+    mayPlace ||
+    unreported.length > 0 ||
+    (platform.capabilities.dedicatedRuntimes === true && state.members.some(isSilent));
   const [operations, first] = await Promise.all([
     readOperations(deps, cluster),
     listed ? listServices(deps, cluster, fresh ? [...everyMember(state), ...pending] : unreported) : null,
@@ -82,7 +88,14 @@ export async function observePlatform(
     if (conclusive) operations[lost.stepId] = recoverImport(lost, state.uid, services ?? [], hosts);
     else delete operations[lost.stepId];
   }
-  return { operations, services, hosts, capabilities: platform.capabilities, place: platform.place };
+  return {
+    operations,
+    services,
+    ...(listing?.error && { servicesError: listing.error }),
+    hosts,
+    capabilities: platform.capabilities,
+    place: platform.place,
+  };
 }
 
 /** Operations that cannot be read are omitted, and so stay pending. */
@@ -118,7 +131,13 @@ function listServices(
   uncached: readonly { readonly host?: string | null }[],
 ): Promise<Listing | null> {
   const refresh = new Set(uncached.map(({ host }) => host ?? null));
-  const listing = platformOf(platforms, desired).listServices({ desired, hosts: hostsOf(state), refresh });
+  const hostnames = everyMember(state).map(({ name }) => serviceHostname(desired, name));
+  const listing = platformOf(platforms, desired).listServices({
+    desired,
+    hosts: hostsOf(state),
+    hostnames,
+    refresh,
+  });
   // Leaves the platform time to return a partial listing after its own timeouts.
   return within(clock, 2 * OBSERVATION_LIMIT, 'services', listing).catch((failure: unknown) => {
     log.warn('failed to list services', { cluster: state.uid, error: asBelayError(failure).message });

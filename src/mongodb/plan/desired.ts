@@ -15,6 +15,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../model/index.ts';
+import { unsupportedOnZerops } from '../../model/kinds/zerops.ts';
 import { withMechanisms } from '../../model/mechanisms.ts';
 import { booleanAt, isMap, type Loose, textAt } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
@@ -216,11 +217,7 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       path: 'spec.platform',
       message: 'the operator creates databases on Kubernetes; apply a mongodb.com/v1 MongoDB with kubectl',
     });
-  if (platform === 'zerops')
-    problems.push({
-      path: 'spec.platform',
-      message: `platform ${platform} is not supported in this version of Belay; use hosts`,
-    });
+  if (platform === 'zerops') problems.push(...unsupportedOnZerops(spec));
   if (isOn('exposure') && spec['platform'] === 'kubernetes')
     problems.push({
       path: 'spec.exposure',

@@ -206,6 +206,8 @@ export interface ServiceFacts {
   /** The platform hides variables and the marker can't be read. */
   readonly masked: boolean;
   readonly deployed: boolean;
+  /** The agent of a dedicated runtime confirms that it has no member. */
+  readonly withoutMember?: boolean;
   readonly port: number | null;
   readonly dataPath: string | null;
   readonly sizeBytes: Bytes | null;

@@ -184,8 +184,8 @@ export interface MemberSpec {
   readonly product: 'mongod' | 'mongos';
   readonly version: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** `id` is set when the member already has a volume. */
-  readonly volume: { readonly sizeBytes: Bytes | null; readonly id: string | null };
+  /** `id` is set when the member already has a volume, and `hasData` once a server has run on it. */
+  readonly volume: { readonly sizeBytes: Bytes | null; readonly id: string | null; readonly hasData?: true };
   readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };
 }
 

@@ -24,6 +24,7 @@ import {
   planStarting,
 } from './provisioning/infrastructure.ts';
 import { planOwnership } from './provisioning/ownership.ts';
+import { planResources } from './provisioning/runtimes.ts';
 import { planVolumes } from './provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './removal/removal.ts';
 import { planActiveRestore, planQueuedRestore } from './restore/planner.ts';
@@ -51,6 +52,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['ownership', planOwnership],
   ['forced reconfiguration', planForcedReconfig],
   ['volumes', planVolumes],
+  ['resources', planResources],
   ['import', planProvisioning],
   ['other port', planOtherPort],
   ['deploy', planDeploy],

@@ -236,6 +236,7 @@ export function withFailure(
 
 const INFRASTRUCTURE: ReadonlySet<string> = new Set<InfrastructureAction>([
   'growVolume',
+  'resize',
   'openRoute',
   'closeRoute',
   'import',

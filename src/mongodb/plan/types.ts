@@ -170,6 +170,11 @@ export interface MemberState extends MemberExposure {
   readonly volumeId: string | null;
   /** The size at creation or after the last expansion; null if unknown. */
   readonly volumeBytes?: Bytes | null;
+  /** The last request to resize a dedicated runtime. */
+  readonly resources?: Pick<Desired, 'cpus' | 'memoryBytes'> & {
+    readonly serviceId: string | null;
+    readonly confirmed: boolean;
+  };
   /** The size that replSetResizeOplog last set on this member. */
   readonly oplogSizeMB?: number | null;
   readonly deployedVersion: string | null;
@@ -249,6 +254,7 @@ export type InfrastructureAction =
   | 'deploy'
   | 'upgrade'
   | 'growVolume'
+  | 'resize'
   | 'openRoute'
   | 'closeRoute'
   | 'deleteRuntime'
@@ -466,6 +472,7 @@ export interface Observed {
   readonly members: readonly ObservedMember[];
   /** Null if the services were not listed, or the platform did not answer in time. */
   readonly services: readonly ServiceFacts[] | null;
+  readonly servicesError?: string;
   readonly operations: Readonly<Record<string, OperationFacts>>;
   readonly hosts: readonly ObservedHost[];
   /** Checks of the binary and configuration that members are about to get. */
@@ -562,6 +569,8 @@ export interface ObservedHost {
 /** Platform features that planners depend on. */
 export interface Capabilities {
   readonly diskGrowth: boolean;
+  /** Each runtime has its own CPU, memory and agent, and is listed even while that agent is down. */
+  readonly dedicatedRuntimes?: boolean;
   /** Public TCP routes with allowlists. */
   readonly publicRoutes?: boolean;
   /** Each member has only one possible host, so it is placed without waiting for the others. */

@@ -22,6 +22,7 @@ import {
 import { updateReplacements } from './membership/replacements.ts';
 import { holdsMembership, updateOperations } from './operations/index.ts';
 import { scaleListedGroup, updatePods } from './pods/members.ts';
+import { isRuntimeLost, recordStrayVolumes } from './provisioning/runtimes.ts';
 import { updateRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
 import { trackRestores } from './restore/progress.ts';
@@ -78,6 +79,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = adoptRunningConfigs(next, observed);
   next = fillVolumeSizes(next, desired);
   next = clearLostRuntimes(next, observed);
+  next = recordStrayVolumes(next, desired, observed);
   next = updatePods(next, desired, observed, now);
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
@@ -121,18 +123,19 @@ function clearLostRuntimes(state: State, observed: Observed): State {
   const { services } = observed;
   if (services === null) return state;
   let next = state;
-  for (const { name, host, serviceId } of state.members) {
+  for (const member of state.members) {
+    const { name, host, serviceId, route } = member;
     const seen = observed.members.find((m) => m.name === name);
     const listed = observed.hosts.some((h) => h.name === host && h.connected);
-    if (
-      serviceId === null ||
-      pendingOf(state, name) !== null ||
-      seen?.facts !== null ||
-      !seen.connected ||
-      !listed
-    )
-      continue;
-    if (services.some((s) => s.kind === 'runtime' && s.id === serviceId)) continue;
+    if (serviceId === null || pendingOf(state, name) !== null || seen === undefined || !listed) continue;
+    const lost = observed.capabilities.dedicatedRuntimes
+      ? (seen.facts === null || !seen.connected) && isRuntimeLost(member, services)
+      : seen.facts === null &&
+        seen.connected &&
+        !services.some((s) => s.kind === 'runtime' && s.id === serviceId);
+    if (!lost) continue;
+    // The runtime may be adopted again under the same id, without its route.
+    if (route) next = withMember(next, name, { route: { ...route, serviceId: null } });
     next = withoutRuntime(next, name);
   }
   return next;

@@ -22,12 +22,7 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     dataAccess: {},
     placement: { spread: 'required' },
   };
-  const all = [
-    'spec.members',
-    'spec.exposure.cidrs[0]',
-    'spec.platform',
-    'spec.dataAccess',
-  ];
+  const all = ['spec.members', 'spec.exposure.cidrs[0]', 'spec.placement.spread', 'spec.dataAccess'];
   expect(refused(orders(spec)).toSorted()).toEqual(all.toSorted());
   const oldVersion = { ...orders(spec), apiVersion: 'belay.dev/v0' };
   expect(refused(oldVersion).toSorted()).toEqual(['apiVersion', ...all].toSorted());

@@ -32,6 +32,7 @@ import { applySecret } from './secretDocuments.ts';
 import { certificateProblems } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
+import { authorizeZerops, zeropsProblems } from './zerops.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
 
@@ -139,12 +140,14 @@ async function applyOver(
   conditions: Conditions,
 ): Promise<Applied> {
   authorizeDocument(conditions, given, current);
+  authorizeZerops(deps, conditions, given);
   checkManager(current, conditions.manager);
   const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
   const { document } = versioned;
   const clashes = [
     ...(versioned.problems ?? []),
     ...platformProblems(document, conditions.manager),
+    ...(await zeropsProblems(deps, document, current)),
     ...(await nameClashes(deps, document)),
     ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
@@ -167,6 +170,7 @@ async function applyOver(
     { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec },
     current,
   );
+  authorizeZerops(deps, conditions, { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec });
   checkConditions(admitted, current, conditions);
   await checkRestore(deps, admitted, document, current);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);

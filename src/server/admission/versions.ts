@@ -14,6 +14,7 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import {
   type BuildChoice,
   type BuildRequest,
+  CATALOG,
   chooseBuild,
   DEFAULT_SERIES,
   distributionOf,
@@ -126,6 +127,12 @@ function hostBuilds(
   stored: StoredObject | null,
 ): readonly HostBuilds[] {
   const used = (knownStatus(stored?.status)?.members ?? []).flatMap(({ hostName }) => hostName ?? []);
+  // A new Zerops runtime installs the pinned packages.
+  if (
+    spec['platform'] === 'zerops' &&
+    !agents.hosts().some(({ connected, facts }) => connected && used.includes(facts.name))
+  )
+    return [{ installed: [], installable: CATALOG.map(({ version }) => version) }];
   const onHosts = (spec['platform'] ?? 'hosts') === 'hosts';
   const allowed = onHosts
     ? listAt(spec, 'placement', 'hosts')

@@ -31,6 +31,7 @@ const ASYNC_STEPS: ReadonlySet<string> = new Set([
   'deploy',
   'upgrade',
   'growVolume',
+  'resize',
   'publish',
   'reload',
   'stepDown',

@@ -40,7 +40,7 @@ export class TestMember {
       hostname,
       owner: { installation: 'test', clusterUid: uid, member: hostname, hostname, proof: 'proof' },
       product: 'mongod',
-      version: MONGODB_8,
+      version: this.desired.version,
       environment: {},
       volume: { sizeBytes: MIB, id: null },
       resources: { cpus: null, memoryBytes: null },
@@ -95,11 +95,12 @@ export class TestMember {
   }
 }
 
-/** Registers the tests that every platform must pass. `fields` completes the spec of each new database. */
+/** Registers the tests that every platform must pass. `fields` completes the spec of each new database, and volumes grow in multiples of `unit`. */
 export function testConformance(
   platform: () => Platform,
   site: () => Site,
   fields = async (): Promise<Partial<Desired>> => ({}),
+  unit = MIB,
 ): void {
   test('A4.3 a new member has an address, and a runtime and volume with its owner marker', async () => {
     const member = new TestMember(platform(), await fields());
@@ -141,10 +142,10 @@ export function testConformance(
     const { agents } = site().plane;
     const { host, address, port } = runtime;
     const ref = { host, serviceId: runtime.id };
-    await agents.publish(ref, await memberConfig(site(), runtime), attempt().fence);
+    await agents.publish(ref, await memberConfig(site(), runtime, member.spec.version), attempt().fence);
     await expect
       .poll(() => agents.member(ref)?.facts, WAIT)
-      .toMatchObject({ database: { binaryVersion: MONGODB_8 } });
+      .toMatchObject({ database: { binaryVersion: member.spec.version } });
     await connectTo(runtime);
     await member.succeeds(platform().deleteRuntime(runtime, attempt()));
     await expect(connectTo(runtime)).rejects.toThrow();
@@ -170,13 +171,13 @@ export function testConformance(
     const member = new TestMember(platform(), await fields());
     const { runtime, volume } = await member.create();
     const grow = (size: number, ref = volume): Started => platform().growVolume(ref, size, attempt());
-    await member.succeeds(grow(2 * MIB));
+    await member.succeeds(grow(2 * unit));
     await member.succeeds(platform().deleteRuntime(runtime, attempt()));
-    await member.succeeds(grow(3 * MIB));
-    await member.succeeds(grow(2 * MIB));
-    expect((await member.outcome(grow(4 * MIB, { ...volume, clusterUid: 'other' }))).kind).toBe('failed');
+    await member.succeeds(grow(3 * unit));
+    await member.succeeds(grow(2 * unit));
+    expect((await member.outcome(grow(4 * unit, { ...volume, clusterUid: 'other' }))).kind).toBe('failed');
     expect(await member.outcome(grow(2 ** 52))).toMatchObject({ code: 'DiskFull' });
-    expect(await member.services(volume)).toMatchObject([{ sizeBytes: 3 * MIB }]);
+    expect(await member.services(volume)).toMatchObject([{ sizeBytes: 3 * unit }]);
   });
 
   test('S4 S10 only the owner deletes a runtime or volume, and deleting it again succeeds', async () => {
@@ -204,6 +205,7 @@ async function connectTo({ address, port }: RuntimeRef): Promise<void> {
 async function memberConfig(
   { plane: { ca } }: Site,
   { clusterUid, member, address, port }: RuntimeRef,
+  version: string,
 ): Promise<MemberGoalConfig> {
   const names = [member, address, 'localhost', '127.0.0.1'];
   const { combinedPem } = await ca.issue({ commonName: member, names, usages: ['server', 'client'] });
@@ -217,7 +219,7 @@ async function memberConfig(
     replicaSet: 'test',
     role: 'replicaSet',
     product: 'mongod',
-    version: MONGODB_8,
+    version,
     run: 'running',
     port,
     bindIp: address === 'localhost' ? [] : ['*'],

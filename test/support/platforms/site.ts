@@ -7,7 +7,11 @@ import { HOUR } from '../../../src/base/units.ts';
 import type { OperationFacts } from '../../../src/mongodb/plan/index.ts';
 import type { Platforms } from '../../../src/platforms/platform.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
-import { type ControlPlane, openControlPlane } from '../../../src/server/controlplane.ts';
+import {
+  type ControlPlane,
+  type ControlPlaneOptions,
+  openControlPlane,
+} from '../../../src/server/controlplane.ts';
 import { scratch } from '../agent/scratch.ts';
 import { silentLog as log } from '../engine/bench.ts';
 import { MONGODB_DIR } from '../mongodb.ts';
@@ -23,7 +27,10 @@ export interface Site {
   close(): Promise<void>;
 }
 
-export async function openSite(platforms: Platforms = {}): Promise<Site> {
+export async function openSite(
+  platforms: Platforms = {},
+  options: Partial<ControlPlaneOptions> = {},
+): Promise<Site> {
   vi.stubEnv('BELAY_QUIESCE_MILLIS', '0');
   const { path: directory, remove } = scratch();
   const plane = await openControlPlane({
@@ -33,6 +40,7 @@ export async function openSite(platforms: Platforms = {}): Promise<Site> {
     agentListen: { host: '127.0.0.1', port: 0 },
     log,
     platforms,
+    ...options,
   });
   const agents: RunningAgent[] = [];
   return {

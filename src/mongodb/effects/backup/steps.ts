@@ -11,7 +11,7 @@ import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command } from '../steps/commands.ts';
 import { done, type EffectTable, type Work } from '../steps/work.ts';
 import { backupStatusOf, isBackupOf } from './objects.ts';
-import { succeeded } from './storages.ts';
+import { succeeded, usableOn } from './storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   pbmGoal: async (work, step) =>
@@ -53,14 +53,20 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGo
 async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise<PbmJob> {
   switch (task.kind) {
     case 'configure': {
-      const storage = await storages.resolve(desired.namespace, task.config.storage, state.backupPrefix);
+      const storage = usableOn(
+        desired.platform,
+        await storages.resolve(desired.namespace, task.config.storage, state.backupPrefix),
+      );
       return { kind: 'configure', storage, pitr: task.config.pitr, resync: task.resync };
     }
     case 'addProfile':
       return {
         kind: 'addProfile',
         name: task.name,
-        storage: await storages.resolve(desired.namespace, task.name, state.backupPrefix),
+        storage: usableOn(
+          desired.platform,
+          await storages.resolve(desired.namespace, task.name, state.backupPrefix),
+        ),
       };
     case 'backup':
       return {

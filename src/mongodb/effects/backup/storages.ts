@@ -140,6 +140,14 @@ export class Storages {
   }
 }
 
+/** A backup in a container's own filesystem would be lost with the container. */
+export function usableOn(platform: string, storage: PbmStorage): PbmStorage {
+  if (platform !== 'zerops' || storage.type === 's3') return storage;
+  throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
+    retry: 'never',
+  });
+}
+
 /** Throws the error of a failed storage command. */
 export function succeeded(result: StorageResult): Extract<StorageResult, { ok: true }> {
   if (result.ok) return result;

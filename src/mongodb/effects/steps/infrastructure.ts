@@ -1,4 +1,6 @@
 /** Effects on the platform: runtimes and volumes. */
+
+import { check } from '../../../base/error.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { TELEMETRY_ENV } from '../../../model/index.ts';
 import { type Platform, platformOf, type ResourceRef } from '../../../platforms/platform.ts';
@@ -29,6 +31,12 @@ export async function growVolume(work: Work, name: string, sizeBytes: Bytes): Pr
   return done(await platform(work).growVolume(resource(work, name, 'volumeId'), sizeBytes, work));
 }
 
+export async function resize(work: Work, name: string, resources: MemberSpec['resources']): Promise<Effect> {
+  const started = await platform(work).resize?.(resource(work, name, 'serviceId'), resources, work);
+  check(started !== undefined, 'A4.9', 'the platform cannot resize a runtime');
+  return done(started);
+}
+
 /** Also deletes a removed member's certificate. Deleting the database removes all secrets in a later step. */
 export async function deleteVolume(work: Work, name: string): Promise<Effect> {
   const started = done(await platform(work).deleteVolume(resource(work, name, 'volumeId'), work));
@@ -55,7 +63,11 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
     product: isRouter(target) ? 'mongos' : 'mongod',
     version,
     environment: { ...TELEMETRY_ENV },
-    volume: { sizeBytes: volumeBytes, id: target.volumeId },
+    volume: {
+      sizeBytes: volumeBytes,
+      id: target.volumeId,
+      ...(target.newestRun !== undefined && { hasData: true }),
+    },
     resources: { cpus, memoryBytes },
   };
 }

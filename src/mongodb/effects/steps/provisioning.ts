@@ -1,5 +1,5 @@
 import type { ProvisioningStep } from '../../plan/provisioning/types.ts';
-import { deploy, growVolume, importMember } from './infrastructure.ts';
+import { deploy, growVolume, importMember, resize } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';
 import { done, type EffectTable } from './work.ts';
 
@@ -10,5 +10,6 @@ export const PROVISIONING_EFFECTS: EffectTable<ProvisioningStep> = {
   adopt: () => done({}),
   deploy: (work, step) => deploy(work, step.member, step.version),
   publish: (work, step) => publish(work, step.member, step.configVersion),
+  resize: (work, { member, cpus, memoryBytes }) => resize(work, member, { cpus, memoryBytes }),
   growVolume: (work, step) => growVolume(work, step.member, step.sizeBytes),
 };

@@ -148,6 +148,10 @@ function create(input: DrillInput, name: string): DrillAction {
     backup: status.backup,
   });
   if (!chosen.ok) return fail(input, chosen.error);
+  if (source?.spec.platform === 'zerops')
+    return spec.hosts === undefined
+      ? { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, null) }
+      : fail(input, 'spec.hosts is not supported on Zerops, which chooses the machines');
   const allowed = spec.hosts ?? hostsOf(source);
   const needed = DISK_FACTOR * (chosen.value.status.sizeBytes ?? 0) + DISK_RESERVE;
   const hosts = input.hosts
@@ -163,7 +167,7 @@ function create(input: DrillInput, name: string): DrillAction {
 function scratchSpec(
   { spec, status, source }: DrillInput,
   backup: Candidate,
-  hosts: readonly string[],
+  hosts: readonly string[] | null,
 ): Readonly<Record<string, unknown>> {
   const shape = cloneShape(backup.status, 1);
   const version = source?.spec.version ?? '';
@@ -175,7 +179,7 @@ function scratchSpec(
     ...(seriesOf(version) === shape['version'] ? { version } : {}),
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
     ...(shape['type'] === 'ShardedCluster' ? { shard: { resources, ...shardStorage } } : { resources }),
-    placement: { hosts },
+    ...(hosts && { placement: { hosts } }),
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
   };
 }

@@ -80,6 +80,8 @@ function stepOf(
     case 'deploy':
     case 'upgrade':
       return { kind: action, member, version: version ?? desired.version };
+    case 'resize':
+      return { kind: 'resize', member, cpus: null, memoryBytes: null };
     case 'growVolume':
       return { kind: action, member, sizeBytes: volumeBytes ?? 0 };
     case 'openRoute':

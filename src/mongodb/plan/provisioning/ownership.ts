@@ -18,7 +18,7 @@ export const planOwnership: Planner = (input) => {
   if (services === null) {
     // This text is the first event of a change, so it describes the work rather than the missing observation.
     const who = unplaced.map((m) => m.name).join(', ');
-    const detail = `checking for existing services before creating ${who}`;
+    const detail = input.observed.servicesError ?? `checking for existing services before creating ${who}`;
     return verdict([wait('ObservationStale', soon(input), detail)], true);
   }
   const conflicts = unplaced.map((m) => conflict(input, m, services)).filter((d) => d !== null);
@@ -42,7 +42,7 @@ export function conflict(
       return blocked(
         'OwnershipUnreadable',
         'person',
-        `service ${hostname} exists, but its owner cannot be read`,
+        `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
         'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
       );
     }
@@ -86,7 +86,7 @@ export function foreignVolume(
 }
 
 export const REMOVE_BY_HAND =
-  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host";
+  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service";
 
 function adoption(input: PlannerInput, member: MemberState, services: readonly ServiceFacts[]): Step | null {
   const ours = services.filter((s) => isOwned(input, member, s.owner));

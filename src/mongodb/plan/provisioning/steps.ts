@@ -19,7 +19,7 @@ import {
   withoutService,
   withStarted,
 } from '../preview/model.ts';
-import { memberOf, withMember } from '../state.ts';
+import { memberOf, withMember, withoutRetry } from '../state.ts';
 import {
   type Attempt,
   alwaysAllowed,
@@ -96,6 +96,28 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
       detail: 'write the configuration and start the processes',
     }),
   },
+  resize: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onIntent: (state, step, attempt) => {
+      const { member, cpus, memoryBytes } = step;
+      const resources = {
+        serviceId: memberOf(state, member)?.serviceId ?? null,
+        cpus,
+        memoryBytes,
+        confirmed: false,
+      };
+      return PENDING_OPERATION.onIntent(withMember(state, member, { resources }), step, attempt);
+    },
+    onCompletion: (state, { member }) => {
+      const resources = memberOf(state, member)?.resources;
+      return resources ? withMember(state, member, { resources: { ...resources, confirmed: true } }) : state;
+    },
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: noImpact,
+  },
   growVolume: {
     target: memberTarget,
     guard: guardMemberIdle,
@@ -155,7 +177,7 @@ function withAdopted(state: State, { member, serviceId, volumeId, placement }: S
   const known = memberOf(state, member);
   const address = known?.address ?? placement.address;
   const port = placement.port > 0 ? placement.port : (known?.port ?? null);
-  return withMember(state, member, {
+  return withMember(withoutRetry(state, 'import', member), member, {
     stage: 'imported',
     serviceId,
     volumeId,

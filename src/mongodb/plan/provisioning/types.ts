@@ -15,6 +15,13 @@ export type ProvisioningStep =
   | { readonly kind: 'deploy'; readonly member: string; readonly version: string }
   /** Sends a config to a member that does not serve yet. */
   | { readonly kind: 'publish'; readonly member: string; readonly configVersion: number }
+  /** Sets the CPU and memory of a dedicated runtime. */
+  | {
+      readonly kind: 'resize';
+      readonly member: string;
+      readonly cpus: number | null;
+      readonly memoryBytes: Bytes | null;
+    }
   | { readonly kind: 'growVolume'; readonly member: string; readonly sizeBytes: Bytes };
 
 export interface Placement {

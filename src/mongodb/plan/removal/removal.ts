@@ -48,7 +48,13 @@ const exclusive = (decisions: readonly Decision[]): Verdict => ({ decisions, bar
 function removeRuntimes(input: PlannerInput, because: Reason): readonly Decision[] | null {
   const services = input.observed.services;
   if (services === null)
-    return [wait('ObservationStale', soon(input), 'the platform has not listed its services yet')];
+    return [
+      wait(
+        'ObservationStale',
+        soon(input),
+        input.observed.servicesError ?? 'the platform has not listed its services yet',
+      ),
+    ];
   const strays = adoptions(input, services);
   if (strays.length > 0)
     return [act('Adopting', strays, 'adopt the services created by an interrupted reconcile')];

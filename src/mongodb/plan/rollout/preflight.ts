@@ -3,6 +3,7 @@
 import { type ConfigInputs, configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import { blocked, blockForFailure, type PlannerInput, soon, wait } from '../planner.ts';
+import { awaitResources } from '../provisioning/runtimes.ts';
 import { isBeingReplaced } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
 
@@ -66,7 +67,7 @@ export function preflightHold(input: PlannerInput): Decision | null {
     );
   }
   const pending = checks.find(({ facts }) => facts.kind !== 'succeeded');
-  if (pending === undefined) return null;
+  if (pending === undefined) return awaitResources(input);
   const detail =
     pending.facts.kind === 'running' ? pending.facts.detail : 'waiting for the configuration check';
   return wait('OperationRunning', soon(input), `host ${pending.host}: ${detail}`);

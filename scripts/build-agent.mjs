@@ -1,0 +1,18 @@
+// Bundles the container agent with its dependencies into the directory given as the argument.
+import { build } from 'rolldown';
+
+await build({
+  input: { main: 'src/cli/containerAgent.ts', communityWorker: 'src/agent/install/communityWorker.ts' },
+  platform: 'node',
+  // Optional dependencies of the driver and of ws, which both load inside try blocks.
+  external:
+    /^(kerberos|snappy|socks|gcp-metadata|mongodb-client-encryption|@mongodb-js\/zstd|@aws-sdk\/credential-providers|bufferutil|utf-8-validate)$/,
+  output: {
+    dir: process.argv[2],
+    format: 'esm',
+    keepNames: true,
+    strictExecutionOrder: true,
+    entryFileNames: '[name].mjs',
+    chunkFileNames: '[name]-[hash].mjs',
+  },
+});

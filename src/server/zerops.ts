@@ -1,0 +1,106 @@
+/** Connects the Zerops platform to the control plane. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { asBelayError, BelayError } from '../base/error.ts';
+import { Secret } from '../base/secret.ts';
+import { HOUR } from '../base/units.ts';
+import type { Informer } from '../engine/informer.ts';
+import type { Store } from '../engine/store.ts';
+import { isDnsLabel, isDnsName } from '../model/network.ts';
+import { textAt } from '../model/paths.ts';
+import { knownStatus } from '../mongodb/plan/index.ts';
+import { isSecureUrl } from '../platforms/zerops/api.ts';
+import { agentArtifact } from '../platforms/zerops/artifact.ts';
+import type { Enrollment } from '../platforms/zerops/deploy.ts';
+import { type ZeropsDeps, ZeropsPlatform } from '../platforms/zerops/platform.ts';
+import type { Tokens } from '../security/tokens.ts';
+import type { CertificateAuthority } from '../security/types.ts';
+
+export interface ZeropsOptions {
+  readonly url: string;
+  readonly project: string;
+  readonly tokenFile: string;
+  readonly publicName?: string | undefined;
+  /** Namespaces whose scoped operators may create and change databases in the project. */
+  readonly namespaces?: readonly string[] | undefined;
+  readonly node?: string | undefined;
+}
+
+interface Deps extends Pick<ZeropsDeps, 'agents' | 'clock' | 'log' | 'holds'> {
+  readonly store: Store;
+  readonly tokens: Tokens;
+  readonly ca: CertificateAuthority;
+  readonly informer: Informer;
+  readonly agentUrls: readonly string[];
+  readonly dataDir: string;
+}
+
+/** Call before the informer opens. Throws `Usage` for invalid options, but tolerates an outage of Zerops. */
+export async function openZerops(options: ZeropsOptions, deps: Deps): Promise<ZeropsPlatform> {
+  checkOptions(options);
+  await readToken(options.tokenFile);
+  const platform = new ZeropsPlatform({
+    ...deps,
+    ...options,
+    token: () => readToken(options.tokenFile),
+    artifact: agentArtifact(join(deps.dataDir, 'zerops'), options.node),
+    enrollment: enrollment(deps),
+    reservedPorts: trackPublicPorts(deps.informer),
+  });
+  await platform.refresh();
+  return platform;
+}
+
+/** Messages omit the value, which may be a misplaced token. */
+const usage = (message: string): BelayError => new BelayError('Usage', message, { retry: 'never' });
+
+function checkOptions({ url, project, publicName, namespaces = [], node }: ZeropsOptions): void {
+  if (!isSecureUrl(url)) throw usage('--zerops-url must be an https URL without credentials');
+  if (!/^[\w-]{1,32}$/.test(project)) throw usage("--zerops-project must be the id in the project's URL");
+  if (publicName !== undefined && !isDnsName(publicName))
+    throw usage('--zerops-public-name must be a lower-case DNS name');
+  if (!namespaces.every(isDnsLabel))
+    throw usage('--zerops-namespaces must be a comma-separated list of namespaces');
+  if (node !== undefined && !existsSync(node)) throw usage('--zerops-node must name an existing file');
+}
+
+/** Read for each request, so that the token can be replaced without a restart. */
+async function readToken(file: string): Promise<Secret<string>> {
+  const text = await readFile(file, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+    throw usage(`--zerops-token-file must name a readable file (${code})`);
+  });
+  if (!/^[!-~]{8,4096}$/.test(text.trim())) throw usage('--zerops-token-file must contain only the token');
+  return new Secret(text.trim());
+}
+
+function enrollment({ store, tokens, ca, agentUrls: urls }: Deps): Enrollment {
+  const keyOf = (name: string) => ({ kind: 'Host', namespace: 'default', name });
+  return {
+    invite: async (host) => {
+      const { token } = await tokens.createJoinToken({ host, validFor: HOUR });
+      return { token, urls, caFingerprint: `sha256:${ca.authority.issuer}` };
+    },
+    hasJoined: async (host) => (await store.get(keyOf(host))) !== null,
+    revoke: async (host) => {
+      for (const { id, role } of await tokens.list('join')) if (role === host) await store.deleteToken(id);
+      await store.update(keyOf(host), { delete: true }).catch((error: unknown) => {
+        if (asBelayError(error).code !== 'NotFound') throw error;
+      });
+    },
+  };
+}
+
+function trackPublicPorts(informer: Informer): () => readonly number[] {
+  const ports = new Map<string, readonly number[]>();
+  informer.onChange(({ before, after }) => {
+    if (before !== null) ports.delete(before.metadata.uid);
+    if (after?.kind !== 'MongoDB' || textAt(after.spec, 'platform') !== 'zerops') return;
+    const endpoints = knownStatus(after.status)?.endpoints ?? [];
+    ports.set(
+      after.metadata.uid,
+      endpoints.filter(({ kind }) => kind === 'public').map(({ port }) => port),
+    );
+  });
+  return () => [...ports.values()].flat();
+}
