@@ -127,7 +127,7 @@ test.runIf(ownCluster())('B5.1 two control planes keep their state in PostgreSQL
 
 // This operator would take over the resources of any other installation.
 test.runIf(ownCluster())(
-  'B5.1 an operator for all namespaces manages one created later',
+  'B5.1 an operator for all namespaces manages one created later, and its node can be drained',
   async ({ skip }) => {
     skip(
       (await helm(['list', '--all-namespaces', '--short'])).trim() !== '',
@@ -141,6 +141,9 @@ test.runIf(ownCluster())(
     expect(message).toMatch(/belay-project|belay-credentials/);
     await belay.upgrade({ projectNamespaces: [team.namespace] });
     await team.phase('mdb/orders', 'Running');
+    await kubectl(['drain', 'n1', '--pod-selector=app=orders-svc', '--delete-emptydir-data', '--timeout=5m'])
+      .then((output) => expect(output).toContain('pod/orders-0 evicted'))
+      .finally(() => kubectl(['uncordon', 'n1']));
     await team.kubectl('delete', 'mdb/orders', '--timeout=5m');
   },
 );

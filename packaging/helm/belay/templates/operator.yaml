@@ -71,7 +71,10 @@ spec:
             - --no-cluster-roles
             {{- end }}
             {{- include "belay.items" $operator.extraArgs | nindent 12 }}
-          env: {{ toJson $operator.env }}
+          env:
+            # V8 otherwise sizes its young generation by the node's memory.
+            - {name: NODE_OPTIONS, value: --max-semi-space-size=8}
+            {{- include "belay.items" $operator.env | nindent 12 }}
           ports: [{name: metrics, containerPort: 8080}, {name: webhook, containerPort: 9443}]
           startupProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 1, failureThreshold: 600}
           readinessProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 5, timeoutSeconds: 10}
