@@ -109,8 +109,8 @@ test.each([
   ['remove the quotes', `${ORDERS_YAML}  paused: "true"`],
   ['MultiCluster is not supported', resource('type: ShardedCluster, topology: MultiCluster')],
   [
-    'MongoDBCommunity is not supported',
-    'apiVersion: mongodbcommunity.mongodb.com/v1\nkind: MongoDBCommunity\nmetadata: {name: a}',
+    'only PerconaServerMongoDB is supported',
+    'apiVersion: psmdb.percona.com/v1\nkind: PerconaServerMongoDBBackup\nmetadata: {name: a}',
   ],
   ['more than 10000 values', resource(`${RS}, memberConfig: [${'1,'.repeat(10_000)}]`)],
 ])('one mistake gives one error: %s', async (message, input) => {
@@ -170,3 +170,25 @@ test('a user gets warnings for a missing MongoDB and Secret, unless they are in 
   await cli.belay(['apply', '-f', '-'], { stdin });
   expect(await dryRun(user)).toMatchObject({ code: 0, err: '' });
 });
+
+test.each([['convert'], ['plan'], ['apply', '--dry-run']])(
+  'B1.3 %s reports on a MongoDBCommunity with its own paths',
+  async (...command) => {
+    const run = (fields: string): Promise<Ran> =>
+      cli.belay([...command, '-f', '-'], {
+        stdin: `apiVersion: mongodbcommunity.mongodb.com/v1\nkind: MongoDBCommunity\nmetadata: {name: a}\nspec:\n  members: 3\n  version: 8.0.5\n  ${fields}`,
+      });
+    const { code, out, err } = await run('users: [{name: app, scramCredentialsSecretName: s}]');
+    expect(code, err).toBe(command[0] === 'plan' ? 10 : 0);
+    expect(out).toContain('a-admin-app');
+    expect(out + err).toContain('spec.users[0].scramCredentialsSecretName  is not converted');
+    expect(await run('users: [{name: backup}]')).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('7:18  spec.users[0].name  backup is reserved'),
+    });
+    expect(await run('arbiters: 1')).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('7:13  spec.arbiters  arbiters are not'),
+    });
+  },
+);

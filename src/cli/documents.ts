@@ -2,16 +2,19 @@
 import { createReadStream, existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { BelayError } from '../base/error.ts';
+import { isExpandable } from '../model/convert/otherOperators.ts';
 import { INPUT_LIMITS } from '../model/input/limits.ts';
-import { type ParsedFile, parseDocuments } from '../model/yaml.ts';
+import { mapAt } from '../model/paths.ts';
+import { type ParsedFile, parseDocuments, type SourceDocument } from '../model/yaml.ts';
 import type { Io } from './io.ts';
 
 /** All documents of the given sources, and a problem with line and column for each unreadable one. */
 export async function readSources(files: readonly string[], stdin: Io['stdin']): Promise<ParsedFile> {
   const parsed: ParsedFile[] = [];
   for (const file of files.flatMap(expand)) parsed.push(parseDocuments(await read(file, stdin), file));
-  const documents = parsed.flatMap((file) => file.documents);
-  const problems = parsed.flatMap((file) => file.problems);
+  const converted = await Promise.all(parsed.flatMap((file) => file.documents).map(convertSource));
+  const documents = converted.flatMap((file) => file.documents);
+  const problems = [...parsed, ...converted].flatMap((file) => file.problems);
   if (documents.length === 0 && problems.length === 0) {
     throw new BelayError('Usage', `no documents found in ${files.join(', ')}`, {
       retry: 'never',
@@ -19,6 +22,25 @@ export async function readSources(files: readonly string[], stdin: Io['stdin']):
     });
   }
   return { documents, problems };
+}
+
+/** Replaces a resource of another operator with the objects that it declares. */
+async function convertSource(source: SourceDocument): Promise<ParsedFile> {
+  if (!isExpandable(source.value)) return { documents: [source], problems: [] };
+  const { expandResource } = await import('../model/convert/operators/expand.ts');
+  const { documents, problems, warnings } = expandResource(mapAt(source.value));
+  return {
+    documents: documents.map((document) => ({
+      ...source,
+      ...document,
+      warnings: document.value['kind'] === 'MongoDB' ? warnings : [],
+    })),
+    problems: problems.map((problem) => ({
+      ...problem,
+      file: source.file,
+      position: source.locate(problem.path),
+    })),
+  };
 }
 
 function expand(file: string): readonly string[] {

@@ -9,7 +9,7 @@ import { asText } from './output.ts';
 
 /** What is wrong with one document; null: a file that could not be read as documents. */
 export interface Report {
-  readonly document: Pick<SourceDocument, 'file' | 'locate'>;
+  readonly document: Pick<SourceDocument, 'file' | 'locate' | 'origin'>;
   readonly title: string;
   /** `was not applied`. */
   readonly what: string;
@@ -55,11 +55,16 @@ export function titleOf(document: SourceDocument, namespace: string): string {
 
 /** Problems of texts that could not be read, one report a file. */
 export function syntaxReports(problems: readonly SourceProblem[]): readonly Report[] {
-  return problems.map(({ file, position, message }) => ({
+  return problems.map(({ file, position, path, message }) => ({
     document: { file, locate: () => position },
     title: '',
     what: 'cannot be read',
-    error: { code: 'Unreadable', message, fix: undefined, problems: [{ path: '', message }] },
+    error: {
+      code: path === '' ? 'Unreadable' : 'Invalid',
+      message,
+      fix: undefined,
+      problems: [{ path, message }],
+    },
   }));
 }
 
@@ -131,10 +136,20 @@ function idOf(document: SourceDocument, namespace: string): string | undefined {
   return documentId(placed);
 }
 
+/** Gives findings about a converted document the paths that the user wrote. */
+export const atSource = ({ origin }: Report['document'], found: readonly Problem[]): readonly Problem[] =>
+  found.map((problem) => ({ ...problem, path: origin?.(problem.path) ?? problem.path }));
+
+/** The warnings of a document's conversion, followed by those of its validation. */
+export const warningsOf = (document: SourceDocument, found: readonly Problem[]): readonly Problem[] => [
+  ...(document.warnings ?? []),
+  ...atSource(document, found),
+];
+
 function rowsOf({ document, error }: Report): readonly Row[] {
   const problems =
     error.problems.length > 0 ? error.problems : [{ path: 'metadata.name', message: error.message }];
-  return problems
+  return atSource(document, problems)
     .map((p) => ({ file: document.file, ...document.locate(p.path), ...p }))
     .sort((a, b) => a.line - b.line || a.column - b.column);
 }
@@ -143,7 +158,10 @@ function rowsOf({ document, error }: Report): readonly Row[] {
 export function reportText(report: Report): string {
   const rows = rowsOf(report);
   const { file } = report.document;
-  if (report.title === '') return rows.map((r) => `${file}:${r.line}:${r.column}  ${r.message}`).join('\n');
+  if (report.title === '')
+    return rows
+      .map((r) => `${file}:${r.line}:${r.column}  ${r.path && `${r.path}  `}${r.message}`)
+      .join('\n');
   const place = Math.max(...rows.map((r) => `${r.line}:${r.column}`.length));
   const field = Math.min(FIELD_WIDTH, Math.max(...rows.map((r) => r.path.length)));
   const count = formatCount(rows.length, 'problem');

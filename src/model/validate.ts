@@ -69,7 +69,7 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
   const apiVersion = document['apiVersion'];
   if (apiVersion === MONGODB_COM)
     return checkConverted(document, convertMongodbCom(document, options.current), options);
-  const refusal = refuseOtherOperator(apiVersion);
+  const refusal = refuseOtherOperator(document);
   if (refusal !== undefined) return checkConverted(document, refusal, options);
   const skipped = skipReason(document);
   if (skipped !== undefined) return checkKubernetes(document, skipped);

@@ -16,6 +16,10 @@ export interface SourceDocument {
   readonly value: unknown;
   /** Position of a field: its value if that is a scalar, otherwise its key; for a missing field, its parent. */
   readonly locate: (path: string) => Position;
+  /** Set if `value` was converted from the text. Maps its paths to those that `locate` takes. */
+  readonly origin?: (path: string) => string;
+  /** Warnings of that conversion. */
+  readonly warnings?: readonly Problem[];
 }
 
 /** A problem with its position in a file. */

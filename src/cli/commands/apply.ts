@@ -20,6 +20,7 @@ import {
   report,
   syntaxReports,
   titleOf,
+  warningsOf,
 } from '../reports.ts';
 import { goalTest } from './wait.ts';
 
@@ -141,7 +142,8 @@ async function say(
     terminal.out(output === 'name' ? what : `${what} ${answer.outcome}${suffix}`);
   }
   if (quiet) return;
-  for (const warning of answer.warnings) terminal.err(noteText(document, 'warning', warning));
+  for (const warning of warningsOf(document, answer.warnings))
+    terminal.err(noteText(document, 'warning', warning));
 }
 
 async function confirmRestores(

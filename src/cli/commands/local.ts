@@ -13,7 +13,7 @@ import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { asText, table } from '../output.ts';
-import { noteText, type Report, report, syntaxReports, titleOf } from '../reports.ts';
+import { noteText, type Report, report, syntaxReports, titleOf, warningsOf } from '../reports.ts';
 
 /** `belay explain [KIND[.path]]`. */
 export async function explainKind(context: Context, what: string | undefined): Promise<void> {
@@ -91,7 +91,7 @@ export async function convert(context: Context, files: readonly string[]): Promi
       });
       continue;
     }
-    const notes = conversionNotes(result);
+    const notes = conversionNotes({ ...result, warnings: warningsOf(document, result.warnings) });
     if (!context.quiet) for (const note of notes) context.terminal.err(noteText(document, note.kind, note));
     if (result.object !== undefined) converted.push(toBelayDocument(document.value));
   }

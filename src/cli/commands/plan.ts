@@ -6,6 +6,7 @@ import { readSources } from '../documents.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { asText, inLine } from '../output.ts';
 import {
+  atSource,
   clashingNames,
   isDocumentRefusal,
   type Report,
@@ -13,6 +14,7 @@ import {
   report,
   syntaxReports,
   titleOf,
+  warningsOf,
 } from '../reports.ts';
 
 /** The server's answer to a plan. */
@@ -63,7 +65,7 @@ export async function plan(context: Context, files: readonly string[]): Promise<
       const warnings = answer.warnings.filter(
         (warning) => !isResolvedInBatch(warning, documents, context.namespace),
       );
-      answers.push({ ...answer, warnings });
+      answers.push({ ...answer, warnings: warningsOf(document, warnings) });
     } catch (error) {
       if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
       reports.push({
@@ -99,7 +101,7 @@ function refusedAnswer({ document, error }: Report): PlanAnswer {
     generation: { from: null, to: null },
     changes: [],
     steps: [],
-    refusals: problems.map(({ path, message }) => ({
+    refusals: atSource(document, problems).map(({ path, message }) => ({
       by: error.code,
       detail: [place(path), path, message].filter((part) => part !== '').join(' '),
       fix: error.fix ?? 'correct the document',

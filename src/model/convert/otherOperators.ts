@@ -1,5 +1,5 @@
-/** Resources of MongoDB operators that Belay recognises but does not convert. */
-import { API_VERSION } from '../meta.ts';
+/** Recognises the resources of other operators, which the CLI expands into several objects. */
+import { textAt } from '../paths.ts';
 import { type ConversionResult, unsupported } from './conversion.ts';
 
 const KIND_BY_GROUP: ReadonlyMap<string, string> = new Map([
@@ -7,12 +7,20 @@ const KIND_BY_GROUP: ReadonlyMap<string, string> = new Map([
   ['mongodbcommunity.mongodb.com', 'MongoDBCommunity'],
 ]);
 
-/** The refusal for such a resource; undefined for any other API version. */
-export function refuseOtherOperator(apiVersion: unknown): ConversionResult | undefined {
-  const kind = typeof apiVersion === 'string' ? KIND_BY_GROUP.get(apiVersion.split('/')[0] ?? '') : undefined;
+const databaseKind = (document: unknown): string | undefined =>
+  KIND_BY_GROUP.get(textAt(document, 'apiVersion')?.split('/')[0] ?? '');
+
+export const isExpandable = (document: unknown): boolean =>
+  databaseKind(document) === (textAt(document, 'kind') ?? '');
+
+/** The refusal for such a resource where one object is expected; undefined for any other API version. */
+export function refuseOtherOperator(document: unknown): ConversionResult | undefined {
+  const kind = databaseKind(document);
   if (kind === undefined) return undefined;
-  return unsupported(
-    'apiVersion',
-    `the API of ${kind} is not supported yet; declare a MongoDB with apiVersion ${API_VERSION} (see belay explain mongodb)`,
-  );
+  return isExpandable(document)
+    ? unsupported(
+        'apiVersion',
+        `a ${kind} becomes several objects; use belay apply, or send the output of belay convert`,
+      )
+    : unsupported('kind', `only ${kind} is supported in this API version; remove this document`);
 }

@@ -4,6 +4,7 @@ import { formatBytes } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import { inherited, shardSections } from '../../model/kinds/shards.ts';
 import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
@@ -26,11 +27,15 @@ export function diskWarnings(
   const desired = desiredFrom({ metadata, spec });
   const members = knownStatus(current?.status)?.members ?? [];
   const found = new Map<string, Warning>();
-  for (const { role, component } of groupsOf(desired)) {
-    const [path, name] = PLACES[role] ?? [];
+  for (const { name: set, role, shardIndex, component } of groupsOf(desired)) {
+    const [shared, name] = PLACES[role] ?? [];
+    const own = shardIndex === null ? [] : shardSections(spec, shardIndex).slice(0, 1);
+    const path = inherited(own, 'storage', 'size')?.path ?? shared;
     const size = component.volumeBytes ?? 0;
     if (path === undefined || size === 0) continue;
-    const carrying = members.flatMap((m) => (m.role === name && m.hostName ? [m.hostName] : []));
+    const carrying = members.flatMap((m) =>
+      m.role === name && (path === shared || m.replicaSet === set) && m.hostName ? [m.hostName] : [],
+    );
     const could = (host: string): boolean =>
       carrying.length > 0
         ? carrying.includes(host)

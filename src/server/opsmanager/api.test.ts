@@ -498,3 +498,26 @@ test('B4.3 a restart carries out an accepted config and replaces the bootstrap k
   expect((await specOf('restart')).members).toBe(3);
   expect((await new OpsManagerClient(server.url, 'first', PRIVATE_KEY).send('GET', at)).status).toBe(401);
 });
+
+test('B1.3 shards may differ in size, member settings and options', async () => {
+  const all = endpoints(5);
+  const config = shardedConfig('orders', all.slice(0, 4));
+  const larger = replicaSetConfig('orders-1', all.slice(3));
+  for (const process of larger.processes) process.args2_6.operationProfiling = { mode: 'slowOp' };
+  config.processes.splice(2, 1, ...larger.processes);
+  config.replicaSets[2] = larger.replicaSets[0];
+  config.replicaSets[0].members[0].priority = 5;
+  await project('uneven', config);
+  expect(await specOf('uneven')).toMatchObject({
+    configSrv: { memberConfig: [{ priority: 5 }] },
+    shardOverrides: [
+      { shardIndexes: [0], members: 1 },
+      {
+        shardIndexes: [1],
+        members: 2,
+        memberConfig: [{ votes: 1 }, { votes: 0 }],
+        additionalMongodConfig: { 'operationProfiling.mode': 'slowOp' },
+      },
+    ],
+  });
+});
