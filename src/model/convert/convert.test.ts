@@ -410,6 +410,6 @@ test('unsupported kinds are refused with advice', () => {
   );
   expect(kind('mongodb.com/v1', 'MongoDBOpsManager')[0]?.message).toMatch(/replaces Ops Manager/);
   expect(kind('psmdb.percona.com/v1', 'PerconaServerMongoDB')[0]?.message).toMatch(
-    /not supported yet; declare a MongoDB/,
+    /several objects; use belay apply/,
   );
 });

@@ -37,7 +37,7 @@ const UNSUPPORTED_KINDS: Readonly<Record<string, string>> = {
   ClusterMongoDBRole:
     'is supported only in Kubernetes; copy its roles into spec.security.roles of each MongoDB',
   MongoDBMultiCluster: 'is not supported; declare one MongoDB per cluster',
-  MongoDBCommunity: 'is not supported; declare a MongoDB',
+  MongoDBCommunity: 'needs apiVersion mongodbcommunity.mongodb.com/v1',
   MongoDBOpsManager: 'is not needed: Belay replaces Ops Manager',
 };
 
@@ -115,7 +115,7 @@ const SERVER_ANNOTATIONS = /^(kubectl\.kubernetes\.io\/last-applied-configuratio
 const omit = (map: Loose, dropped: (key: string) => boolean): Loose =>
   Object.fromEntries(Object.entries(map).filter(([key]) => !dropped(key)));
 
-function convertMetadata(metadata: unknown, kept: string | undefined): unknown {
+export function convertMetadata(metadata: unknown, kept: string | undefined): unknown {
   // Validation reports values of the wrong type.
   if (!isMap(metadata) || !isMap(metadata['annotations'] ?? {})) return metadata;
   const annotations = {

@@ -3,7 +3,7 @@ import { specSizeProblem } from '../../input/limits.ts';
 import { API_VERSION } from '../../meta.ts';
 import { type Loose, mapAt, textAt, withoutNulls } from '../../paths.ts';
 import { ORIGIN_ANNOTATION } from '../conversion.ts';
-import { convertMongodbCom } from '../mongodbCom.ts';
+import { convertMetadata } from '../mongodbCom.ts';
 import type { Draft } from './common.ts';
 import { convertCommunity } from './community.ts';
 import { Field, type Findings, render } from './field.ts';
@@ -51,8 +51,7 @@ export function expandResource(resource: Loose): Expansion {
 function documentOf({ kind, name, source, spec }: Draft, resource: Loose): Expanded {
   const origins = new Map<string, string>();
   const { annotations, ...shared } = mapAt(
-    convertMongodbCom({ ...resource, kind: 'MongoDBUser', spec: {} }).document?.['metadata'],
-  );
+    convertMetadata(resource['metadata'], undefined));
   const metadata = {
     ...shared,
     name,
