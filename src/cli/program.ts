@@ -372,7 +372,7 @@ function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
   verb(program, 'catalog', 'list the preferred Percona Server for MongoDB builds', async (c) =>
     (await import('./commands/local.ts')).catalog(c),
   );
-  verb(program, 'convert', 'convert mongodb.com/v1 resources to belay.dev/v1', async (c, o) =>
+  verb(program, 'convert', 'convert MongoDB operator resources to belay.dev/v1', async (c, o) =>
     (await import('./commands/local.ts')).convert(c, files(o)),
   ).addOption(fileOption());
   verb(program, 'version', 'print the client and control plane versions', async (c) =>

@@ -50,8 +50,7 @@ export function expandResource(resource: Loose): Expansion {
 
 function documentOf({ kind, name, source, spec }: Draft, resource: Loose): Expanded {
   const origins = new Map<string, string>();
-  const { annotations, ...shared } = mapAt(
-    convertMetadata(resource['metadata'], undefined));
+  const { annotations, ...shared } = mapAt(convertMetadata(resource['metadata'], undefined));
   const metadata = {
     ...shared,
     name,

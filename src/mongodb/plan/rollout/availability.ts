@@ -88,7 +88,7 @@ export function availabilityObstacle(
 
 const MORE: Readonly<Record<MemberRole, string>> = {
   replicaSet: 'add members',
-  shardServer: 'raise spec.mongodsPerShardCount (or members in its spec.shardOverrides entry)',
+  shardServer: 'raise spec.mongodsPerShardCount',
   configServer: 'raise spec.configServerCount',
   router: 'raise spec.mongosCount',
 };
@@ -102,11 +102,12 @@ function interruption(input: PlannerInput, view: MemberView, members: readonly M
     const detail = `restart of ${name} is waiting until the replica set has ${wanted} voting members; with ${voters} it would lose its majority`;
     return wait('WouldLoseMajority', soon(input), detail, name);
   }
+  const overridden = input.desired.sharded?.overrides?.[view.member.shardIndex ?? -1] !== undefined;
   const [what, remedy] =
     members.length === 1
       ? [
           `${name} is the only ${isRouter(view.member) ? 'router' : 'member'}, so restarting it causes downtime`,
-          MORE[view.member.role],
+          overridden ? 'raise members in its spec.shardOverrides entry' : MORE[view.member.role],
         ]
       : voters === 1
         ? [`${name} is the only voting member, so restarting it causes downtime`, 'add voting members']
