@@ -38,6 +38,8 @@ const DEBOUNCE: Millis = 200;
 /** The project cannot be watched, so it is polled: often after a change, and less often as nothing happens. */
 function pollDelay({ ready, phase, reason }: Outcome, quietFor: Millis): Millis {
   if (ready || reason === 'InvalidSpec') return MINUTE * (1 - Math.random() / 4);
+  // A watch event usually ends these waits.
+  if (/(NotReady|Missing)$/.test(reason)) return Math.min(MINUTE, 10 * SECOND + quietFor);
   if (phase === 'Failed') return Math.min(MINUTE, 2 * SECOND + quietFor);
   return Math.min(reason === 'RollingUpdate' ? 10 * SECOND : MINUTE, 500 + quietFor / 5);
 }
