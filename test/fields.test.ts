@@ -195,6 +195,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
       drill: { cron: '0 4 * * *' },
       schedules: [{ name: 'nightly', cron: '0 2 * * *' }],
     },
+    dataAccess: {},
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },
     security: {
       tls: { certsSecretPrefix: 'prod' },
@@ -212,7 +213,6 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
   effect: databaseEffect,
   warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
   refused: [
-    'dataAccess',
     'featureCompatibilityVersion',
     'kubernetes',
     'platform',

@@ -33,6 +33,7 @@ import { quiesceMillis } from './quiesce.ts';
 import { Routes } from './routes/routes.ts';
 import type { PublicSettings } from './routes/settings.ts';
 import { runStorageCommand } from './storage/run.ts';
+import { Tunnels } from './tunnels.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */
@@ -120,6 +121,7 @@ class Agent implements LocalAgent {
   readonly #operations: Operations;
   readonly #routes: Routes;
   readonly #members = new Map<string, Member>();
+  readonly #tunnels = new Tunnels((serviceId) => this.#member(serviceId).configIfRunning);
   readonly #abort = new AbortController();
   #host: HostFacts | null = null;
   #membership: Membership | null = null;
@@ -267,6 +269,7 @@ class Agent implements LocalAgent {
       observe: async (serviceId) => this.#member(serviceId).observe(),
       monitor: (query) =>
         answerMonitor(query, this.#layout, this.#members.values(), (id) => this.#member(id)),
+      tunnel: (request) => this.#tunnels.answer(request),
       certificateFile: (path) => this.#options.readCertificateFile?.(path),
       services: () => this.#inventory.facts(),
       renewIdentity: async () => this.#identity?.renew(),
@@ -435,6 +438,7 @@ class Agent implements LocalAgent {
     this.#abort.abort();
     this.#cancelTick();
     this.#disconnect();
+    this.#tunnels.close();
     await this.#options.installer?.close();
     await this.#options.pbmInstaller?.close();
     const members = [...this.#members.values()];

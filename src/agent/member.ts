@@ -181,6 +181,10 @@ export class Member {
     return { assigned: { version, configVersion, configHash, tlsMode, cacheGb, restartToken } };
   }
 
+  get configIfRunning(): MemberGoalConfig | null {
+    return this.pid === null ? null : this.#snapshot;
+  }
+
   get pid(): number | null {
     return this.#supervisor.pid;
   }

@@ -12,6 +12,7 @@ import type {
   ServiceSpec,
 } from '../mongodb/plan/goalConfig.ts';
 import type { MonitorQuery } from './monitor.ts';
+import type { TunnelReply, TunnelRequest } from './tunnel.ts';
 
 export interface MemberRef {
   readonly host: string;
@@ -64,6 +65,7 @@ export interface Agents {
   ): Promise<StorageResult>;
   /** Reads samples or logs. Validate the result with `monitorResults`. */
   monitor?(host: string, query: MonitorQuery): Promise<unknown>;
+  tunnel?(host: string, request: TunnelRequest): Promise<TunnelReply>;
   /** Reads a certificate file that is mounted in a pod. */
   certificateFile?(host: string, path: string): Promise<Secret<string>>;
   /** Something about a host, a member or an operation changed. */

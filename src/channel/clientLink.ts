@@ -231,6 +231,8 @@ export class ControlPlaneLink {
         return handlers.observe(ask.serviceId);
       case 'monitor':
         return handlers.monitor?.(ask.query);
+      case 'tunnel':
+        return handlers.tunnel?.(ask.request);
       case 'certificateFile':
         return handlers.certificateFile?.(ask.path);
       case 'services':

@@ -11,6 +11,7 @@ import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
 import type { MonitorQuery, MonitorResults } from './monitor.ts';
+import type { TunnelReply, TunnelRequest } from './tunnel.ts';
 
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
@@ -30,6 +31,7 @@ export interface AgentHandlers {
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;
   monitor?(query: MonitorQuery): MonitorResults[keyof MonitorResults];
+  tunnel?(request: TunnelRequest): Promise<TunnelReply>;
   certificateFile?(path: string): Promise<string> | undefined;
   services(): readonly ServiceFacts[];
 }

@@ -19,6 +19,7 @@ import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
 import { type MonitorQuery, monitorQuery } from './monitor.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
+import { type TunnelRequest, tunnelRequest } from './tunnel.ts';
 import {
   decode,
   flag,
@@ -104,6 +105,7 @@ export type AgentAsk =
   | { readonly method: 'services' }
   | { readonly method: 'certificateFile'; readonly path: string }
   | { readonly method: 'monitor'; readonly query: MonitorQuery }
+  | { readonly method: 'tunnel'; readonly request: TunnelRequest }
   /** CA rotation: the agent must call `renew` for a new certificate and trust bundle. */
   | { readonly method: 'renewIdentity' };
 
@@ -274,6 +276,7 @@ const ask = union<AgentAsk, 'method'>('method', {
   services: object({}),
   certificateFile: object({ path: text }),
   monitor: object({ query: monitorQuery }),
+  tunnel: object({ request: tunnelRequest }),
   renewIdentity: object({}),
 });
 

@@ -42,6 +42,7 @@ import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
 import { AgentLink, type RenewedIdentity } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
+import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from './tunnel.ts';
 import { decode, secretText } from './wire.ts';
 
 /** A client whose certificate was issued by the control-plane CA. */
@@ -209,6 +210,14 @@ class ChannelServer implements AgentServer {
 
   monitor(host: string, query: MonitorQuery): Promise<unknown> {
     return this.#look(host, { method: 'monitor', query });
+  }
+
+  async tunnel(host: string, request: TunnelRequest): Promise<TunnelReply> {
+    return decode(
+      tunnelReply,
+      await this.#effect(host, { method: 'tunnel', request }, 2 * TUNNEL_POLL),
+      'result',
+    );
   }
 
   async certificateFile(host: string, path: string): Promise<Secret<string>> {

@@ -19,6 +19,7 @@ import { keepCa, withCa } from './commands/connect.ts';
 import { goalTest } from './commands/wait.ts';
 import { type Context, kindOf } from './context.ts';
 import type { Io } from './io.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
 import { type Terminal, terminalOf } from './output.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';
 import { follow } from './progress.ts';
@@ -89,6 +90,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       binDir: options.simulate ? simulatedBuilds(scratch) : null,
       installer,
       pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
+      mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),
     });

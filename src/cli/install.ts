@@ -1,4 +1,4 @@
-/** `belay install`: puts a MongoDB or PBM build into this machine's cache. It needs no control plane. */
+/** `belay install`: puts MongoDB, PBM or the MCP server into this machine's cache. It needs no control plane. */
 
 import path from 'node:path';
 import { openExecutables } from '../agent/executables.ts';
@@ -7,20 +7,29 @@ import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts
 import { installPbm, pbmInstaller } from '../agent/install/pbm.ts';
 import { BelayError } from '../base/error.ts';
 import { chooseBuild, resolveVersion } from '../model/index.ts';
+import { MCP_VERSION } from '../server/mcp/installation.ts';
 import { EXIT, Exit } from './exit.ts';
 import type { Io } from './io.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
 import { terminalOf } from './output.ts';
 
 /** Prints progress on stderr and the directory of the executables on stdout. */
 export async function install(wanted: string, flags: InstallFlags, io: Io): Promise<void> {
   const terminal = terminalOf(io, true);
-  const parsed = wanted === 'pbm' ? null : resolveVersion(wanted);
+  const parsed = wanted === 'pbm' || wanted === 'mcp' ? null : resolveVersion(wanted);
   if (parsed?.kind === 'refused')
     throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
-  const installer = (parsed === null ? pbmInstaller : mongodbInstaller)(flags, io.env);
+  const toolInstaller = wanted === 'mcp' ? mcpInstaller : pbmInstaller;
+  const installer = (parsed === null ? toolInstaller : mongodbInstaller)(flags, io.env);
   const interrupted = io.interrupted();
   interrupted.addEventListener('abort', () => void installer.close());
   try {
+    if (wanted === 'mcp') {
+      const directory = await installer.install(MCP_VERSION, terminal.err);
+      terminal.err(`mongodb-mcp-server ${MCP_VERSION} is installed`);
+      terminal.out(directory);
+      return;
+    }
     if (parsed === null) {
       const build = await installPbm(installer, terminal.err);
       terminal.err(`PBM ${build.version} is installed`);

@@ -12,11 +12,17 @@ import { parseAddress } from '../server/address.ts';
 import { startServer } from '../server/start.ts';
 import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './access/serverOptions.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
 import { untilSignal } from './signals.ts';
 import { ownVersion } from './version.ts';
 import { type ZeropsFlags, zeropsOf } from './zeropsFlags.ts';
 
-export interface ServerVerbOptions extends MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
+export interface ServerVerbOptions
+  extends InstallFlags,
+    MaintenanceListen,
+    TlsFlags,
+    ZeropsFlags,
+    SignInFlags {
   readonly data: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -41,6 +47,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
     ...maintenanceOf(options),
     ...tlsOf(options),
     signIn: signInOf(options, process.env),
+    mcpInstaller: mcpInstaller(options, process.env, options.data),
     version: ownVersion(),
     log,
   });

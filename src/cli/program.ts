@@ -10,6 +10,7 @@ import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import { drainCommand } from './drainDefinition.ts';
 import { type Io, realIo } from './io.ts';
 import { maintenanceVerbs } from './maintenanceVerbs.ts';
+import { mcpCommand } from './mcpDefinition.ts';
 import { withNetworkFlags } from './networkFlags.ts';
 import { operationVerbs } from './operationVerbs.ts';
 import { operatorCommand } from './operatorCommand.ts';
@@ -322,6 +323,7 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
   ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
   drainCommand(host, verb);
   certificateCommand(program, verb);
+  mcpCommand(program, verb);
   const token = program.command('token').description('manage API tokens');
   verb(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
     (await import('./commands/tokens.ts')).createToken(
@@ -459,7 +461,7 @@ const installing = (command: Command): Command =>
   command
     .option(
       '--install-sources <list>',
-      'ordered sources for missing MongoDB versions, or none (default: BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go)',
+      'ordered sources for missing software, or none (default: BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go,npm)',
     )
     .option(
       '--install-mirror <url|dir>',
@@ -468,8 +470,8 @@ const installing = (command: Command): Command =>
 
 function processVerbs(program: Command, io: Io): void {
   installing(program.command('install'))
-    .description('install a MongoDB version or Percona Backup for MongoDB on this machine')
-    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, or pbm')
+    .description('install a MongoDB version, Percona Backup for MongoDB or the MCP server on this machine')
+    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm or mcp')
     .option('--archive <file>', 'install from this release archive')
     .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
   listen(
@@ -490,7 +492,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./demo.ts')).demo(o, io));
-  withZeropsFlags(listen(program.command('server').description('run the control plane')))
+  withZeropsFlags(listen(installing(program.command('server')).description('run the control plane')))
     .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
     .option('--tls', 'serve the API over TLS with a certificate from the control-plane CA')

@@ -19,6 +19,7 @@ import { isLoopback, type RunningServer, type ServerOptions, startServer } from 
 import { type SignInFlags, signInOf } from './access/serverOptions.ts';
 import type { Io } from './io.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
 import { type Terminal, terminalOf } from './output.ts';
 import { type Profile, writeProfile } from './profile.ts';
 import { untilSignal } from './signals.ts';
@@ -56,6 +57,7 @@ export interface LocalOptions {
   /** Null for the simulator. */
   readonly installer: Installer | null;
   readonly pbmInstaller?: Installer | null;
+  readonly mcpInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
   readonly network?: ReturnType<typeof networkOptions>;
@@ -77,6 +79,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     tls: !isLoopback(listen.host),
     ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
     signIn: options.signIn,
+    mcpInstaller: options.mcpInstaller ?? null,
     version: ownVersion(),
     log,
   });
@@ -137,7 +140,7 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller'>> {
+): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller' | 'mcpInstaller'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -160,7 +163,12 @@ async function chooseBinaries(
   terminal.err(
     `MongoDB executables   ${installed}${sources === '' ? '' : `; missing versions are installed from ${sources}`}`,
   );
-  return { binDir, installer, pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')) };
+  return {
+    binDir,
+    installer,
+    pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')),
+    mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
+  };
 }
 
 /** A real mongod would start as an empty member on a volume that the simulator wrote. */

@@ -1,11 +1,11 @@
 /** The audit log's part of the storage interface. */
 import type { Millis } from '../base/units.ts';
 
-export const AUDIT_TYPES = ['change', 'secret-read', 'sign-in', 'denial'] as const;
+export const AUDIT_TYPES = ['change', 'secret-read', 'sign-in', 'denial', 'data-access'] as const;
 
 export interface AuditRecord {
   readonly at: Millis;
-  readonly api: 'rest' | 'grpc' | 'ops-manager';
+  readonly api: 'rest' | 'grpc' | 'ops-manager' | 'mcp';
   readonly type: (typeof AUDIT_TYPES)[number];
   /** Null if the caller was not authenticated. */
   readonly actor: string | null;

@@ -11,6 +11,7 @@ import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
+import type { McpInstallation } from './mcp/installation.ts';
 import type { Pods } from './pods/pods.ts';
 
 export type { Identity };
@@ -39,6 +40,7 @@ export interface ApiDeps {
   /** Absent unless a Zerops project is configured. */
   readonly zerops?: { readonly namespaces: readonly string[]; readProject(): Promise<void> } | undefined;
   readonly audit: AuditLog;
+  readonly mcp?: Pick<McpInstallation, 'entry'>;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   /** The PEM bundle that clients of a database must trust. */

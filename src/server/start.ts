@@ -24,6 +24,7 @@ import type { ApiDeps, JoinInvitation, SignInOptions } from './deps.ts';
 import type { Endpoint } from './grpc/index.ts';
 import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import { HostMembers } from './hostMembers.ts';
+import { installOnDemand, type McpInstaller } from './mcp/installation.ts';
 import { DatabaseMetrics } from './metrics/databases.ts';
 import { makeMetrics } from './metrics.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
@@ -51,6 +52,8 @@ export interface ServerOptions {
   /** With `tls`, the REST and gRPC listeners serve this certificate instead. */
   readonly certificate?: CertificateFiles;
   readonly signIn?: SignInOptions | undefined;
+  /** The server closes it. Without one, the MCP endpoints are unavailable. */
+  readonly mcpInstaller?: McpInstaller | null;
   readonly version: string;
   readonly log: Log;
 }
@@ -189,6 +192,7 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
     close: async () => {
       leave();
       stop();
+      await options.mcpInstaller?.close();
       await endpoint?.close();
       await app.close();
       await controlPlane.close();
@@ -242,6 +246,9 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     },
     provider: provider.provider,
     signIn: options.signIn,
+    ...(options.mcpInstaller && {
+      mcp: installOnDemand(options.mcpInstaller, engine.informer, controlPlane),
+    }),
     createJoinToken: async (host, ttlMillis) => {
       const made = await tokens.createJoinToken({ host, validFor: ttlMillis });
       const expiresAt = new Date(made.expiresAt ?? 0).toISOString();

@@ -29,10 +29,13 @@ export function chooseSources(
   flags: InstallFlags,
   env: NodeJS.ProcessEnv,
   versionOf: (file: string) => string | undefined,
-  named: Readonly<Record<'conda' | 'vendor' | 'go', readonly Source[]>>,
+  named: Partial<Record<'conda' | 'vendor' | 'go' | 'npm', readonly Source[]>>,
 ): readonly Source[] {
   if (flags.archive !== undefined) return [archiveSource(flags.archive, versionOf)];
-  const list = (flags.installSources ?? (env['BELAY_INSTALL_SOURCES'] || 'mirror,conda,vendor,go')).trim();
+  const list = (
+    flags.installSources ??
+    (env['BELAY_INSTALL_SOURCES'] || 'mirror,conda,vendor,go,npm')
+  ).trim();
   if (list === 'none') return [];
   const mirror = flags.installMirror ?? env['BELAY_INSTALL_MIRROR'];
   if (list === 'mirror' && !mirror)
@@ -42,10 +45,10 @@ export function chooseSources(
     });
   return [...new Set(list.split(',').map((name) => name.trim()))].flatMap((name) => {
     if (name === 'mirror') return mirror ? mirrorSource(mirror, versionOf) : [];
-    if (name === 'conda' || name === 'vendor' || name === 'go') return named[name];
+    if (name === 'conda' || name === 'vendor' || name === 'go' || name === 'npm') return named[name] ?? [];
     throw new BelayError('Usage', `"${name}" is not an install source`, {
       retry: 'never',
-      fix: 'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda, vendor and go, or to none',
+      fix: 'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda, vendor, go and npm, or to none',
     });
   });
 }

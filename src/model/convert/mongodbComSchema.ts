@@ -25,6 +25,7 @@ export const SPEC_EXTENSIONS = {
   paused: extension,
   suspend: extension,
   dataSource: extension,
+  dataAccess: extension,
 } as const;
 
 /** The same for a MongoDBUser. */

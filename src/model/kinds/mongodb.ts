@@ -133,9 +133,7 @@ const common = {
   maintenance: maintenanceSchema.prefault({}).describe('Maintenance windows and downtime policy.'),
   backup: backupSchema.optional().describe('Scheduled backups and point-in-time recovery.'),
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
-  dataAccess: dataAccessSchema
-    .optional()
-    .describe('Database access for assistants through the data-access companion.'),
+  dataAccess: dataAccessSchema.optional().describe('Data access for assistants through mongodb-mcp-server.'),
   suspend: z.boolean().default(false).describe('Stop all members and keep their volumes and credentials.'),
   paused: z
     .boolean()

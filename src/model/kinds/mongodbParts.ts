@@ -136,18 +136,22 @@ export const dataSourceSchema = z.strictObject({
 });
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;
 
-/** Access of assistants (A16). */
+/** Data access over MCP. */
 export const dataAccessSchema = z.strictObject({
-  enabled: z.boolean().default(true).describe('Set to false to drop the users of the companion.'),
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe('Set to false to close the MCP endpoints and drop their users.'),
   databases: z
     .array(someText())
     .default([])
     .describe(
       'Application databases that can be accessed; all if empty. System databases are always excluded.',
     ),
-  readWrite: z
-    .boolean()
-    .default(false)
-    .describe('Create a read-write user in addition to the read-only user.'),
+  readWrite: z.boolean().default(false).describe('Add a read-write endpoint, which needs the role operator.'),
+  readRole: z
+    .enum(['operator', 'viewer'])
+    .optional()
+    .describe('Role that a token needs to read data; operator if omitted.'),
 });
 export type DataAccess = DeepReadonly<z.output<typeof dataAccessSchema>>;

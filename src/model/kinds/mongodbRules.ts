@@ -18,6 +18,7 @@ import {
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
 import { backupPolicyProblems } from './backupRules.ts';
+import { dataAccessProblems } from './dataAccess.ts';
 import { horizonProblems } from './horizons.ts';
 import { kubernetesProblems } from './kubernetes.ts';
 import { checkMembers } from './memberRules.ts';
@@ -282,10 +283,5 @@ function checkSingles(spec: Loose, found: Found): void {
           path,
           message: `with 1 ${what}, every restart causes downtime, so upgrades and repairs are blocked until you add more or set spec.maintenance.interruption to Allowed`,
         });
-  const dataAccess = listAt(spec, 'dataAccess', 'databases');
-  for (const [index, name] of dataAccess.entries()) {
-    if (!['admin', 'local', 'config'].includes(String(name))) continue;
-    const message = `${String(name)} is a system database and cannot be included`;
-    found.problems.push({ path: `spec.dataAccess.databases[${index}]`, message });
-  }
+  found.problems.push(...dataAccessProblems(spec));
 }

@@ -217,6 +217,27 @@ export const mongodbStatusSchema = z.strictObject({
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),
+  dataAccess: z
+    .strictObject({
+      server: z.string().describe('Program that serves the MCP endpoints.'),
+      users: z
+        .array(
+          z.strictObject({
+            username: z.string().describe('Name of the user in admin.'),
+            roles: z
+              .array(
+                z.strictObject({
+                  role: z.string().describe('Name of the role.'),
+                  db: z.string().describe('Database of the role.'),
+                }),
+              )
+              .describe('Roles that the database last confirmed.'),
+          }),
+        )
+        .describe('Users of the MCP server.'),
+    })
+    .optional()
+    .describe('Effective grants of spec.dataAccess.'),
   drills: drillSummarySchema.optional().describe('When a restore was last proven, and the next drill.'),
   planned: z.array(z.string()).optional().describe('Descriptions of the next planned steps.'),
 });

@@ -84,6 +84,7 @@ export function desiredFrom(source: DesiredSource): Desired {
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec),
     ...desiredExposure(spec),
+    ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
   };
 }
 
@@ -207,9 +208,6 @@ function cpus(text: string | undefined): number | null {
  */
 export function unsupportedFeatures(spec: Loose): readonly Problem[] {
   const problems: Problem[] = [];
-  const not = (path: string, what: string): void => {
-    problems.push({ path, message: `${what} is not supported in this version of Belay; remove this field` });
-  };
   const isOn = (part: string): boolean => isMap(spec[part]) && booleanAt(spec, part, 'enabled') !== false;
   const platform = PLATFORMS.find((known) => known === textAt(spec, 'platform'));
   if (platform === 'kubernetes' && spec['kubernetes'] === undefined)
@@ -224,6 +222,5 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       message:
         'public routes are not supported on platform kubernetes; create Services and set spec.connectivity.replicaSetHorizons',
     });
-  if (isOn('dataAccess')) not('spec.dataAccess', 'data access for assistants');
   return problems;
 }

@@ -26,6 +26,7 @@ import { certificateCondition } from './tls/certificateStatus.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from './topology.ts';
 import type { Desired, Observed, ReplicaSetState, State } from './types.ts';
 import { unappliedFields } from './unappliedFields.ts';
+import { dataAccessStatus, dataAccessWarnings } from './users/dataAccess.ts';
 import { activeOverride } from './windows.ts';
 
 export interface StatusInput {
@@ -77,6 +78,7 @@ export function status(input: StatusInput): MongoDBStatus {
       ...placementWarnings(input),
       ...overcommitWarnings(all, input.observed),
       ...cleanupWarnings(input),
+      ...dataAccessWarnings(state),
     ],
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
@@ -97,6 +99,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
     ...waitsStatus(input),
+    ...dataAccessStatus(input),
     ...backupSummary({ ...input, all }, plan),
   };
 }

@@ -4,6 +4,7 @@ import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
+import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
@@ -79,6 +80,8 @@ export interface Desired extends DesiredExposure {
   readonly interruption: boolean;
   /** When voluntary disruptions are allowed. Empty means always. */
   readonly windows: readonly DesiredWindow[];
+  /** Absent unless enabled. */
+  readonly dataAccess?: DataAccess;
   readonly suspend: boolean;
   /** No steps run. */
   readonly paused: boolean;
@@ -299,6 +302,8 @@ export interface AppliedUser {
   readonly connectionSecret?: string;
   /** Names of the options that Belay may have set. They are reset when the document omits them. */
   readonly options?: readonly string[];
+  /** Recorded only for the users of the MCP server. */
+  readonly grant?: Pick<DesiredUser, 'roles' | 'passwordRef'>;
   /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
   readonly hash: string;
 }
@@ -332,6 +337,8 @@ export interface State extends ExposureState {
   readonly pending: readonly PendingOperation[];
   readonly retries: readonly RetryState[];
   readonly users: readonly AppliedUser[];
+  /** By user of the MCP server, the uid of the last operation that rotated its password. */
+  readonly dataAccessRotations?: Readonly<Record<string, string>>;
   /** The spec enables SCRAM-SHA-1, and every member has been started with it. */
   readonly scramSha1?: boolean;
   readonly suspended: boolean;

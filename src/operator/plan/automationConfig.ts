@@ -82,7 +82,7 @@ export interface ConfigInputs {
 
 const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
 /** Fields that have no place in an Ops Manager automation config. */
-export const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource'];
+export const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess'];
 
 const find = (list: readonly unknown[], key: string, value: string): Loose =>
   mapAt(list.find((item) => textAt(item, key) === value));

@@ -19,10 +19,15 @@ test('B1.4 A4.9 what is of a wrong form does not hide what this version cannot c
     members: 'three',
     platform: 'zerops',
     exposure: { cidrs: ['1.2.3.4'] },
-    dataAccess: {},
+    dataAccess: { databases: ['admin'] },
     placement: { spread: 'required' },
   };
-  const all = ['spec.members', 'spec.exposure.cidrs[0]', 'spec.placement.spread', 'spec.dataAccess'];
+  const all = [
+    'spec.members',
+    'spec.exposure.cidrs[0]',
+    'spec.placement.spread',
+    'spec.dataAccess.databases[0]',
+  ];
   expect(refused(orders(spec)).toSorted()).toEqual(all.toSorted());
   const oldVersion = { ...orders(spec), apiVersion: 'belay.dev/v0' };
   expect(refused(oldVersion).toSorted()).toEqual(['apiVersion', ...all].toSorted());

@@ -11,7 +11,7 @@ export type AuditEntry = Omit<AuditRecord, 'at' | OptionalField> & {
 };
 
 export interface AuditLog {
-  /** If the store fails, the record goes to the process log. Only a secret read then throws, and must not proceed. */
+  /** If the store fails, the record goes to the process log. Only access to secrets or data then throws, and must not proceed. */
   record(entry: AuditEntry): Promise<void>;
 }
 
@@ -75,7 +75,7 @@ export function openAuditLog({
         await store.appendAudit(record);
       } catch (failure) {
         log.error('audit record not stored', { record, failure });
-        if (type === 'secret-read') throw failure;
+        if (type === 'secret-read' || type === 'data-access') throw failure;
       }
     },
   };

@@ -73,6 +73,7 @@ const extensionSchema = z.strictObject({
     .strictObject({
       maintenance: map.optional(),
       paused: value,
+      dataAccess: map.optional(),
       suspend: value,
       persistent: value,
       resources: value,

@@ -9,6 +9,8 @@ import { BelayError } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
+import { mcpRoutes } from '../mcp/routes.ts';
+import { McpSessions } from '../mcp/sessions.ts';
 import { addOpsManagerApi, normalizeUrl } from '../opsmanager/api.ts';
 import { apiKeyRoutes } from '../opsmanager/keyRoutes.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
@@ -30,13 +32,18 @@ const BODY_LIMIT = MIB;
 /** Creates the underlying server; the default is plain HTTP. */
 export type ServerFactory = (handler: RequestListener) => Server;
 
-export function apiRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
+export function apiRoutes(
+  deps: ApiDeps,
+  caPem: () => string,
+  mcp: McpSessions = new McpSessions(deps),
+): readonly Route[] {
   const routes: Route[] = [
     ...accessRoutes(deps, caPem),
     registerRoute(deps),
     ...apiKeyRoutes(deps),
     ...maintenanceRoutes(deps),
     ...monitorRoutes(deps),
+    ...mcpRoutes(deps, mcp),
     ...objectRoutes(deps),
   ];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));
@@ -76,7 +83,9 @@ export function buildApi(
     deps.counted?.(request.method, route, reply.statusCode, reply.elapsedTime);
     if (request.method !== 'GET' && request.method !== 'HEAD') logRequest(deps, request, reply.statusCode);
   });
-  for (const route of apiRoutes(deps, caPem)) addRoute(app, deps, route);
+  const mcp = new McpSessions(deps);
+  app.addHook('onClose', () => mcp.close());
+  for (const route of apiRoutes(deps, caPem, mcp)) addRoute(app, deps, route);
   addOpsManagerApi(app, deps);
   return app;
 }

@@ -3,6 +3,7 @@ import { keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
 import type { DesiredUser, ManagedUser, State, Step, StepOutcome } from '../../plan/index.ts';
+import { dataAccessSecrets, isDataAccessUser } from '../../plan/users/dataAccess.ts';
 import type { UserStep } from '../../plan/users/types.ts';
 import type { Effect } from '../effect.ts';
 import { USER_FINALIZER } from '../names.ts';
@@ -29,6 +30,8 @@ export const USER_EFFECTS: EffectTable<UserStep> = {
 async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>): Promise<Effect> {
   const { desired, state, userSecrets } = work;
   const { username, db, roles, passwordRef } = step.user;
+  if (isDataAccessUser(step.user) && passwordRef !== null)
+    return applyDataAccessUser(work, step.via, step.user, passwordRef);
   const document = documentOf(work, step.user.uid);
   const password = passwordRef === null ? null : await userSecrets.password(passwordRef);
   if (password === null && db !== EXTERNAL_DB) {
@@ -51,6 +54,21 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
       ? []
       : await userSecrets.formerRows(document.object, former.connectionSecret ?? null);
   return { ...done({}), also: { secretPrefixesToDelete: rows } };
+}
+
+async function applyDataAccessUser(
+  work: Work,
+  via: string,
+  { uid, username, db, roles }: DesiredUser,
+  passwordRef: string,
+): Promise<Effect> {
+  const password = await work.credentials.ensurePassword(passwordRef);
+  const failure =
+    (await writeUser(work, via, { user: username, db, roles, password, options: {} })) ??
+    (await invalidateRouterCaches(work, via));
+  if (failure !== null) return { outcome: failure };
+  const former = work.state.users.find((user) => user.uid === uid)?.grant?.passwordRef ?? passwordRef;
+  return { ...done({}), also: { secretPrefixesToDelete: former === passwordRef ? [] : [former] } };
 }
 
 /** Null on success. Precomputed credentials need write access to admin.system.users, which userAdmin lacks. */
@@ -148,5 +166,7 @@ async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): 
     drop,
   }));
   if (outcome.kind !== 'done') return { outcome };
-  return { outcome: (await invalidateRouterCaches(work, step.via)) ?? outcome };
+  const stale = await invalidateRouterCaches(work, step.via);
+  if (stale !== null || !isDataAccessUser(step)) return { outcome: stale ?? outcome };
+  return { outcome, also: { secretPrefixesToDelete: [dataAccessSecrets(work.state, step.uid)] } };
 }

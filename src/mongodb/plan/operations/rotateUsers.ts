@@ -1,5 +1,6 @@
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
 import type { OperationRequest, OperationWork, RunningOperation, State } from '../types.ts';
+import { dataAccessUsers, isGranted } from '../users/dataAccess.ts';
 import type { OperationRule } from './rule.ts';
 
 /** The user that agents log in as. */
@@ -9,30 +10,48 @@ type Rotation = Extract<OperationWork, { kind: 'RotateUsers' }>;
 
 /**
  * RotateUsers, run by `planPasswordRotation`. Agents hold both the old and the new passwords while the replica sets change them,
- * so each always has a valid one. No member restarts.
+ * so each always has a valid one. No member restarts. The MCP server's users get a new secret, which `planUsers` applies.
  */
 export const ROTATE_USERS: OperationRule = {
-  refuse: (_, request) => {
-    const known: readonly string[] = SYSTEM_USERNAMES;
+  refuse: (input, request) => {
+    const known: readonly string[] = [...SYSTEM_USERNAMES, ...dataAccessUsers(input).map((u) => u.username)];
     const unknown = wanted(request).filter((name) => !known.includes(name));
     return unknown.length === 0
       ? null
       : `unknown system user ${unknown.join(', ')}; accepted: ${known.join(', ')}`;
   },
   waitFor: () => null,
-  begin: ({ state }, request) => {
+  begin: (input, request) => {
+    const { state } = input;
     const names = wanted(request);
-    const users = SYSTEM_USERNAMES.filter((name) => names.length === 0 || names.includes(name));
-    const work: Rotation = { kind: 'RotateUsers', users, staged: false, begun: false, sets: [], kept: false };
-    return { begun: { members: state.members.map((m) => m.name), work }, state };
+    const selected = (name: string): boolean => names.length === 0 || names.includes(name);
+    const users = SYSTEM_USERNAMES.filter(selected);
+    const none = users.length === 0;
+    const sets = none ? state.replicaSets.map((set) => set.name) : [];
+    const work: Rotation = { kind: 'RotateUsers', users, staged: none, begun: false, sets, kept: none };
+    const mcp = dataAccessUsers(input).flatMap(({ username }) =>
+      selected(username) ? [[username, request.uid]] : [],
+    );
+    const dataAccessRotations = { ...state.dataAccessRotations, ...Object.fromEntries(mcp) };
+    return {
+      begun: { members: state.members.map((m) => m.name), work },
+      state: mcp.length === 0 ? state : { ...state, dataAccessRotations },
+    };
   },
-  progress: ({ state }, operation) => {
+  progress: (input, operation) => {
+    const { state } = input;
     const work = rotationOf(operation);
-    if (work === null || !work.kept) return { completed: [], ended: null };
+    const mcp = dataAccessUsers(input).filter(
+      ({ username }) => state.dataAccessRotations?.[username] === operation.uid,
+    );
+    if (work === null || !work.kept || !mcp.every((user) => isGranted(state, user)))
+      return { completed: [], ended: null };
     const completed = operation.members.filter((name) => hasNew(state, operation, work, name));
-    const count = work.users.length;
+    const users = [...work.users, ...mcp.map((user) => user.username)];
     const text =
-      count === 1 ? `the password of ${work.users[0]} was changed` : `${count} passwords were changed`;
+      users.length === 1
+        ? `the password of ${users[0]} was changed`
+        : `${users.length} passwords were changed`;
     const over = completed.length === operation.members.length;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },

@@ -17,6 +17,7 @@ import {
   withWork,
 } from '../stepDefinition.ts';
 import type { AppliedUser, DesiredUser, State } from '../types.ts';
+import { grantOf, isDataAccessUser, isGranted, withGrantUnconfirmed } from './dataAccess.ts';
 import type { UserStep } from './types.ts';
 import { systemUsersHash } from './users.ts';
 
@@ -43,7 +44,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
     onIntent: (state, { user }) =>
       state.users.some((u) => isSameUser(u, user))
-        ? withOptionsSent(state, user)
+        ? withOptionsSent(isGranted(state, user) ? state : withGrantUnconfirmed(state, user), user)
         : { ...state, users: [...state.users, appliedUser(user, UNCONFIRMED)] },
     onSuccess: (state, { user, hash }) => ({
       ...state,
@@ -57,6 +58,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     guard: guardPrimaryOrRouter,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
+    onIntent: withGrantUnconfirmed,
     onSuccess: (state, step) => {
       const next = { ...state, users: state.users.filter((u) => !isSameUser(u, step)) };
       return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
@@ -115,6 +117,7 @@ const appliedUser = (user: DesiredUser, hash: string): AppliedUser => ({
   db: user.db,
   ...(user.connectionSecret === undefined ? {} : { connectionSecret: user.connectionSecret }),
   ...(user.options === undefined ? {} : { options: Object.keys(user.options) }),
+  ...(isDataAccessUser(user) && hash !== UNCONFIRMED ? { grant: grantOf(user) } : {}),
   hash,
 });
 

@@ -21,6 +21,7 @@ import { workingRouter } from '../sharding/routers.ts';
 import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
 import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
+import { dataAccessUsers } from './dataAccess.ts';
 
 /** The oldest deployed version, which users and roles must be compatible with. */
 export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desired, 'version'>): string {
@@ -98,7 +99,7 @@ export const userHash = (user: DesiredUser, cluster: Pick<PlannerInput, 'state' 
       .sort(),
   ]);
 
-/** Applies and drops MongoDBUsers; undeclared users are not touched. A failure shows only in that user's status. */
+/** Applies and drops MongoDBUsers and the MCP server's users. Others are not touched, and a failure blocks nothing. */
 export const planUsers: Planner = (input) => {
   // Writes to a clone would be lost until its restore has succeeded.
   if (awaitsClone(input.state) && input.state.restore?.active?.outcome?.state !== 'Succeeded') return null;
@@ -112,8 +113,9 @@ export const planUsers: Planner = (input) => {
     const retry = retryOf(input.state, action, target);
     return retry === null || isDue(retry, input.now);
   };
-  const changed = input.observed.users.filter((u) => needsApply(input, u) && mayTry('applyUser', u.uid));
-  const removed = drops(input).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
+  const users = [...input.observed.users, ...dataAccessUsers(input)];
+  const changed = users.filter((u) => needsApply(input, u) && mayTry('applyUser', u.uid));
+  const removed = drops(input, users).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
   if (changed.length + removed.length === 0) return null;
   const endpoint = input.desired.sharded === null ? primaryOf(input.all) : workingRouter(input.all);
   if (endpoint === null) return verdict([noEndpoint(input)], false);
@@ -157,9 +159,9 @@ function needsApply(input: PlannerInput, user: DesiredUser): boolean {
   return applied?.hash !== userHash(user, input);
 }
 
-function drops(input: PlannerInput): State['users'] {
+function drops(input: PlannerInput, users: readonly DesiredUser[]): State['users'] {
   return input.state.users.filter((applied) => {
-    const wanted = input.observed.users.find((u) => u.uid === applied.uid);
+    const wanted = users.find((u) => u.uid === applied.uid);
     if (wanted === undefined || wanted.deleting) return true;
     const renamed = wanted.username !== applied.username || wanted.db !== applied.db;
     // The new name comes first, so that the application is never without a login.
