@@ -12,6 +12,7 @@ if (!existsSync('node_modules/rolldown'))
 const { build } = await import('rolldown');
 rmSync('dist', { recursive: true, force: true });
 execFileSync(process.execPath, ['scripts/build-agent.mjs', 'dist/agent'], { stdio: [0, 2, 2] });
+execFileSync(process.execPath, ['scripts/build-console.mjs', 'dist/console'], { stdio: [0, 2, 2] });
 await build({
   input: {
     main: 'src/cli/main.ts',

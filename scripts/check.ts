@@ -5,6 +5,7 @@ const tsc = 'node_modules/typescript7/bin/tsc';
 const node = process.execPath;
 const CHECKS: readonly (readonly [string, readonly string[]])[] = [
   ['types', [node, tsc, '-p', 'tsconfig.json']],
+  ['console types', [node, tsc, '-p', 'src/web']],
   ['pure modules', [node, tsc, '-p', 'tsconfig.pure.json']],
   ['format and lint', ['node_modules/.bin/biome', 'ci', '--error-on-warnings', '--colors=off']],
   [

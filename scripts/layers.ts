@@ -59,6 +59,11 @@ export const MODULES: readonly Module[] = [
     purpose: 'REST and gRPC APIs, and the composition root',
     imports: [...CORE, 'store', 'security', 'channel', 'platforms', 'maintenance/service', 'mongodb/effects'],
   },
+  {
+    name: 'web',
+    purpose: 'the web console, a client of the REST API',
+    imports: ['base', 'model', 'mongodb/plan'],
+  },
   { name: 'agent', purpose: 'process supervision and MongoDB commands', imports: [...CORE, 'channel'] },
   { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
   {

@@ -27,7 +27,7 @@ export interface SignInOptions {
 export interface ApiDeps {
   readonly store: Store;
   readonly secrets: Secrets;
-  readonly informer: Pick<Informer, 'get'>;
+  readonly informer: Pick<Informer, 'get' | 'all' | 'onChange'>;
   readonly agents: Agents;
   readonly clock: Clock;
   readonly log: Log;

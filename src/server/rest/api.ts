@@ -8,9 +8,14 @@ import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { BelayError } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
+import { serveConsole } from '../console.ts';
 import type { ApiDeps } from '../deps.ts';
+<<<<<<< Updated upstream
 import { mcpRoutes } from '../mcp/routes.ts';
 import { McpSessions } from '../mcp/sessions.ts';
+=======
+import { fleetRoutes } from '../fleet/routes.ts';
+>>>>>>> Stashed changes
 import { addOpsManagerApi, normalizeUrl } from '../opsmanager/api.ts';
 import { apiKeyRoutes } from '../opsmanager/keyRoutes.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
@@ -43,7 +48,11 @@ export function apiRoutes(
     ...apiKeyRoutes(deps),
     ...maintenanceRoutes(deps),
     ...monitorRoutes(deps),
+<<<<<<< Updated upstream
     ...mcpRoutes(deps, mcp),
+=======
+    ...fleetRoutes(deps),
+>>>>>>> Stashed changes
     ...objectRoutes(deps),
   ];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));
@@ -87,6 +96,7 @@ export function buildApi(
   app.addHook('onClose', () => mcp.close());
   for (const route of apiRoutes(deps, caPem, mcp)) addRoute(app, deps, route);
   addOpsManagerApi(app, deps);
+  serveConsole(app);
   return app;
 }
 

@@ -1,0 +1,134 @@
+import { Button, Menu, useComputedColorScheme, useMantineColorScheme } from '@mantine/core';
+import { useMutation } from '@tanstack/react-query';
+import { Component, lazy, type ReactNode, Suspense } from 'react';
+import { Link, Route, Switch, useLocation } from 'wouter';
+import { useGet } from './api/client.ts';
+import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts';
+import type { Session } from './api/types.ts';
+import { Hosts } from './hosts/Hosts.tsx';
+import logo from './logo.svg';
+import { Audit } from './pages/Audit.tsx';
+import { Fleet } from './pages/Fleet.tsx';
+import { SignIn } from './pages/SignIn.tsx';
+import { utc } from './ui/format.ts';
+import { Empty, Failure, Loaded, Loading, Notice, SmallButton } from './ui/parts.tsx';
+
+const Database = lazy(async () => ({ default: (await import('./database/Database.tsx')).Database }));
+const NewDatabase = lazy(async () => ({ default: (await import('./change/Change.tsx')).NewDatabase }));
+
+export function App({ signInError }: { signInError: Error | null }): ReactNode {
+  const session = useGet<Session>('/session', 3000);
+  if (!session.data?.identity)
+    return (
+      <main className="sign-in stack">
+        <Loaded query={session}>
+          {({ oidcUrl }) => <SignIn oidcUrl={oidcUrl} linkError={signInError} />}
+        </Loaded>
+      </main>
+    );
+  return (
+    <IdentityContext value={session.data.identity}>
+      <a className="skip" href="#main">
+        Skip to content
+      </a>
+      <Header />
+      <main id="main" className="stack" data-stale={session.isError} key={session.data.identity.name}>
+        {session.isError && (
+          <Notice tone="bad" title="Disconnected from the control plane">
+            This page shows the state at {utc(session.dataUpdatedAt)} UTC and reconnects automatically.
+          </Notice>
+        )}
+        <Boundary>
+          <Suspense fallback={<Loading />}>
+            <Switch>
+              <Route path="/">
+                <Fleet />
+              </Route>
+              <Route path="/new">
+                <NewDatabase />
+              </Route>
+              <Route path="/databases/:namespace/:name/:tab?">
+                {({ namespace, name, tab }) => (
+                  <Database key={`${namespace}/${name}`} namespace={namespace} name={name} tab={tab} />
+                )}
+              </Route>
+              <Route path="/hosts">
+                <Hosts />
+              </Route>
+              <Route path="/audit">
+                <Audit />
+              </Route>
+              <Route>
+                <Empty title="This page does not exist" />
+              </Route>
+            </Switch>
+          </Suspense>
+        </Boundary>
+      </main>
+    </IdentityContext>
+  );
+}
+
+function Header(): ReactNode {
+  const { name, role, grants } = useIdentity();
+  const [location] = useLocation();
+  const { setColorScheme } = useMantineColorScheme();
+  const other = useComputedColorScheme() === 'dark' ? 'light' : 'dark';
+  const seesHosts = useCan('viewer');
+  const leave = useMutation({ mutationFn: signOut });
+  const section = ['/hosts', '/audit'].includes(location) ? location : '/';
+  const link = (href: string, text: string): ReactNode => (
+    <Link href={href} aria-current={href === section ? 'page' : undefined}>
+      {text}
+    </Link>
+  );
+  return (
+    <header className="top">
+      <Link href="/" className="brand">
+        <img src={logo} alt="" width={26} height={26} />
+        Belay
+      </Link>
+      <nav className="tabs" aria-label="Main">
+        {link('/', 'Databases')}
+        {seesHosts && link('/hosts', 'Hosts')}
+        {role === 'admin' && link('/audit', 'Audit')}
+      </nav>
+      <Failure error={leave.error} title="You are still signed in" />
+      <Menu position="bottom-end">
+        <Menu.Target>
+          <Button variant="default" size="xs" maw={220}>
+            {name.replace(/^oidc:/, '')} ▾
+          </Button>
+        </Menu.Target>
+        <Menu.Dropdown>
+          {Object.entries(grants).map(([namespace, held]) => (
+            <Menu.Label key={namespace}>
+              {held} in {namespace === '*' ? 'all namespaces' : namespace}
+            </Menu.Label>
+          ))}
+          <Menu.Item onClick={() => setColorScheme(other)}>Use the {other} theme</Menu.Item>
+          <Menu.Item onClick={() => leave.mutate()}>Sign out</Menu.Item>
+        </Menu.Dropdown>
+      </Menu>
+    </header>
+  );
+}
+
+/** Also catches a script that is missing because the control plane was upgraded. */
+class Boundary extends Component<{ children: ReactNode }, { error?: Error }> {
+  override state: { error?: Error } = {};
+  static getDerivedStateFromError = (error: Error): { error: Error } => ({ error });
+
+  override render(): ReactNode {
+    if (this.state.error === undefined) return this.props.children;
+    return (
+      <Notice
+        tone="bad"
+        title="This page could not be shown"
+        actions={<SmallButton onClick={() => location.reload()}>Reload</SmallButton>}
+      >
+        {this.state.error.message}
+      </Notice>
+    );
+  }
+}

@@ -1,0 +1,237 @@
+import { Button } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { Link } from 'wouter';
+import { formatBytes, formatDuration } from '../../base/units.ts';
+import { isProblem } from '../../model/fleet.ts';
+import type { Backup, Restore } from '../../model/index.ts';
+import type { RestoreDrill } from '../../model/kinds/drill.ts';
+import { collectionPath, jobOf, objectPath, request, useAction, useRelated } from '../api/client.ts';
+import { isActive } from '../change/run.ts';
+import { type DatabaseProps, managerOf, useRights } from '../database/rights.ts';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { databaseUrl, utc, words } from '../ui/format.ts';
+import {
+  Ago,
+  byUid,
+  Card,
+  Empty,
+  Failure,
+  Loaded,
+  Notice,
+  SmallButton,
+  Stat,
+  State,
+  Table,
+} from '../ui/parts.tsx';
+import { Recovery } from './Recovery.tsx';
+import { Storages } from './Storages.tsx';
+
+export function Backups({ database }: DatabaseProps): ReactNode {
+  const { metadata, spec } = database;
+  const { edit } = useRights(database);
+  const backups = useRelated<Backup>(metadata, 'Backup');
+  const drills = useRelated<RestoreDrill>(metadata, 'RestoreDrill').data?.items ?? [];
+  return (
+    <>
+      {spec.backup ? (
+        <Summary database={database} />
+      ) : (
+        <div className="card">
+          <Empty
+            title="This database is not backed up"
+            actions={
+              edit && (
+                <Button component={Link} href={databaseUrl(metadata, 'configuration')}>
+                  Configure backups
+                </Button>
+              )
+            }
+          >
+            {managerOf(database)
+              ? 'Enable backups in its Kubernetes resource.'
+              : 'Backups start when its configuration names one of the storages below.'}
+          </Empty>
+        </div>
+      )}
+      <Loaded query={backups}>
+        {({ items }) =>
+          (spec.backup || items.length > 0) && (
+            <>
+              <Recovery database={database} backups={items} drills={drills} />
+              <Snapshots database={database} backups={items} />
+              <History database={database} drills={drills} />
+            </>
+          )
+        }
+      </Loaded>
+      <Storages namespace={metadata.namespace} mayAdd={edit} />
+    </>
+  );
+}
+
+function Summary({ database }: DatabaseProps): ReactNode {
+  const { backup, drills, conditions } = database.status ?? {};
+  const problem = conditions?.find((condition) => condition.type === 'BackupReady' && isProblem(condition));
+  return (
+    <>
+      {problem && (
+        <Notice tone="warn" title={words(problem.reason)}>
+          {problem.message}
+        </Notice>
+      )}
+      <div className="stats">
+        <Stat label="Last snapshot">
+          <Ago time={backup?.lastSuccessful?.restoreTo} otherwise="None" />
+        </Stat>
+        <Stat label="Next snapshot">
+          <Ago time={backup?.schedules.map(({ next }) => next).sort()[0]} otherwise="On request" />
+        </Stat>
+        <Stat label="Oplog backup">{words(backup?.pitr ?? 'Unknown')}</Stat>
+        <Stat label="Restore proven" tone={drills?.lastFailed && 'bad'}>
+          <Ago time={drills?.lastProven?.at} otherwise="Never" />
+        </Stat>
+        <Stat label="Recovery time">
+          {drills?.lastProven ? formatDuration(drills.lastProven.recoveryMillis) : 'Unknown'}
+        </Stat>
+      </div>
+    </>
+  );
+}
+
+function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
+  const { operate } = useRights(database);
+  const [deleting, setDeleting] = useState<Backup['metadata']>();
+  const create = useAction(() =>
+    request(
+      'POST',
+      collectionPath('backups', database.metadata.namespace),
+      jobOf('Backup', database.metadata),
+    ),
+  );
+  const cancel = useAction(({ metadata }: Backup) =>
+    request('POST', `${objectPath('backups', metadata)}/cancel`),
+  );
+  return (
+    <Card
+      title="Snapshots"
+      actions={
+        operate &&
+        database.spec.backup && (
+          <SmallButton loading={create.isPending} onClick={() => create.mutate()}>
+            Back up now
+          </SmallButton>
+        )
+      }
+    >
+      <Failure error={create.error ?? cancel.error} />
+      <Table
+        rows={backups}
+        rowKey={byUid}
+        pageSize={10}
+        empty={<Empty title="No snapshots yet" />}
+        columns={{
+          Name: ({ metadata, spec, status }) => (
+            <>
+              {metadata.name}
+              <div className="muted small">
+                {spec.type}, {spec.schedule ?? 'on request'}
+                {status?.source &&
+                  status.source.uid !== database.metadata.uid &&
+                  ', of an earlier database with this name'}
+              </div>
+            </>
+          ),
+          State: ({ metadata, status }) => (
+            <>
+              <State of={metadata.deletionTimestamp ? 'Deleting' : status?.state} />
+              {status?.phase !== 'Ready' && <div className="muted small">{status?.message}</div>}
+            </>
+          ),
+          'Data as of (UTC)': ({ status }) =>
+            status?.restoreTo ? <time>{utc(status.restoreTo)}</time> : '–',
+          Size: ({ status }) => (status?.sizeBytes === undefined ? '–' : formatBytes(status.sizeBytes)),
+          Storage: ({ status }) => status?.storage ?? '–',
+          Actions:
+            operate &&
+            ((backup) =>
+              isActive(backup.status?.state) ? (
+                <SmallButton onClick={() => cancel.mutate(backup)}>Cancel</SmallButton>
+              ) : (
+                <SmallButton onClick={() => setDeleting(backup.metadata)}>Delete</SmallButton>
+              )),
+        }}
+      />
+      {deleting && (
+        <FormDialog
+          title="Delete snapshot"
+          submit="Delete snapshot"
+          confirm={deleting.name}
+          action={() => request('DELETE', objectPath('backups', deleting))}
+          onClose={() => setDeleting(undefined)}
+        >
+          {deleting.finalizers
+            ? 'Its files are deleted permanently, and points in time that depend on it can no longer be restored.'
+            : 'It was imported, so its files stay on the storage.'}
+        </FormDialog>
+      )}
+    </Card>
+  );
+}
+
+function History({ database, drills }: DatabaseProps & { drills: readonly RestoreDrill[] }): ReactNode {
+  const { edit } = useRights(database);
+  const restores = useRelated<Restore>(database.metadata, 'Restore');
+  const settings = { ...database.spec.backup?.drill, cron: undefined };
+  const drill = useAction(() =>
+    request(
+      'POST',
+      collectionPath('restoredrills', database.metadata.namespace),
+      jobOf('RestoreDrill', database.metadata, settings),
+    ),
+  );
+  const mayDrill =
+    database.status?.backup?.lastSuccessful !== undefined &&
+    !drills.some(({ status }) => isActive(status?.state));
+  return (
+    <Card
+      title="Restores and drills"
+      actions={
+        edit && (
+          <SmallButton disabled={!mayDrill} loading={drill.isPending} onClick={() => drill.mutate()}>
+            Run a drill
+          </SmallButton>
+        )
+      }
+    >
+      <Failure error={drill.error} />
+      <Loaded query={restores}>
+        {({ items }) => (
+          <Table
+            rows={[...items, ...drills].sort((a, b) =>
+              b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!),
+            )}
+            rowKey={byUid}
+            pageSize={5}
+            empty={
+              <Empty title="No restores or drills yet">
+                A drill restores the newest backup into a scratch database, validates it and measures the
+                time.
+              </Empty>
+            }
+            columns={{
+              Name: ({ metadata, kind }) => (
+                <>
+                  {metadata.name}
+                  <div className="muted small">{words(kind)}</div>
+                </>
+              ),
+              State: ({ status }) => <State of={status?.state} />,
+              Details: ({ status }) => status?.message,
+              Started: ({ status }) => <Ago time={status?.startedAt} />,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

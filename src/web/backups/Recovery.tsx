@@ -1,0 +1,169 @@
+/** The timeline of what can be restored, and the choice of a moment on it. */
+import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { navigate } from 'wouter/use-browser-location';
+import { formatMoment, MINUTE } from '../../base/units.ts';
+import type { Backup } from '../../model/index.ts';
+import type { RestoreDrill } from '../../model/kinds/drill.ts';
+import { cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { documentOf } from '../api/client.ts';
+import { type Job, JobDialog } from '../change/Review.tsx';
+import { type DatabaseProps, useRights } from '../database/rights.ts';
+import { utc } from '../ui/format.ts';
+import { Card } from '../ui/parts.tsx';
+
+/** A snapshot by name, or a point in time as the value of a datetime-local input. Neither means the newest snapshot. */
+interface Choice {
+  readonly backup?: string;
+  readonly time?: string;
+}
+
+const atTime = (time: number | string): Choice => ({ time: utc(time).replace(' ', 'T') });
+
+export function Recovery({
+  database,
+  backups,
+  drills,
+}: DatabaseProps & { backups: readonly Backup[]; drills: readonly RestoreDrill[] }): ReactNode {
+  const { name, namespace, uid } = database.metadata;
+  const { operate, edit } = useRights(database);
+  const [choice, choose] = useState<Choice>({});
+  const [job, setJob] = useState<Job>();
+  const snapshots = backups.flatMap(({ metadata, status }) =>
+    status?.state === 'Succeeded' && status.restoreTo && metadata.namespace === namespace
+      ? { name: metadata.name, status, at: Date.parse(status.restoreTo) }
+      : [],
+  );
+  if (snapshots.length === 0) return null;
+  const ranges = database.status?.backup?.restorable ?? [];
+  const time = choice.time === undefined ? undefined : Date.parse(`${choice.time}Z`);
+  const found = Number.isNaN(time)
+    ? ({ ok: false, error: 'Enter a date and time.' } as const)
+    : selectBackup(snapshots, { database: name, uid, backup: choice.backup, time });
+  const chosen = snapshots.find((snapshot) => found.ok && snapshot.name === found.value.name);
+  const source = chosen && {
+    backup: chosen.name,
+    ...(time !== undefined && { pointInTime: formatMoment(time) }),
+  };
+  const clone = (): void => {
+    const spec = { ...cloneShape(chosen!.status, 3), storage: database.spec.storage, dataSource: source };
+    navigate('/new', { state: { clone: documentOf('MongoDB', { name: `${name}-clone`, namespace }, spec) } });
+  };
+
+  const end = Math.max(
+    Date.now(),
+    ...snapshots.map(({ at }) => at),
+    ...ranges.map(({ to }) => Date.parse(to)),
+  );
+  const span = Math.max(MINUTE, end - Math.min(...snapshots.map(({ at }) => at))) * 1.05;
+  const percent = (at: number | string): number =>
+    Math.min(100, Math.max(0, 100 - (100 * (end - new Date(at).getTime())) / span));
+  return (
+    <Card title="Recovery timeline">
+      <div className="timeline small">
+        <span>Snapshots</span>
+        <div className="lane">
+          {snapshots.map((each) => (
+            <button
+              key={each.name}
+              type="button"
+              tabIndex={-1}
+              className="point"
+              data-tone="info"
+              style={{ left: `${percent(each.at)}%` }}
+              title={`${each.name}, ${utc(each.at)}`}
+              onClick={() => choose({ backup: each.name })}
+            />
+          ))}
+          {chosen && <i className="cursor" style={{ left: `${percent(time ?? chosen.at)}%` }} />}
+        </div>
+        <span>Oplog</span>
+        <div className="lane">
+          {ranges.map(({ from, to }) => (
+            <button
+              key={from}
+              type="button"
+              tabIndex={-1}
+              className="range"
+              style={{ left: `${percent(from)}%`, width: `${percent(to) - percent(from)}%` }}
+              title={`${utc(from)} to ${utc(to)}`}
+              onClick={({ clientX, currentTarget }) => {
+                const { left, width } = currentTarget.getBoundingClientRect();
+                choose(
+                  atTime(Date.parse(from) + ((clientX - left) / width) * (Date.parse(to) - Date.parse(from))),
+                );
+              }}
+            />
+          ))}
+        </div>
+        <span>Drills</span>
+        <div className="lane">
+          {drills.map(
+            ({ metadata, status }) =>
+              status?.checkedAt &&
+              percent(status.checkedAt) > 0 && (
+                <i
+                  key={metadata.uid}
+                  className="point"
+                  data-tone={status.failure ? 'bad' : 'good'}
+                  style={{ left: `${percent(status.checkedAt)}%` }}
+                  title={`${metadata.name}: ${status.failure ?? 'passed'}`}
+                />
+              ),
+          )}
+        </div>
+        <span />
+        <div className="spread muted">
+          <time>{utc(end - span)}</time>
+          <time className="wide-only">{utc(end - span / 2)}</time>
+          <span>now</span>
+        </div>
+      </div>
+      <Group gap="xs" align="end">
+        <NativeSelect
+          label="Recover from"
+          value={choice.time === undefined ? (chosen?.name ?? '') : ''}
+          data={[
+            { value: '', label: 'A point in time', disabled: ranges.length === 0 },
+            ...snapshots.map((each) => ({ value: each.name, label: `Snapshot of ${utc(each.at)}` })),
+          ]}
+          onChange={({ target }) =>
+            choose(target.value ? { backup: target.value } : atTime(ranges.at(-1)!.to))
+          }
+        />
+        {choice.time !== undefined && (
+          <TextInput
+            label="Time (UTC)"
+            type="datetime-local"
+            step={1}
+            error={!found.ok}
+            value={choice.time}
+            onChange={({ target }) => choose({ time: target.value })}
+          />
+        )}
+        {edit && (
+          <Button disabled={!source} onClick={clone}>
+            Clone…
+          </Button>
+        )}
+        {operate && (
+          <Button
+            variant="default"
+            disabled={!source}
+            onClick={() => setJob({ title: `Restore ${name}`, kind: 'Restore', spec: source! })}
+          >
+            Restore in place…
+          </Button>
+        )}
+      </Group>
+      <div className="muted small">
+        {!found.ok
+          ? found.error
+          : ranges.length === 0
+            ? 'No oplog has been saved, so only snapshots can be restored.'
+            : `Restorable to any second from ${ranges.map(({ from, to }) => `${utc(from)} to ${utc(to)}`).join(', and from ')} UTC.`}
+      </div>
+      {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
+    </Card>
+  );
+}

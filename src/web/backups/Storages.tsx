@@ -1,0 +1,110 @@
+import { NativeSelect, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import type { BackupStorage } from '../../model/index.ts';
+import { collectionPath, documentOf, objectPath, request, uniqueName, useList } from '../api/client.ts';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { byUid, Card, Empty, Loaded, SmallButton, State, Table } from '../ui/parts.tsx';
+
+export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boolean }): ReactNode {
+  const path = collectionPath('backupstorages', namespace);
+  const storages = useList<BackupStorage>(path);
+  const [adding, setAdding] = useState(false);
+  const [type, setType] = useState('S3');
+  const add = async ({
+    name = '',
+    accessKeyId,
+    secretAccessKey,
+    ...fields
+  }: Readonly<Record<string, string>>): Promise<void> => {
+    const secret = { namespace, name: uniqueName(name) };
+    const given = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== ''));
+    const storage = documentOf(
+      'BackupStorage',
+      { namespace, name },
+      { ...given, ...(accessKeyId && { credentialsSecretRef: { name: secret.name } }) },
+    );
+    // Validated first, so that a refused storage leaves no secret behind.
+    await request('POST', `${path}?dryRun=validate`, storage);
+    if (accessKeyId)
+      await request('PUT', objectPath('secrets', secret), {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: secret,
+        stringData: { accessKeyId, secretAccessKey },
+      });
+    await request('POST', path, storage);
+  };
+  return (
+    <Card
+      title={`Storages in ${namespace}`}
+      actions={mayAdd && <SmallButton onClick={() => setAdding(true)}>Add storage</SmallButton>}
+    >
+      <Loaded query={storages}>
+        {(items) => (
+          <Table
+            rows={items}
+            rowKey={byUid}
+            empty={<Empty title="No backup storage yet" />}
+            columns={{
+              Name: ({ metadata }) => metadata.name,
+              State: ({ status }) => <State of={status?.phase} />,
+              Details: ({ spec, status }) => (
+                <>
+                  <code>{spec.type === 'S3' ? `s3://${spec.bucket}/${spec.prefix}` : spec.path}</code>
+                  <div className="muted small">{status?.message}</div>
+                </>
+              ),
+            }}
+          />
+        )}
+      </Loaded>
+      {adding && (
+        <FormDialog
+          title="Add backup storage"
+          submit="Create storage"
+          action={add}
+          onClose={() => setAdding(false)}
+        >
+          <div className="fields">
+            <TextInput name="name" label="Name" required data-autofocus />
+            <NativeSelect
+              name="type"
+              label="Type"
+              data={['S3', 'Filesystem']}
+              value={type}
+              onChange={(event) => setType(event.target.value)}
+            />
+            {type === 'S3' && (
+              <>
+                <TextInput name="bucket" label="Bucket" required />
+                <TextInput name="region" label="Region" placeholder="us-east-1" />
+                <TextInput name="endpointUrl" label="Endpoint URL" placeholder="Amazon S3" />
+                <TextInput name="prefix" label="Prefix" />
+                <TextInput
+                  name="accessKeyId"
+                  label="Access key ID"
+                  autoComplete="off"
+                  placeholder="The machine's identity"
+                />
+                <TextInput
+                  name="secretAccessKey"
+                  label="Secret access key"
+                  type="password"
+                  autoComplete="off"
+                />
+              </>
+            )}
+          </div>
+          {type === 'Filesystem' && (
+            <TextInput
+              name="path"
+              label="Directory"
+              description="Every host of the database must mount it at this path."
+              required
+            />
+          )}
+        </FormDialog>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,223 @@
+/** The editor beside the plan of what it contains. */
+import { SegmentedControl } from '@mantine/core';
+import { useDebouncedValue } from '@mantine/hooks';
+import { type ReactNode, useEffect, useMemo, useState } from 'react';
+import { navigate } from 'wouter/use-browser-location';
+import { stringify } from 'yaml';
+import { equalValues } from '../../base/equal.ts';
+import { DEFAULT_SERIES } from '../../model/catalog.ts';
+import type { MongoDB } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
+import { parseDocuments } from '../../model/yaml.ts';
+import {
+  ApiError,
+  collectionPath,
+  documentOf,
+  get,
+  hasStatus,
+  objectPath,
+  queries,
+  request,
+} from '../api/client.ts';
+import { useCan, useIdentity } from '../api/session.ts';
+import type { Plan } from '../api/types.ts';
+import { databaseUrl } from '../ui/format.ts';
+import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
+import { editable, rebase, sameDocument, withFields } from './draft.ts';
+import { Review, usePlan } from './Review.tsx';
+import { lastStepTime, saveRun } from './run.ts';
+import { SpecForm } from './SpecForm.tsx';
+import { type Marker, YamlEditor } from './YamlEditor.tsx';
+
+export function NewDatabase(): ReactNode {
+  const { grants, role } = useIdentity();
+  const namespace = useCan('operator', 'default')
+    ? 'default'
+    : (Object.keys(grants).find((key) => grants[key] !== 'viewer') ?? '');
+  const clone: object | undefined = history.state?.clone;
+  const time = textAt(clone, 'spec', 'dataSource', 'pointInTime');
+  const blank = documentOf(
+    'MongoDB',
+    { name: '', namespace },
+    { type: 'ReplicaSet', version: DEFAULT_SERIES, members: 3 },
+  );
+  return (
+    <>
+      <PageHeader title={clone ? 'Clone a database' : 'New database'}>
+        {clone
+          ? `From backup ${textAt(clone, 'spec', 'dataSource', 'backup')}${time ? `, replayed to ${time}` : ''}.`
+          : 'TLS and authentication are on by default.'}
+      </PageHeader>
+      {role === 'viewer' ? (
+        <Empty title="Creating a database needs the operator role" />
+      ) : (
+        <Change initial={clone ?? blank} />
+      )}
+    </>
+  );
+}
+
+/** Returns null if the document has changed. Status updates also change the resourceVersion, and are retried. */
+async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<MongoDB | null> {
+  const path = objectPath('mongodb', base.metadata);
+  const current = await get<MongoDB>(path);
+  queries.setQueryData([path], current);
+  if (!sameDocument(base, current)) return null;
+  try {
+    return await request('PUT', path, document, { 'if-match': current.metadata.resourceVersion! });
+  } catch (error) {
+    if (attempts > 1 && hasStatus(error, 412)) return replace(base, document, attempts - 1);
+    throw error;
+  }
+}
+
+function parse(text: string) {
+  const {
+    documents: [document, second],
+    problems,
+  } = parseDocuments(text, '');
+  const syntax: readonly Marker[] = second
+    ? [{ position: second.locate(''), message: 'only one document can be edited here' }]
+    : problems;
+  return { document: syntax.length === 0 ? document : undefined, syntax };
+}
+
+/** Unapplied edits by database uid, so that a look at another page loses nothing. */
+const drafts = new Map<string | undefined, { readonly base?: MongoDB; readonly text: string }>();
+
+/** `live` is absent for a new database. */
+export function Change({ initial, live }: { initial: object; live?: MongoDB }): ReactNode {
+  const uid = live?.metadata.uid;
+  const clean = { base: live, text: stringify(initial) };
+  const [draft, setDraft] = useState(drafts.get(uid));
+  const { base, text } = draft ?? clean;
+  const setText = (next: string): void => setDraft(next === clean.text ? undefined : { base, text: next });
+  useEffect(() => {
+    if (draft === undefined) return void drafts.delete(uid);
+    if (uid !== undefined) drafts.set(uid, draft);
+    const warn = (event: Event): void => event.preventDefault();
+    addEventListener('beforeunload', warn);
+    return () => removeEventListener('beforeunload', warn);
+  }, [uid, draft]);
+
+  const [mode, setMode] = useState('Form');
+  const [settledText] = useDebouncedValue(text, 400);
+  const typed = useMemo(() => parse(text).document?.value, [text]);
+  const { document, syntax } = useMemo(() => parse(settledText), [settledText]);
+  const name = base?.metadata.name ?? textAt(document?.value, 'metadata', 'name');
+  const path = base
+    ? objectPath('mongodb', base.metadata)
+    : collectionPath('mongodb', textAt(document?.value, 'metadata', 'namespace') || 'default');
+  const wanted =
+    document !== undefined &&
+    (base ? draft !== undefined && !equalValues(document.value, editable(base)) : name !== '');
+  const conflict = base !== undefined && live !== undefined && !sameDocument(base, live);
+  const plan = usePlan(base ? 'PUT' : 'POST', path, document?.value, wanted && !conflict);
+  const problems = wanted && plan.error instanceof ApiError ? plan.error.problems : undefined;
+  const markers = useMemo(
+    () =>
+      (document &&
+        problems?.map((each) => ({
+          position: document.locate(each.path),
+          message: `${each.path} ${each.message}`,
+        }))) ??
+      syntax,
+    [document, problems, syntax],
+  );
+
+  const apply = async (reviewed: Plan): Promise<void> => {
+    const after = base ? await lastStepTime(base.metadata) : 0;
+    const stored = await (base
+      ? replace(base, document?.value)
+      : request<MongoDB>('POST', path, document?.value));
+    if (stored === null) return;
+    drafts.delete(uid);
+    queries.setQueryData([objectPath('mongodb', stored.metadata)], stored);
+    saveRun(stored, {
+      title: `${base ? 'Change' : 'Create'} ${name}`,
+      plan: reviewed,
+      after,
+      goal: stored.metadata.generation!,
+    });
+    navigate(databaseUrl(stored.metadata, 'activity'));
+  };
+
+  const review = (): ReactNode => {
+    if (syntax.length > 0)
+      return (
+        <Notice tone="bad" title="The YAML is not valid">
+          {syntax.map(({ position, message }) => (
+            <div key={position.line + message}>
+              Line {position.line}: {message}
+            </div>
+          ))}
+        </Notice>
+      );
+    if (conflict) {
+      const merge = (): void =>
+        setDraft({ base: live, text: stringify(rebase(editable(base), typed, editable(live))) });
+      return (
+        <Notice
+          tone="warn"
+          title={`${name} was changed since you began editing`}
+          actions={
+            <SmallButton disabled={typed === undefined} onClick={merge}>
+              Merge and review again
+            </SmallButton>
+          }
+        >
+          Your edits have not been applied. Merge them into the current document to get a new plan.
+        </Notice>
+      );
+    }
+    if (!wanted)
+      return (
+        <Empty title={base ? 'No changes yet' : 'Name the database to see its plan'}>
+          As you edit, Belay lists every step it would take and its effect on availability.
+        </Empty>
+      );
+    return (
+      <Review
+        query={plan}
+        name={name ?? ''}
+        label={base ? 'Apply plan' : 'Create database'}
+        outdated={text !== settledText}
+        apply={apply}
+      />
+    );
+  };
+
+  return (
+    <div className="split">
+      <Card
+        title="Configuration"
+        actions={
+          <>
+            {draft && <SmallButton onClick={() => setDraft(undefined)}>Discard edits</SmallButton>}
+            <SegmentedControl
+              size="xs"
+              aria-label="Editor"
+              data={['Form', 'YAML']}
+              value={mode}
+              onChange={setMode}
+            />
+          </>
+        }
+      >
+        {mode === 'YAML' ? (
+          <YamlEditor text={text} markers={markers} onChange={setText} />
+        ) : typed === undefined ? (
+          <Empty title="Correct the YAML to use the form" />
+        ) : (
+          <SpecForm
+            document={typed}
+            isNew={base === undefined}
+            problems={problems ?? []}
+            set={(fields) => setText(withFields(text, fields))}
+          />
+        )}
+      </Card>
+      <Card title="Plan">{review()}</Card>
+    </div>
+  );
+}

@@ -1,0 +1,162 @@
+import { Group, Loader } from '@mantine/core';
+import type { ReactNode } from 'react';
+import { formatDuration } from '../../base/units.ts';
+import type { Plan, PlanStep, Quorum } from '../api/types.ts';
+import { words } from '../ui/format.ts';
+import { Notice, Pill, Stat } from '../ui/parts.tsx';
+import { isDestructive, isDisruptive, type StepProgress, stepTitle } from './steps.ts';
+
+export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
+  <>
+    <Changes plan={plan} />
+    {plan.destroys ? (
+      <Notice tone="bad" title="Data is destroyed">
+        This destroys {plan.destroys}.
+      </Notice>
+    ) : (
+      plan.steps.length > 0 && <Impact steps={plan.steps} />
+    )}
+    {plan.refusals.map(({ by, detail, fix }) => (
+      <Notice key={detail} tone="bad" title={`Blocked: ${words(by)}`}>
+        {detail}
+        <div>Fix: {fix}</div>
+      </Notice>
+    ))}
+    {plan.waits?.map(({ on, detail }) => (
+      <Notice key={detail} tone="info" title={`Waits: ${words(on)}`}>
+        {detail}
+      </Notice>
+    ))}
+    {plan.warnings.length > 0 && (
+      <Notice tone="warn" title="Before you apply">
+        {plan.warnings.map(({ path, message }) => (
+          <div key={path + message}>
+            <code>{path}</code> {message}
+          </div>
+        ))}
+      </Notice>
+    )}
+    <Steps steps={plan.steps} />
+    {!plan.converges && (
+      <div className="muted">This plan is incomplete. Further steps are planned when Belay can continue.</div>
+    )}
+    {plan.converges && plan.steps.length === 0 && (
+      <div className="muted">No member is restarted or reconfigured.</div>
+    )}
+  </>
+);
+
+const shown = (value: unknown): string =>
+  value === null ? 'not set' : typeof value === 'string' ? value : JSON.stringify(value);
+
+export const Changes = ({ plan }: { plan: Plan }): ReactNode =>
+  plan.changes.length > 0 && (
+    <ul className="changes" aria-label="Changed fields">
+      {plan.changes.map(({ path, from, to }) => (
+        <li key={path}>
+          <span>{path}</span>
+          <span>
+            <del data-tone={from === null ? 'neutral' : 'bad'}>{shown(from)}</del> →{' '}
+            <ins data-tone="good">{shown(to)}</ins>
+          </span>
+        </li>
+      ))}
+    </ul>
+  );
+
+function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
+  const count = (kind: string): number =>
+    steps.flatMap(({ verb, targets }) => (verb === kind ? targets : [])).length;
+  const quorums = steps.flatMap(({ votes }) => votes?.after ?? []);
+  const outage =
+    quorums.some(({ healthyVoters, needed }) => healthyVoters < needed) ||
+    steps.some(({ reason }) => reason === 'Suspending');
+  const millis = steps.reduce((sum, { expected }) => sum + (expected?.millis ?? 0), 0);
+  const partial = steps.some(({ expected }) => expected === null);
+  return (
+    <div className="stats">
+      {outage ? (
+        <Stat label="Downtime" tone="bad">
+          Yes
+        </Stat>
+      ) : quorums.length > 0 ? (
+        <Stat label="Majority" tone="good">
+          Kept
+        </Stat>
+      ) : (
+        <Stat label="Steps">{steps.length}</Stat>
+      )}
+      <Stat label="Restarts">{count('reload')}</Stat>
+      <Stat label="Elections">{count('stepDown')}</Stat>
+      {count('deleteVolume') > 0 && (
+        <Stat label="Volumes deleted" tone="bad">
+          {count('deleteVolume')}
+        </Stat>
+      )}
+      <Stat label="Estimated time">
+        {millis < 1000 && partial
+          ? 'No history'
+          : `${partial ? 'over' : 'about'} ${formatDuration(Math.max(1000, millis))}`}
+      </Stat>
+    </div>
+  );
+}
+
+export const Votes = ({ voters, healthyVoters, needed }: Quorum): ReactNode => (
+  <span className="votes small" data-tone={healthyVoters < needed ? 'bad' : 'good'}>
+    {[...Array(voters).keys()].map((vote) => (
+      <i key={vote} data-up={vote < healthyVoters} />
+    ))}
+    <span className="muted">
+      {healthyVoters} of {voters} voters up, majority {needed}
+    </span>
+  </span>
+);
+
+const MARKS: Readonly<Record<string, ReactNode>> = {
+  done: '✓',
+  failed: '!',
+  skipped: '–',
+  running: <Loader size={14} color="var(--info)" />,
+};
+
+export const Steps = ({
+  steps,
+  progress,
+}: {
+  steps: readonly PlanStep[];
+  progress?: readonly StepProgress[];
+}): ReactNode => (
+  <ol className="steps" aria-label="Steps">
+    {steps.map((step, index) => {
+      const { state = 'pending', millis, message } = progress?.[index] ?? {};
+      const expected = state !== 'done' && step.expected && `~${formatDuration(step.expected.millis)}`;
+      return (
+        <li key={step.number} data-state={state}>
+          <span className="mark" role="img" aria-label={state}>
+            {MARKS[state] ?? step.number}
+          </span>
+          <div>
+            <strong>{stepTitle(step.verb)}</strong>{' '}
+            <code>{step.targets.filter((target) => target !== 'cluster').join(', ')}</code>
+            <div className="muted small">{step.detail}</div>
+            {state !== 'done' && state !== 'skipped' && (isDisruptive(step) || step.votes) && (
+              <Group gap="4px 12px" mt={4}>
+                {isDisruptive(step) && <Pill tone={isDestructive(step) ? 'bad' : 'warn'}>{step.impact}</Pill>}
+                {step.votes && <Votes {...step.votes.after} />}
+              </Group>
+            )}
+            {message && (
+              <Notice tone="bad" title="The last attempt failed">
+                {message}
+              </Notice>
+            )}
+          </div>
+          <span className="muted small nowrap">
+            {state === 'skipped' ? 'not needed' : millis === undefined ? expected : formatDuration(millis)}
+          </span>
+        </li>
+      );
+    })}
+  </ol>
+);

@@ -1,0 +1,152 @@
+/** The review of a plan. Every change, operation and restore is applied from here. */
+import { Button, Checkbox, TextInput } from '@mantine/core';
+import { keepPreviousData, type UseQueryResult, useMutation, useQuery } from '@tanstack/react-query';
+import { type ReactNode, useState } from 'react';
+import { navigate } from 'wouter/use-browser-location';
+import { formatCount } from '../../base/units.ts';
+import type { MongoDB } from '../../model/index.ts';
+import { collectionPath, hasStatus, jobOf, objectPath, request } from '../api/client.ts';
+import type { ObjectName, Plan } from '../api/types.ts';
+import { Dialog } from '../ui/FormDialog.tsx';
+import { databaseUrl } from '../ui/format.ts';
+import { Failure, Loading, Notice, SmallButton } from '../ui/parts.tsx';
+import { PlanView } from './PlanView.tsx';
+import { lastStepTime, saveRun } from './run.ts';
+import { isDestructive, needsNewReview } from './steps.ts';
+
+/** Never refreshed in the background: a plan must not change while it is being read. */
+export const usePlan = (
+  method: string,
+  path: string,
+  document: unknown,
+  enabled = true,
+): UseQueryResult<Plan> =>
+  useQuery({
+    queryKey: [path, 'plan', JSON.stringify(document)],
+    queryFn: () => request<Plan>(method, `${path}?dryRun=plan`, document),
+    enabled,
+    gcTime: 0,
+    refetchInterval: false,
+    refetchOnWindowFocus: false,
+    placeholderData: keepPreviousData,
+  });
+
+interface Props {
+  readonly query: UseQueryResult<Plan>;
+  readonly name: string;
+  readonly label: string;
+  /** The plan on screen belongs to an earlier document. */
+  readonly outdated?: boolean;
+  readonly apply: (plan: Plan) => Promise<void>;
+}
+
+export function Review({ query, name, label, outdated, apply }: Props): ReactNode {
+  const { data: plan } = query;
+  // A confirmation holds only for the plan for which it was given.
+  const [typed, setTyped] = useState<{ plan?: Plan; text: string }>({ text: '' });
+  const [accepted, setAccepted] = useState<Plan>();
+  const [replanned, setReplanned] = useState<Plan>();
+  const submit = useMutation({
+    mutationFn: async (reviewed: Plan) => {
+      const fresh = (await query.refetch({ throwOnError: true })).data!;
+      if (needsNewReview(reviewed, fresh)) setReplanned(fresh);
+      else await apply(fresh);
+    },
+  });
+  if (query.error)
+    return (
+      <>
+        <Failure error={query.error} title="This cannot be applied" />
+        {!hasStatus(query.error, 422) && (
+          <div>
+            <SmallButton onClick={() => query.refetch()}>Plan again</SmallButton>
+          </div>
+        )}
+      </>
+    );
+  if (plan === undefined) return <Loading />;
+  const text = typed.plan === plan ? typed.text : '';
+  const destructive = plan.destroys !== undefined || plan.steps.some(isDestructive);
+  const blocked = plan.refusals.length > 0;
+  const busy = outdated || query.isFetching;
+  return (
+    <>
+      <div className="stack" data-stale={busy}>
+        <PlanView plan={plan} />
+      </div>
+      <div className="apply stack">
+        {replanned === plan && (
+          <Notice tone="warn" title="The plan changed since your review">
+            Nothing was applied. Review the new steps, then apply again.
+          </Notice>
+        )}
+        <Failure error={submit.error} />
+        {blocked && (
+          <Checkbox
+            label="Apply it anyway; the database stays blocked until this is fixed"
+            checked={accepted === plan}
+            onChange={(event) => setAccepted(event.target.checked ? plan : undefined)}
+          />
+        )}
+        {destructive && (
+          <TextInput
+            label={`Type ${name} to confirm`}
+            description="This plan deletes data permanently."
+            autoComplete="off"
+            value={text}
+            onChange={(event) => setTyped({ plan, text: event.target.value })}
+          />
+        )}
+        <div className="spread">
+          <span className="muted small">
+            {busy
+              ? 'This plan is not current yet.'
+              : `${formatCount(plan.steps.length, 'step')}. Nothing has changed yet.`}
+          </span>
+          <Button
+            color={destructive ? 'red.9' : undefined}
+            loading={submit.isPending}
+            disabled={busy || (destructive && text !== name) || (blocked && accepted !== plan)}
+            onClick={() => submit.mutate(plan)}
+          >
+            {label}
+          </Button>
+        </div>
+      </div>
+    </>
+  );
+}
+
+export interface Job {
+  readonly title: string;
+  readonly kind: 'Operation' | 'Restore';
+  readonly spec: object;
+}
+
+export function JobDialog({
+  database,
+  job: { title, kind, spec },
+  onClose,
+}: {
+  database: MongoDB;
+  job: Job;
+  onClose: () => void;
+}): ReactNode {
+  const { metadata } = database;
+  const plural = `${kind.toLowerCase()}s`;
+  const path = collectionPath(plural, metadata.namespace);
+  const [document] = useState(() => jobOf(kind, metadata, spec));
+  const query = usePlan('POST', path, document);
+  const apply = async (plan: Plan): Promise<void> => {
+    const after = await lastStepTime(metadata);
+    const created = await request<{ metadata: ObjectName }>('POST', path, document);
+    saveRun(database, { title, plan, after, goal: objectPath(plural, created.metadata) });
+    onClose();
+    navigate(databaseUrl(metadata, 'activity'));
+  };
+  return (
+    <Dialog title={title} onClose={onClose} wide>
+      <Review query={query} name={metadata.name} label="Apply plan" apply={apply} />
+    </Dialog>
+  );
+}

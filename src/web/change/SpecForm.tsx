@@ -1,0 +1,136 @@
+/** The most used fields. All others are kept, and can be edited as YAML. */
+import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
+import { useDebouncedValue } from '@mantine/hooks';
+import type { ReactNode } from 'react';
+import { SUPPORTED_SERIES } from '../../model/catalog.ts';
+import type { BackupStorage } from '../../model/index.ts';
+import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { collectionPath, useList } from '../api/client.ts';
+import { useCan } from '../api/session.ts';
+import type { FieldProblem } from '../api/types.ts';
+import { TYPE_OPTIONS } from '../ui/format.ts';
+
+const COUNTS = [
+  { type: 'ReplicaSet', path: 'spec.members', label: 'Members', initial: 3 },
+  { type: 'ShardedCluster', path: 'spec.shardCount', label: 'Shards', initial: 2 },
+  { type: 'ShardedCluster', path: 'spec.mongodsPerShardCount', label: 'Members per shard', initial: 3 },
+  { type: 'ShardedCluster', path: 'spec.configServerCount', label: 'Config servers', initial: 3 },
+  { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
+];
+const NIGHTLY = { name: 'nightly', cron: '0 2 * * *', keep: 7 };
+
+interface Props {
+  readonly document: unknown;
+  readonly isNew: boolean;
+  readonly problems: readonly FieldProblem[];
+  readonly set: (fields: Loose) => void;
+}
+
+export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
+  const [namespace] = useDebouncedValue(textAt(document, 'metadata', 'namespace') || 'default', 400);
+  const storages = useList<BackupStorage>(
+    useCan('viewer', namespace) ? collectionPath('backupstorages', namespace) : null,
+  );
+  const at = (path: string): unknown => valueAt(document, path.split('.'));
+  const bind = (path: string, fields = (text: string): Loose => ({ [path]: text || undefined })) => ({
+    value: String(at(path) ?? ''),
+    error: problems.find((problem) => problem.path === path)?.message,
+    onChange: (event: { target: { value: string } }) => set(fields(event.target.value)),
+  });
+  const toggle = (path: string, on: unknown = true) => ({
+    checked: at(path) === on,
+    onChange: (event: { target: { checked: boolean } }) =>
+      set({ [path]: event.target.checked ? on : undefined }),
+  });
+  const ofType = (type: string): Loose => ({
+    'spec.type': type,
+    ...Object.fromEntries(
+      COUNTS.map((count) => [count.path, count.type === type ? count.initial : undefined]),
+    ),
+  });
+  const storage = textAt(document, 'spec', 'backup', 'storage');
+  const storageNames = new Set([
+    ...(storages.data ?? []).map(({ metadata }) => metadata.name),
+    ...(storage ? [storage] : []),
+  ]);
+  const schedules = listAt(document, 'spec', 'backup', 'schedules');
+  return (
+    <>
+      <div className="fields">
+        {isNew && (
+          <>
+            <TextInput
+              label="Name"
+              autoComplete="off"
+              {...bind('metadata.name', (name) => ({ 'metadata.name': name }))}
+            />
+            <TextInput label="Namespace" {...bind('metadata.namespace')} />
+            <NativeSelect label="Type" data={TYPE_OPTIONS} {...bind('spec.type', ofType)} />
+          </>
+        )}
+        <TextInput label="Version" list="series" {...bind('spec.version')} />
+        <datalist id="series">
+          {SUPPORTED_SERIES.map((series) => (
+            <option key={series} value={series} />
+          ))}
+        </datalist>
+        {COUNTS.filter(({ type }) => type === at('spec.type')).map(({ path, label }) => (
+          <TextInput
+            key={path}
+            label={label}
+            type="number"
+            min={1}
+            {...bind(path, (text) => ({ [path]: text === '' ? undefined : Number(text) }))}
+          />
+        ))}
+      </div>
+      <Divider label="Resources per member" labelPosition="left" />
+      <div className="fields">
+        <TextInput label="Memory" placeholder="such as 4Gi" {...bind('spec.resources.memory')} />
+        <TextInput label="Volume size" placeholder="10Gi" {...bind('spec.storage.size')} />
+      </div>
+      <Divider label="Backups" labelPosition="left" />
+      <NativeSelect
+        label="Backup storage"
+        description={
+          storageNames.size === 0 && 'Add one on the Backups tab of any database in this namespace.'
+        }
+        data={[{ value: '', label: 'No backups' }, ...storageNames]}
+        {...bind('spec.backup.storage', (name) =>
+          name ? { 'spec.backup.storage': name } : { 'spec.backup': undefined },
+        )}
+      />
+      {storage && (
+        <>
+          <Checkbox
+            label="Scheduled snapshots"
+            description={
+              schedules.map((each) => `${textAt(each, 'name')}: ${textAt(each, 'cron')}`).join(', ') ||
+              'Nightly, keeping the last seven.'
+            }
+            checked={schedules.length > 0}
+            onChange={(event) => set({ 'spec.backup.schedules': event.target.checked ? [NIGHTLY] : [] })}
+          />
+          <Checkbox
+            label="Point-in-time recovery"
+            description="Save the oplog between snapshots."
+            {...toggle('spec.backup.pitr.enabled')}
+          />
+        </>
+      )}
+      <Divider label="Maintenance" labelPosition="left" />
+      <Checkbox
+        label="Allow downtime"
+        description="A database with one member cannot restart without it."
+        {...toggle('spec.maintenance.interruption', 'Allowed')}
+      />
+      {!isNew && (
+        <Checkbox
+          label="Pause reconciliation"
+          description="Members keep running, and Belay changes nothing."
+          {...toggle('spec.paused')}
+        />
+      )}
+    </>
+  );
+}

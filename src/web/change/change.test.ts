@@ -1,0 +1,76 @@
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import type { JournalEntry, Plan, PlanStep } from '../api/types.ts';
+import { rebase, withFields } from './draft.ts';
+import { matchJournal, needsNewReview } from './steps.ts';
+
+const step = (verb: string, ...targets: string[]): PlanStep => ({
+  number: 1,
+  verb,
+  targets,
+  detail: '',
+  reason: '',
+  impact: verb === 'reload' ? '1 member restarts' : 'nothing goes down',
+});
+const plan = (...steps: PlanStep[]): Plan => ({
+  steps,
+  changes: [],
+  refusals: [],
+  warnings: [],
+  converges: true,
+});
+const journal = (...lines: string[]): JournalEntry[] =>
+  lines.map((line, at) => {
+    const [step = '', target = '', kind = 'done'] = line.split(' ');
+    return { id: line, step, target, at, reason: 'ScaleUp', outcome: { kind, at, message: '' } };
+  });
+const STEPS = [step('publish', 'a', 'b'), step('stepDown', 'a'), step('reload', 'a')];
+
+test.each([
+  [[], false, 'pending pending pending'],
+  [['publish a', 'publish b failed'], false, 'failed pending pending'],
+  [['publish a', 'publish b failed', 'publish b'], false, 'running pending pending'],
+  [['publish a', 'publish b', 'stepDown set', 'reload a'], false, 'done done running'],
+  [['publish a', 'publish b', 'reload a'], true, 'done skipped done'],
+])('the journal %j, succeeded %s, shows %s', (lines, succeeded, states) => {
+  const { steps, unplanned } = matchJournal(STEPS, journal(...lines), succeeded);
+  expect(steps.map(({ state }) => state).join(' ')).toBe(states);
+  expect(unplanned).toEqual([]);
+});
+
+test('steps beyond the plan are reported', () => {
+  const entries = journal('reload a', 'reload a', 'reload b');
+  expect(matchJournal(STEPS, entries, false).unplanned).toEqual(entries.slice(1));
+});
+
+test('a plan needs a new review if it disrupts more or changes other fields', () => {
+  const restart = step('reload', 'a');
+  const reviewed = plan(restart);
+  expect(needsNewReview(reviewed, plan(step('publish', 'a')))).toBe(false);
+  for (const fresh of [
+    plan(restart, restart),
+    plan(step('reload', 'b')),
+    { ...reviewed, refusals: [{ by: 'DiskFull', detail: '', fix: '' }] },
+    { ...reviewed, changes: [{ path: 'spec.members', from: 5, to: 3 }] },
+  ])
+    expect(needsNewReview(reviewed, fresh)).toBe(true);
+});
+
+test('merging keeps the edits and removals of both sides', () => {
+  const base = { a: 1, b: 1, c: 1, d: 1 };
+  expect(rebase(base, { a: 2, b: 1, d: 1, e: { x: 1 } }, { a: 3, b: 3, c: 1, e: { y: 1 } })).toEqual({
+    a: 2,
+    b: 3,
+    e: { x: 1, y: 1 },
+  });
+});
+
+test('the form keeps comments and other fields, and a version stays a string', () => {
+  const text = withFields('spec:\n  port: 1 # mine\n  version: 8.0.1\n  backup:\n', {
+    'spec.version': '8.0',
+    'spec.backup.storage': 's3',
+    'spec.resources.memory': undefined,
+  });
+  expect(text).toContain('# mine');
+  expect(parse(text)).toEqual({ spec: { port: 1, version: '8.0', backup: { storage: 's3' } } });
+});

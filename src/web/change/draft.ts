@@ -1,0 +1,56 @@
+/** The document being edited. Its YAML text is the only state; the form reads and rewrites that text. */
+import { isCollection, parseDocument } from 'yaml';
+import { equalValues } from '../../base/equal.ts';
+import type { MongoDB } from '../../model/kinds/mongodb.ts';
+import { isMap, type Loose } from '../../model/paths.ts';
+
+/** The fields that a user owns. */
+export function editable({ apiVersion, kind, metadata, spec }: MongoDB): Loose {
+  const { name, namespace, labels } = metadata;
+  const annotations = Object.entries(metadata.annotations ?? {}).filter(
+    ([key]) => !key.startsWith('belay.dev/'),
+  );
+  return {
+    apiVersion,
+    kind,
+    metadata: {
+      name,
+      namespace,
+      ...(labels && { labels }),
+      ...(annotations.length > 0 && { annotations: Object.fromEntries(annotations) }),
+    },
+    spec,
+  };
+}
+
+export const sameDocument = (a: MongoDB, b: MongoDB): boolean =>
+  a.metadata.uid === b.metadata.uid && equalValues(editable(a), editable(b));
+
+/** Sets fields by dotted path and keeps comments. Undefined removes a field. */
+export function withFields(text: string, fields: Loose): string {
+  const document = parseDocument(text);
+  for (const [field, value] of Object.entries(fields)) {
+    const path = field.split('.');
+    if (value === undefined) {
+      if (document.hasIn(path)) document.deleteIn(path);
+      continue;
+    }
+    for (let depth = 1; depth < path.length; depth++)
+      if (!isCollection(document.getIn(path.slice(0, depth))))
+        document.setIn(path.slice(0, depth), document.createNode({}));
+    document.setIn(path, typeof value === 'object' ? document.createNode(value) : value);
+  }
+  return document.toString();
+}
+
+/** A three-way merge. Where both sides changed a value or a list, `mine` wins, and the new plan shows it. */
+export function rebase(base: unknown, mine: unknown, theirs: unknown): unknown {
+  if (equalValues(base, mine)) return theirs;
+  if (!isMap(mine) || !isMap(theirs)) return mine;
+  const before = isMap(base) ? base : {};
+  return Object.fromEntries(
+    Object.keys({ ...theirs, ...mine })
+      .map((key) => [key, rebase(before[key], mine[key], theirs[key])])
+      .filter(([, value]) => value !== undefined),
+  );
+}

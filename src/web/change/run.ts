@@ -1,0 +1,74 @@
+/** An applied plan. The tab remembers it across reloads; the work itself never depends on the browser. */
+import { useSyncExternalStore } from 'react';
+import type { MongoDB, Operation, Restore } from '../../model/index.ts';
+import { get, objectPath } from '../api/client.ts';
+import type { JournalEntry, List, ObjectName, Plan } from '../api/types.ts';
+import { matchJournal, type StepProgress } from './steps.ts';
+
+export interface Run {
+  readonly title: string;
+  readonly plan: Plan;
+  /** The time of the last journal entry before it. */
+  readonly after: number;
+  /** The generation to reach, or the API path of an Operation or Restore. */
+  readonly goal: number | string;
+  /** Set when it has ended, so that later work does not alter it. */
+  readonly result?: RunProgress;
+}
+
+export interface RunProgress extends ReturnType<typeof matchJournal> {
+  readonly state: string;
+  readonly message: string | undefined;
+}
+
+export const isActive = (state = 'Waiting'): boolean => state === 'Waiting' || state === 'Running';
+
+const keyOf = ({ metadata }: MongoDB): string => `run/${metadata.uid}`;
+const listeners = new Set<() => void>();
+
+function subscribe(listener: () => void): () => void {
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+}
+
+export function saveRun(database: MongoDB, run: Run | null): void {
+  sessionStorage.setItem(keyOf(database), JSON.stringify(run));
+  for (const listener of listeners) listener();
+}
+
+export const useRun = (database: MongoDB): Run | null =>
+  JSON.parse(useSyncExternalStore(subscribe, () => sessionStorage.getItem(keyOf(database)) ?? 'null'));
+
+const journalOf = async (database: ObjectName, limit: number): Promise<readonly JournalEntry[]> =>
+  (await get<List<JournalEntry>>(`${objectPath('mongodb', database)}/operations?limit=${limit}`)).items;
+
+export const lastStepTime = async (database: ObjectName): Promise<number> =>
+  (await journalOf(database, 1))[0]?.at ?? 0;
+
+function changeState({ metadata, spec, status }: MongoDB, goal: Run['goal']): string {
+  if (metadata.generation !== goal) return 'Superseded';
+  return status?.observedGeneration === goal && status.phase === (spec.suspend ? 'Suspended' : 'Ready')
+    ? 'Succeeded'
+    : 'Running';
+}
+
+export async function progressOf(database: ObjectName, { plan, after, goal }: Run): Promise<RunProgress> {
+  const object = await get<MongoDB | Operation | Restore>(
+    typeof goal === 'string' ? goal : objectPath('mongodb', database),
+  );
+  const state = object.kind === 'MongoDB' ? changeState(object, goal) : (object.status?.state ?? 'Waiting');
+  const message = state === 'Superseded' ? 'A newer change has replaced this one.' : object.status?.message;
+  if (object.kind === 'Restore') {
+    const current =
+      state === 'Succeeded'
+        ? plan.steps.length
+        : plan.steps.findIndex(({ verb }) => verb === object.status?.stage);
+    const steps = plan.steps.map(
+      (_, i): StepProgress => ({ state: i < current ? 'done' : i === current ? 'running' : 'pending' }),
+    );
+    return { state, message, steps, unplanned: [] };
+  }
+  // Read after the status, so that the journal of a finished change is complete.
+  const journal = (await journalOf(database, 1000)).filter(({ at }) => at > after);
+  return { state, message, ...matchJournal(plan.steps, journal, state === 'Succeeded') };
+}

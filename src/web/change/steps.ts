@@ -1,0 +1,79 @@
+/** Interprets a plan, and matches it with the journal of steps that really ran. */
+import { equalValues } from '../../base/equal.ts';
+import type { JournalEntry, Plan, PlanStep } from '../api/types.ts';
+import { words } from '../ui/format.ts';
+
+const TITLES: Readonly<Record<string, string>> = {
+  ensureCredentials: 'Generate credentials',
+  import: 'Provision',
+  publish: 'Configure',
+  reload: 'Restart',
+  reconfig: 'Reconfigure',
+  reconcileSystemUsers: 'Update system users',
+  deleteRuntime: 'Remove process',
+  setFcv: 'Set FCV',
+  pbmGoal: 'Configure backup agent',
+  pbmJob: 'Run backup job',
+  stageLogins: 'Generate passwords',
+  giveLogins: 'Send passwords',
+  keepLogins: 'Store passwords',
+};
+export const stepTitle = (kind: string): string => TITLES[kind] ?? words(kind);
+
+export const isDisruptive = ({ impact }: PlanStep): boolean => impact !== 'nothing goes down';
+export const isDestructive = ({ impact }: PlanStep): boolean => /cannot be undone|destroys/.test(impact);
+
+/** Whether `fresh` does anything that the reader of `reviewed` has not accepted. Doing less is fine. */
+export function needsNewReview(reviewed: Plan, fresh: Plan): boolean {
+  const risks = ({ steps, refusals }: Plan): string[] => [
+    ...steps
+      .filter(isDisruptive)
+      .map(({ verb, targets, impact, votes }) => JSON.stringify([verb, targets, impact, votes?.after])),
+    ...refusals.map(({ by }) => by),
+  ];
+  const accepted = risks(reviewed);
+  for (const risk of risks(fresh)) {
+    if (!accepted.includes(risk)) return true;
+    accepted.splice(accepted.indexOf(risk), 1);
+  }
+  return reviewed.destroys !== fresh.destroys || !equalValues(reviewed.changes, fresh.changes);
+}
+
+export interface StepProgress {
+  readonly state: 'pending' | 'running' | 'failed' | 'done' | 'skipped';
+  readonly millis?: number;
+  readonly message?: string;
+}
+
+/** The plan and the journal name different targets for these. */
+const RELABELLED = /^(stepDown|applyUser|\w+Balancer)$/;
+
+/** A journalled restart or sync has only begun, so a step counts as done when the next starts or the change succeeds. */
+export function matchJournal(
+  steps: readonly PlanStep[],
+  journal: readonly JournalEntry[],
+  succeeded: boolean,
+): { readonly steps: readonly StepProgress[]; readonly unplanned: readonly JournalEntry[] } {
+  const slots = steps.map((step) => ({ step, open: [...step.targets], entries: [] as JournalEntry[] }));
+  const unplanned: JournalEntry[] = [];
+  for (const entry of journal) {
+    const fits = (target: string): boolean => target === entry.target || RELABELLED.test(entry.step);
+    const slot = slots.find(({ step, open }) => step.verb === entry.step && open.some(fits));
+    // Backups run alongside any change.
+    if (slot === undefined && entry.reason !== 'Backup') unplanned.push(entry);
+    slot?.entries.push(entry);
+    if (entry.outcome?.kind === 'done') slot?.open.splice(slot.open.findIndex(fits), 1);
+  }
+  const starts = slots.flatMap(({ entries }) => entries[0]?.at ?? []).sort((a, b) => a - b);
+  const progress = slots.map(({ open, entries }): StepProgress => {
+    const [first, last] = [entries[0], entries.at(-1)];
+    if (first === undefined || last === undefined) return { state: succeeded ? 'skipped' : 'pending' };
+    const next = starts.find((at) => at > last.at);
+    if (succeeded || (open.length === 0 && next !== undefined))
+      return { state: 'done', millis: next === undefined ? undefined : next - first.at };
+    return last.outcome?.kind === 'failed'
+      ? { state: 'failed', message: last.outcome.message }
+      : { state: 'running' };
+  });
+  return { steps: progress, unplanned };
+}

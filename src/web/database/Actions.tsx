@@ -1,0 +1,66 @@
+import { Button, Checkbox, Menu } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { navigate } from 'wouter/use-browser-location';
+import { seriesOf } from '../../model/catalog.ts';
+import type { OperationType } from '../../model/index.ts';
+import { objectPath, request } from '../api/client.ts';
+import { type Job, JobDialog } from '../change/Review.tsx';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { Notice } from '../ui/parts.tsx';
+import { type DatabaseProps, useRights } from './rights.ts';
+
+export function Actions({ database }: DatabaseProps): ReactNode {
+  const { metadata, spec, status } = database;
+  const { edit } = useRights(database);
+  const [job, setJob] = useState<Job>();
+  const [deleting, setDeleting] = useState(false);
+  const item = (type: OperationType, title: string): ReactNode => (
+    <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec: { type } })}>{title}…</Menu.Item>
+  );
+  const fcv = status?.featureCompatibilityVersion;
+  const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
+    await request('DELETE', `${objectPath('mongodb', metadata)}?keepBackups=${keep !== undefined}`);
+    navigate('/');
+  };
+  return (
+    <>
+      <Menu position="bottom-end">
+        <Menu.Target>
+          <Button variant="default">Actions ▾</Button>
+        </Menu.Target>
+        <Menu.Dropdown>
+          {item('Restart', 'Rolling restart')}
+          {item('RotateUsers', 'Rotate system passwords')}
+          {status?.balancer === 'on' && item('StopBalancer', 'Stop the balancer')}
+          {status?.balancer === 'off' && item('StartBalancer', 'Start the balancer')}
+          {edit && (
+            <>
+              {item('RotateTLS', 'Rotate certificates')}
+              {fcv && fcv !== seriesOf(spec.version) && item('RaiseFCV', 'Raise the FCV')}
+              {spec.suspend ? item('Resume', 'Resume') : item('Suspend', 'Suspend')}
+              <Menu.Divider />
+              <Menu.Item c="var(--bad)" onClick={() => setDeleting(true)}>
+                Delete…
+              </Menu.Item>
+            </>
+          )}
+        </Menu.Dropdown>
+      </Menu>
+      {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
+      {deleting && (
+        <FormDialog
+          title={`Delete ${metadata.name}`}
+          submit="Delete database"
+          confirm={metadata.name}
+          action={remove}
+          onClose={() => setDeleting(false)}
+        >
+          <Notice tone="bad" title="All its data is deleted permanently">
+            To stop the database and keep its volumes, suspend it instead.
+          </Notice>
+          <Checkbox name="keep" label="Keep its backups and saved oplog" defaultChecked />
+        </FormDialog>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,126 @@
+import type { ReactNode } from 'react';
+import type { BelayEvent, Operation } from '../../model/index.ts';
+import { objectPath, request, useAction, useGet, useRelated } from '../api/client.ts';
+import type { JournalEntry, List } from '../api/types.ts';
+import { isActive, useRun } from '../change/run.ts';
+import { stepTitle } from '../change/steps.ts';
+import { Watch } from '../change/Watch.tsx';
+import { capitalize, utc, words } from '../ui/format.ts';
+import {
+  Ago,
+  byUid,
+  Card,
+  Empty,
+  Failure,
+  Loaded,
+  Notice,
+  Pill,
+  SmallButton,
+  State,
+  Table,
+} from '../ui/parts.tsx';
+import { type DatabaseProps, useRights } from './rights.ts';
+
+export function Activity({ database }: DatabaseProps): ReactNode {
+  const path = objectPath('mongodb', database.metadata);
+  const run = useRun(database);
+  const events = useGet<List<BelayEvent>>(`${path}/events`, 3000);
+  const journal = useGet<List<JournalEntry>>(`${path}/operations`, 3000);
+  const now = database.status?.now;
+  return (
+    <>
+      {now && (run === null || run.result) && (
+        <Notice tone="info" title="Now">
+          {now}
+        </Notice>
+      )}
+      {run && <Watch database={database} run={run} />}
+      <Operations database={database} />
+      <Card title="Events">
+        <Loaded query={events}>
+          {({ items }) => (
+            <Table
+              rows={items.toReversed()}
+              rowKey={byUid}
+              pageSize={10}
+              empty={<Empty title="No events" />}
+              columns={{
+                When: ({ spec }) => <Ago time={spec.lastTimestamp} />,
+                Reason: ({ spec }) => (
+                  <Pill tone={spec.type === 'Warning' ? 'warn' : 'neutral'}>{spec.reason}</Pill>
+                ),
+                Details: ({ spec }) => spec.message,
+                Count: ({ spec }) => spec.count,
+              }}
+            />
+          )}
+        </Loaded>
+      </Card>
+      <Card title="Step journal">
+        <Loaded query={journal}>
+          {({ items }) => (
+            <Table
+              rows={items.toReversed()}
+              rowKey={({ id }) => id}
+              pageSize={10}
+              empty={<Empty title="No step has run yet" />}
+              columns={{
+                'Time (UTC)': ({ at }) => <time>{utc(at)}</time>,
+                Step: ({ step, target }) => (
+                  <>
+                    {stepTitle(step)} {step !== 'applyUser' && <code>{target}</code>}
+                  </>
+                ),
+                Details: ({ reason, outcome }) => (
+                  <>
+                    {words(reason)}
+                    {outcome?.kind !== 'done' && <div className="muted small">{outcome?.message}</div>}
+                  </>
+                ),
+                Outcome: ({ outcome }) => <State of={capitalize(outcome?.kind ?? 'running')} />,
+              }}
+            />
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+function Operations({ database }: DatabaseProps): ReactNode {
+  const { data, error } = useRelated<Operation>(database.metadata, 'Operation');
+  const { operate } = useRights(database);
+  const cancel = useAction(({ metadata }: Operation) =>
+    request('POST', `${objectPath('operations', metadata)}/cancel`),
+  );
+  const cancellable = ({ status }: Operation): boolean =>
+    operate && isActive(status?.state) && status?.cancellable === true && !status.cancelRequested;
+  if (!data?.items.length) return null;
+  return (
+    <Card title="Operations">
+      <Failure error={cancel.error ?? error} />
+      <Table
+        rows={data.items}
+        rowKey={byUid}
+        pageSize={5}
+        empty={null}
+        columns={{
+          Type: ({ spec }) => words(spec.type),
+          State: ({ status }) => <State of={status?.state} />,
+          Details: ({ status }) => status?.message,
+          Requested: ({ metadata, status }) => (
+            <>
+              <Ago time={metadata.creationTimestamp} /> by {status?.requestedBy}
+            </>
+          ),
+          Actions:
+            data.items.some(cancellable) &&
+            ((operation) =>
+              cancellable(operation) && (
+                <SmallButton onClick={() => cancel.mutate(operation)}>Cancel</SmallButton>
+              )),
+        }}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,170 @@
+import 'uplot/dist/uPlot.min.css';
+import { NativeSelect, useComputedColorScheme } from '@mantine/core';
+import { useElementSize } from '@mantine/hooks';
+import { type ReactNode, useEffect, useMemo, useState } from 'react';
+import uPlot from 'uplot';
+import { GIB } from '../../base/units.ts';
+import { objectPath, useGet } from '../api/client.ts';
+import { utc } from '../ui/format.ts';
+import { Card, Empty, Loaded } from '../ui/parts.tsx';
+import type { DatabaseProps } from './rights.ts';
+
+const METRICS = [
+  { field: 'operationsPerSecond', title: 'Operations per second', unit: 1 },
+  { field: 'connections', title: 'Connections', unit: 1 },
+  { field: 'lagSeconds', title: 'Replication lag (s)', unit: 1 },
+  { field: 'diskFreeBytes', title: 'Free disk space (GiB)', unit: GIB },
+] as const;
+type Metric = (typeof METRICS)[number];
+
+interface Series {
+  readonly name: string;
+  readonly error?: string;
+  readonly samples: readonly (Record<Metric['field'], number | null> & { readonly at: number })[];
+}
+
+const COLORS = ['#5c7cfa', '#12b886', '#f08c00', '#cc5de8', '#15aabf', '#f06595', '#82c91e'];
+const MAX_POINTS = 240;
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 }).format;
+
+export function Charts({ database }: DatabaseProps): ReactNode {
+  const query = useGet<{ intervalMillis: number; members: readonly Series[] }>(
+    `${objectPath('mongodb', database.metadata)}/samples`,
+    15_000,
+  );
+  const groups = Map.groupBy(database.status?.members ?? [], ({ role, replicaSet = '' }) =>
+    role === 'router' ? 'Routers' : replicaSet,
+  );
+  const [chosen, setChosen] = useState<string>();
+  const group = chosen ?? database.status?.replicaSets.find(({ role }) => role !== 'config')?.name ?? '';
+  const names =
+    groups
+      .get(group)
+      ?.map(({ name }) => name)
+      .join() ?? '';
+  const series = useMemo(
+    () => query.data?.members.filter(({ name }) => names.split(',').includes(name)) ?? [],
+    [query.data, names],
+  );
+  return (
+    <Card
+      title="Recent metrics"
+      actions={
+        groups.size > 1 && (
+          <NativeSelect
+            size="xs"
+            aria-label="Members to chart"
+            data={[...groups.keys()]}
+            value={group}
+            onChange={(event) => setChosen(event.target.value)}
+          />
+        )
+      }
+    >
+      <Loaded query={query}>
+        {({ intervalMillis }) =>
+          series.some(({ samples }) => samples.length > 1) ? (
+            <div className="charts">
+              {METRICS.map((metric) => (
+                <Chart key={metric.field} metric={metric} series={series} interval={intervalMillis} />
+              ))}
+            </div>
+          ) : (
+            <Empty title="No samples yet">Charts appear half a minute after a member starts.</Empty>
+          )
+        }
+      </Loaded>
+      {series.map(
+        ({ name, error }) =>
+          error && (
+            <div key={name} className="muted small">
+              {name}: {error}
+            </div>
+          ),
+      )}
+    </Card>
+  );
+}
+
+/** Members sample at different moments, so samples are grouped by interval. A missing one is a gap. */
+function align(series: readonly Series[], { field, unit }: Metric, interval: number): uPlot.AlignedData {
+  const values = series.map(
+    ({ samples }) => new Map(samples.map((sample) => [Math.floor(sample.at / interval), sample[field]])),
+  );
+  const known = values.flatMap((each) => [...each.keys()]);
+  const last = Math.max(...known);
+  const length = Math.min(MAX_POINTS, Math.max(20, last - Math.min(...known) + 1));
+  const slots = Array.from({ length }, (_, i) => last - length + 1 + i);
+  return [
+    slots.map((slot) => (slot * interval) / 1000),
+    ...values.map((each) =>
+      slots.map((slot) => each.get(slot) ?? null).map((value) => value && value / unit),
+    ),
+  ];
+}
+
+function Chart({
+  metric,
+  series,
+  interval,
+}: {
+  metric: Metric;
+  series: readonly Series[];
+  interval: number;
+}): ReactNode {
+  const { ref, width } = useElementSize();
+  const [target, setTarget] = useState<HTMLDivElement | null>(null);
+  const dark = useComputedColorScheme() === 'dark';
+  useEffect(() => {
+    if (width === 0 || target === null) return;
+    const data = align(series, metric, interval);
+    const axis = {
+      stroke: dark ? '#a0a8ba' : '#596174',
+      ticks: { show: false },
+      grid: { stroke: dark ? '#2c3242' : '#eceef3', width: 1 },
+    };
+    const plot = new uPlot(
+      {
+        width,
+        height: 150,
+        cursor: { y: false, sync: { key: 'database' } },
+        scales: { y: { range: (_plot, _min, max) => [0, Math.max(1, max * 1.15)] } },
+        axes: [
+          {
+            ...axis,
+            size: 26,
+            space: 60,
+            incrs: [60, 120, 300, 600, 900, 1800],
+            values: (_plot, times) => times.map((time) => utc(time * 1000).slice(11, 16)),
+          },
+          { ...axis, size: 40, values: (_plot, ticks) => ticks.map(compact) },
+        ],
+        series: [
+          { label: 'UTC', value: (_plot, time) => (time === null ? 'latest' : utc(time * 1000).slice(11)) },
+          ...series.map(
+            ({ name, samples }, i): uPlot.Series => ({
+              label: name,
+              stroke: COLORS[i % COLORS.length],
+              width: 2,
+              points: { size: 3 },
+              value: (_plot, hovered, _series, index) => {
+                const latest = samples.at(-1)?.[metric.field];
+                const value = index === null ? latest && latest / metric.unit : hovered;
+                return value == null ? '–' : compact(value);
+              },
+            }),
+          ),
+        ],
+      },
+      data,
+      target,
+    );
+    return () => plot.destroy();
+  }, [target, width, dark, metric, series, interval]);
+  return (
+    <div ref={ref}>
+      <h3>{metric.title}</h3>
+      <div ref={setTarget} />
+    </div>
+  );
+}

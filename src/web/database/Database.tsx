@@ -1,0 +1,113 @@
+import { Group } from '@mantine/core';
+import type { ReactNode } from 'react';
+import { Link } from 'wouter';
+import { stringify } from 'yaml';
+import { fleetRow } from '../../model/fleet.ts';
+import type { MongoDB } from '../../model/index.ts';
+import { hasStatus, objectPath, useGet } from '../api/client.ts';
+import type { ObjectName } from '../api/types.ts';
+import { Backups } from '../backups/Backups.tsx';
+import { Change } from '../change/Change.tsx';
+import { editable } from '../change/draft.ts';
+import { YamlEditor } from '../change/YamlEditor.tsx';
+import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES } from '../ui/format.ts';
+import { Card, Empty, Loaded, Notice, PageHeader, Pill } from '../ui/parts.tsx';
+import { Actions } from './Actions.tsx';
+import { Activity } from './Activity.tsx';
+import { Connect } from './Connect.tsx';
+import { Logs } from './Logs.tsx';
+import { Overview } from './Overview.tsx';
+import { type DatabaseProps, managerOf, useRights } from './rights.ts';
+
+const TABS = new Map([
+  ['overview', Overview],
+  ['configuration', Configuration],
+  ['activity', Activity],
+  ['backups', Backups],
+  ['connect', Connect],
+  ['logs', Logs],
+]);
+
+export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: string }): ReactNode {
+  const query = useGet<MongoDB>(objectPath('mongodb', key), 1000);
+  if (hasStatus(query.error, 404))
+    return (
+      <>
+        <PageHeader title={key.name} />
+        <div className="card">
+          <Empty
+            title={`This database does not exist in ${key.namespace}`}
+            actions={<Link href="/">All databases</Link>}
+          >
+            It may have been deleted.
+          </Empty>
+        </div>
+      </>
+    );
+  return (
+    <Loaded query={query}>
+      {(database) => <Page key={database.metadata.uid} database={database} tab={tab} />}
+    </Loaded>
+  );
+}
+
+function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
+  const { metadata } = database;
+  const { type, version, phase, health } = fleetRow(database);
+  const { operate } = useRights(database);
+  const tabs = [...TABS.keys()].filter((name) => operate || name !== 'logs');
+  const current = tabs.includes(tab) ? tab : 'overview';
+  const Tab = TABS.get(current)!;
+  return (
+    <>
+      <PageHeader
+        title={metadata.name}
+        badge={<Pill tone={HEALTH_TONES[health]}>{phase}</Pill>}
+        actions={operate && <Actions database={database} />}
+      >
+        <Group gap="4px 8px">
+          {metadata.namespace} · {TYPE_NAMES[type]} · MongoDB {version}
+          {managerOf(database) && <Pill tone="info">Managed through Kubernetes</Pill>}
+          {Object.entries(metadata.labels ?? {}).map(([name, value]) => (
+            <Pill key={name}>
+              {name}={value}
+            </Pill>
+          ))}
+        </Group>
+      </PageHeader>
+      <nav className="tabs" aria-label="Database">
+        {tabs.map((name) => (
+          <Link
+            key={name}
+            href={databaseUrl(metadata, name)}
+            aria-current={name === current ? 'page' : undefined}
+          >
+            {capitalize(name)}
+          </Link>
+        ))}
+      </nav>
+      <Tab database={database} />
+    </>
+  );
+}
+
+function Configuration({ database }: DatabaseProps): ReactNode {
+  const { name, namespace } = database.metadata;
+  const manager = managerOf(database);
+  if (useRights(database).edit) return <Change initial={editable(database)} live={database} />;
+  return (
+    <Card title="Configuration">
+      {manager ? (
+        <Notice tone="info" title="Edit this database in Kubernetes">
+          Change its MongoDB resource, in the namespace of its pods: <code>kubectl edit mongodb {name}</code>.
+          The operator sends the change to Ops Manager {manager}.
+        </Notice>
+      ) : (
+        <Notice tone="neutral" title="Read-only">
+          Changes need the operator role in {namespace}.
+        </Notice>
+      )}
+      <YamlEditor text={stringify(editable(database))} />
+    </Card>
+  );
+}

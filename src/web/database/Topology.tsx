@@ -1,0 +1,140 @@
+import { ActionIcon, Menu, Progress } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { Link } from 'wouter';
+import { formatDuration } from '../../base/units.ts';
+import type { MemberStatus } from '../../model/index.ts';
+import { Votes } from '../change/PlanView.tsx';
+import { type Job, JobDialog } from '../change/Review.tsx';
+import { databaseUrl, type Tone } from '../ui/format.ts';
+import { Ago, Card, Empty, Pill } from '../ui/parts.tsx';
+import { type DatabaseProps, useRights } from './rights.ts';
+
+const ROLES = { replica: 'Replica set', config: 'Config servers', shard: 'Shard' };
+
+export function Topology({ database }: DatabaseProps): ReactNode {
+  const {
+    members = [],
+    replicaSets = [],
+    balancer,
+    featureCompatibilityVersion: fcv,
+  } = database.status ?? {};
+  const { operate, edit } = useRights(database);
+  const [job, setJob] = useState<Job>();
+  const item = (title: string, spec: object): ReactNode => (
+    <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec })}>{title}…</Menu.Item>
+  );
+  const menu = (member: string): ReactNode => (
+    <Menu position="bottom-end">
+      <Menu.Target>
+        <ActionIcon size="sm" variant="subtle" color="gray" aria-label={`Actions for ${member}`}>
+          ⋯
+        </ActionIcon>
+      </Menu.Target>
+      <Menu.Dropdown>
+        <Menu.Item component={Link} href={`${databaseUrl(database.metadata, 'logs')}?member=${member}`}>
+          Show the log
+        </Menu.Item>
+        {item(`Restart ${member}`, { type: 'Restart', members: [member] })}
+        {edit && item(`Move ${member}`, { type: 'Move', member })}
+        {edit && item(`Replace ${member}`, { type: 'Replace', member })}
+      </Menu.Dropdown>
+    </Menu>
+  );
+  const cards = (group: readonly MemberStatus[]): ReactNode => (
+    <ul className="members">
+      {group.map((member) => (
+        <Member key={member.name} member={member} menu={operate && menu(member.name)} />
+      ))}
+    </ul>
+  );
+  const routers = members.filter(({ role }) => role === 'router');
+  return (
+    <Card
+      title="Topology"
+      actions={
+        <>
+          {balancer && <Pill>Balancer {balancer}</Pill>}
+          {fcv && <Pill>FCV {fcv}</Pill>}
+        </>
+      }
+    >
+      {members.length === 0 && <Empty title="No members yet" />}
+      {routers.length > 0 && (
+        <div className="set">
+          <div>
+            <h3>Routers</h3>
+            <div className="muted small">mongos</div>
+          </div>
+          {cards(routers)}
+        </div>
+      )}
+      {replicaSets.map(({ name, role = 'replica', voters = 0, healthyVoters = 0, majority = 0 }) => (
+        <div className="set" key={name}>
+          <div>
+            <h3>
+              {ROLES[role]} <span className="muted">{name}</span>
+            </h3>
+            {voters > 0 && <Votes voters={voters} healthyVoters={healthyVoters} needed={majority} />}
+          </div>
+          {cards(members.filter((member) => member.replicaSet === name && member.role !== 'router'))}
+        </div>
+      ))}
+      {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
+    </Card>
+  );
+}
+
+function toneOf({ health, stage, state, maintenance }: MemberStatus): Tone {
+  if (stage === 'suspended' || stage === 'planned') return 'neutral';
+  if (health === 'healthy') return state === 'PRIMARY' ? 'info' : 'good';
+  return stage === 'active' && maintenance === undefined ? 'bad' : 'warn';
+}
+
+function Member({ member, menu }: { member: MemberStatus; menu: ReactNode }): ReactNode {
+  const {
+    name,
+    state,
+    stage,
+    hostName,
+    port,
+    lagMillis,
+    maintenance,
+    progressPercent,
+    secondaryDelaySecs,
+    lastSeen,
+  } = member;
+  const facts = [
+    hostName && `host ${hostName}`,
+    port && `port ${port}`,
+    member.version,
+    member.votes === 0 && 'non-voting',
+    member.hidden && 'hidden',
+    secondaryDelaySecs && `delayed ${formatDuration(secondaryDelaySecs * 1000)}`,
+    member.health === 'unhealthy' && stage === 'active' && 'unhealthy',
+  ];
+  return (
+    <li data-tone={toneOf(member)} aria-label={name}>
+      <div className="spread">
+        <strong>{name}</strong>
+        {menu}
+      </div>
+      <div className="spread">
+        <Pill tone={toneOf(member)}>
+          {state ?? (stage === 'active' ? member.health : stage)?.toUpperCase()}
+        </Pill>
+        {state === 'SECONDARY' && (
+          <span className="small">lag {lagMillis === undefined ? 'unknown' : formatDuration(lagMillis)}</span>
+        )}
+      </div>
+      <div className="muted small">{facts.filter(Boolean).join(' · ')}</div>
+      {progressPercent !== undefined && <Progress aria-label="Initial sync" value={progressPercent} />}
+      {member.message && <div className="small">{member.message}</div>}
+      {lastSeen && (
+        <div className="small">
+          Last seen <Ago time={lastSeen} />
+        </div>
+      )}
+      {maintenance && <div className="small">Locked for maintenance by {maintenance.owner}</div>}
+    </li>
+  );
+}

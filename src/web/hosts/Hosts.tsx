@@ -1,0 +1,161 @@
+import { Button, Progress, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { Link } from 'wouter';
+import { formatBytes, formatCount } from '../../base/units.ts';
+import type { Host } from '../../model/index.ts';
+import { request, useAction, useList } from '../api/client.ts';
+import { useCan } from '../api/session.ts';
+import { Dialog } from '../ui/FormDialog.tsx';
+import { utc } from '../ui/format.ts';
+import {
+  Ago,
+  byUid,
+  Card,
+  Copyable,
+  Empty,
+  Failure,
+  Loaded,
+  PageHeader,
+  Pill,
+  SmallButton,
+  Table,
+} from '../ui/parts.tsx';
+import { TakeDown, Tasks } from './Maintenance.tsx';
+
+export function Hosts(): ReactNode {
+  const [mayRead, mayAdd] = [useCan('viewer'), useCan('admin')];
+  const invite = useAction(() =>
+    request<{ token: string; urls: string[]; caFingerprint: string; expiresAt: string }>(
+      'POST',
+      '/join-tokens',
+      {},
+    ),
+  );
+  return (
+    <>
+      <PageHeader
+        title="Hosts and maintenance"
+        actions={
+          mayAdd && (
+            <Button variant="default" onClick={() => invite.mutate()}>
+              Add host
+            </Button>
+          )
+        }
+      >
+        Lock a host before you take it down, so that every database keeps its majority.
+      </PageHeader>
+      <Failure error={invite.error} />
+      {mayRead ? (
+        <>
+          <HostList />
+          <Tasks />
+        </>
+      ) : (
+        <Empty title="Hosts need a role for the whole installation" />
+      )}
+      {invite.data && (
+        <Dialog title="Add host" onClose={invite.reset}>
+          Run this on the new host. The token works once, until {utc(invite.data.expiresAt)} UTC.
+          <Copyable
+            text={`BELAY_JOIN_TOKEN=${invite.data.token} belay agent --data /var/lib/belay/agent --server ${invite.data.urls.join(' ')} --ca-fingerprint ${invite.data.caFingerprint}`}
+          />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+const urgency = ({ status }: Host): number => (status?.maintenance ? 1 : status?.connected ? 0 : 2);
+const tagsOf = ({ metadata, spec }: Host): string =>
+  Object.entries({ ...metadata.labels, ...spec.failureDomains })
+    .map((pair) => pair.join('='))
+    .join(', ');
+
+function HostList(): ReactNode {
+  const hosts = useList<Host>('/hosts');
+  const [search, setSearch] = useState('');
+  const [asked, setAsked] = useState<string>();
+  const matches = (host: Host): boolean =>
+    `${host.metadata.name} ${tagsOf(host)} ${host.status?.members}`
+      .toLowerCase()
+      .includes(search.toLowerCase());
+  return (
+    <Card
+      title="Hosts"
+      actions={
+        <TextInput
+          type="search"
+          size="xs"
+          aria-label="Search"
+          placeholder="Host, label or member"
+          value={search}
+          onChange={(event) => setSearch(event.target.value)}
+        />
+      }
+    >
+      <Loaded query={hosts}>
+        {(items) => (
+          <Table
+            rows={items.filter(matches).sort((a, b) => urgency(b) - urgency(a))}
+            rowKey={byUid}
+            pageSize={10}
+            empty={<Empty title={search ? 'No host matches' : 'No host has joined yet'} />}
+            columns={{
+              Name: (host) => (
+                <>
+                  <strong>{host.metadata.name}</strong>
+                  <div className="muted small">{tagsOf(host)}</div>
+                </>
+              ),
+              Status: ({ spec, status }) => (
+                <>
+                  <Pill tone={status?.connected ? 'good' : 'bad'}>
+                    {status?.connected ? 'Connected' : 'Unreachable'}
+                  </Pill>{' '}
+                  {status?.maintenance && <Pill tone="warn">In maintenance</Pill>}{' '}
+                  {spec.unschedulable && <Pill>Unschedulable</Pill>}
+                  {!status?.connected && status?.lastSeen && (
+                    <div className="muted small">
+                      last seen <Ago time={status.lastSeen} />
+                    </div>
+                  )}
+                </>
+              ),
+              Members: ({ metadata, status }) =>
+                status?.members.length ? (
+                  <Link href={`/?search=${metadata.name}`}>
+                    {formatCount(status.members.length, 'member')}
+                  </Link>
+                ) : (
+                  'None'
+                ),
+              Machine: ({ status }) =>
+                status?.cpus
+                  ? `${formatCount(status.cpus, 'CPU')}, ${formatBytes(status.memoryBytes ?? 0)}`
+                  : '–',
+              Disk: ({ status }) => {
+                const { diskFreeBytes: free = 0, diskTotalBytes: total } = status ?? {};
+                return total ? (
+                  <>
+                    <Progress aria-label="Disk used" size="sm" mt={4} value={100 - (100 * free) / total} />
+                    <span className="muted small">
+                      {formatBytes(free)} free of {formatBytes(total)}
+                    </span>
+                  </>
+                ) : (
+                  '–'
+                );
+              },
+              Actions: ({ metadata, status }) =>
+                !status?.maintenance && (
+                  <SmallButton onClick={() => setAsked(metadata.name)}>Can I take it down?</SmallButton>
+                ),
+            }}
+          />
+        )}
+      </Loaded>
+      {asked && <TakeDown host={asked} onClose={() => setAsked(undefined)} />}
+    </Card>
+  );
+}

@@ -1,0 +1,207 @@
+import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
+import { useQuery } from '@tanstack/react-query';
+import { type ReactNode, useState } from 'react';
+import { get, request, uniqueName, useGet } from '../api/client.ts';
+import { useCan, useIdentity } from '../api/session.ts';
+import type { List, Task, TaskAction } from '../api/types.ts';
+import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
+import { words } from '../ui/format.ts';
+import { Ago, Card, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
+
+const TASKS = '/maintenance/tasks';
+const PREFIX = 'console';
+const taskPath = ({ name }: Task): string => `${TASKS}/${encodeURIComponent(name)}`;
+const isGranted = ({ state }: TaskAction): boolean => state === 'performed';
+const isWaiting = ({ state }: TaskAction): boolean => state === 'pending';
+const holdsLocks = ({ groups }: Task): boolean => groups.flat().some(({ id }) => id !== null);
+const subjectOf = ({ scope }: TaskAction): string => scope.host ?? scope.node ?? JSON.stringify(scope);
+
+const Duration = ({ label }: { label: string }): ReactNode => (
+  <NativeSelect
+    name="duration"
+    label={label}
+    defaultValue="1h"
+    data={['15m', '30m', '1h', '2h', '4h', '12h', '24h']}
+  />
+);
+
+export function TakeDown({ host, onClose }: { host: string; onClose: () => void }): ReactNode {
+  const query = useQuery({
+    queryKey: ['explain', host],
+    queryFn: () =>
+      request<Task & { switch: { disabled: boolean } }>('POST', '/maintenance/explain', { hosts: [host] }),
+    gcTime: 0,
+  });
+  const mayLock = useCan('operator');
+  const actions = query.data?.groups.flat() ?? [];
+  const obstacle = actions.find((action) => !isGranted(action));
+  const primaries = actions.flatMap((action) => action.primaries ?? []);
+  const title = `Can I take ${host} down now?`;
+  const answer = (
+    <Loaded query={query}>
+      {(task) => (
+        <>
+          {task.switch.disabled ? (
+            <Notice tone="bad" title="Not now">
+              An admin has switched maintenance off.
+            </Notice>
+          ) : obstacle ? (
+            <Notice tone="bad" title="Not now">
+              {obstacle.message || words(obstacle.reason)}
+            </Notice>
+          ) : (
+            <Notice tone="good" title="Yes, once it is locked">
+              The availability rules of every database on it allow this.
+              {primaries.length > 0 &&
+                ` Writes pause for an election when ${primaries.join(' or ')} stops being primary.`}
+            </Notice>
+          )}
+          <Group gap={6}>
+            {actions
+              .flatMap((action) => [...new Set(action.members)])
+              .map((member) => (
+                <Pill key={member}>{member}</Pill>
+              ))}
+          </Group>
+        </>
+      )}
+    </Loaded>
+  );
+  if (!mayLock)
+    return (
+      <Dialog title={title} onClose={onClose}>
+        {answer}
+      </Dialog>
+    );
+  const lock = ({ stepDown, ...fields }: Readonly<Record<string, string>>): Promise<unknown> =>
+    request('POST', TASKS, {
+      ...fields,
+      name: uniqueName(PREFIX),
+      hosts: [host],
+      stepDown: stepDown !== undefined,
+    });
+  return (
+    <FormDialog
+      title={title}
+      submit={obstacle ? 'Queue the request' : 'Lock the host'}
+      disabled={query.data?.switch.disabled !== false}
+      action={lock}
+      onClose={onClose}
+    >
+      {answer}
+      <div className="fields">
+        <TextInput name="reason" label="Reason" placeholder="kernel update" maxLength={128} data-autofocus />
+        <Duration label="Duration" />
+      </div>
+      <Checkbox name="stepDown" label="Step down primaries before the lock is granted" defaultChecked />
+    </FormDialog>
+  );
+}
+
+export function Tasks(): ReactNode {
+  const { name: me } = useIdentity();
+  const [operate, admin] = [useCan('operator'), useCan('admin')];
+  const [dropping, setDropping] = useState<Task>();
+  const [extending, setExtending] = useState<Task>();
+  const off = useGet<{ disabled: boolean; by: string | null }>('/maintenance/switch', 10_000).data;
+  // A waiting task is granted only when its client asks again. Other clients' tasks are left to them.
+  const retries = (task: Task): boolean =>
+    operate &&
+    !off?.disabled &&
+    task.owner === me &&
+    task.name.startsWith(`${PREFIX}-`) &&
+    task.groups.flat().some(isWaiting);
+  const tasks = useQuery({
+    queryKey: [TASKS],
+    queryFn: async () => {
+      const { items } = await get<List<Task>>(`${TASKS}?all=true`);
+      return Promise.all(
+        items.map((task) => (retries(task) ? request<Task>('POST', `${taskPath(task)}/refresh`) : task)),
+      );
+    },
+  });
+  return (
+    <Card title="Locks and waiting tasks">
+      {off?.disabled && (
+        <Notice tone="warn" title={`Maintenance was switched off by ${off.by}`}>
+          No lock is granted until an admin runs <code>belay maintenance switch on</code>.
+        </Notice>
+      )}
+      <Loaded query={tasks}>
+        {(items) => (
+          <Table
+            rows={items}
+            rowKey={({ name }) => name}
+            empty={<Empty title="Nothing is locked or waiting" />}
+            columns={{
+              Task: (task) => (
+                <>
+                  {task.reason || task.name}
+                  <div className="muted small">{task.holder ? 'Belay' : `${task.owner} · ${task.name}`}</div>
+                </>
+              ),
+              Details: (task) => (
+                <>
+                  {task.groups.flat().map((action) => (
+                    <div key={subjectOf(action)}>
+                      <Pill tone={isGranted(action) ? 'good' : 'warn'}>
+                        {isGranted(action) ? 'Locked' : 'Waiting'}
+                      </Pill>{' '}
+                      <strong>{subjectOf(action)}</strong>{' '}
+                      {isGranted(action) ? (
+                        <span className="muted">
+                          expires <Ago time={action.deadline} otherwise="when released" />
+                        </span>
+                      ) : (
+                        action.message || words(action.reason)
+                      )}
+                    </div>
+                  ))}
+                  {retries(task) && (
+                    <div className="muted small">
+                      Keep the host up until it is locked. The request is retried while this page is visible.
+                    </div>
+                  )}
+                </>
+              ),
+              Actions:
+                operate &&
+                ((task) =>
+                  task.holder === null && (
+                    <>
+                      {holdsLocks(task) && (admin || task.owner === me) && (
+                        <SmallButton onClick={() => setExtending(task)}>Extend</SmallButton>
+                      )}
+                      <SmallButton onClick={() => setDropping(task)}>
+                        {holdsLocks(task) ? 'Release' : 'Withdraw'}
+                      </SmallButton>
+                    </>
+                  )),
+            }}
+          />
+        )}
+      </Loaded>
+      {dropping && (
+        <FormDialog
+          title={`End task ${dropping.name}`}
+          submit="End task"
+          action={() => request('DELETE', taskPath(dropping))}
+          onClose={() => setDropping(undefined)}
+        >
+          This releases its locks and withdraws its requests, so other hosts may then be taken down. Make sure
+          that {dropping.owner === me ? 'you have' : `${dropping.owner} has`} finished.
+        </FormDialog>
+      )}
+      {extending && (
+        <FormDialog
+          title={`Extend task ${extending.name}`}
+          submit="Extend"
+          action={(fields) => request('POST', `${taskPath(extending)}/extend`, { ...fields, all: true })}
+          onClose={() => setExtending(undefined)}
+        >
+          <Duration label="Duration from now" />
+        </FormDialog>
+      )}
+    </Card>
+  );
+}

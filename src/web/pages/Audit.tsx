@@ -1,0 +1,112 @@
+import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { useGet, withQuery } from '../api/client.ts';
+import { useIdentity } from '../api/session.ts';
+import { type Tone, utc } from '../ui/format.ts';
+import { Empty, Loaded, PageHeader, Pill, SmallButton, Table } from '../ui/parts.tsx';
+
+type AuditRecord = Readonly<
+  Record<'id' | 'time' | 'api' | 'type' | 'action', string> &
+    Record<'actor' | 'address' | 'namespace' | 'target' | 'detail', string | null>
+>;
+
+const TYPES: Readonly<Record<string, Tone>> = {
+  change: 'info',
+  'secret-read': 'warn',
+  'sign-in': 'neutral',
+  denial: 'bad',
+};
+const PAGE_SIZE = 50;
+
+export function Audit(): ReactNode {
+  const { role } = useIdentity();
+  return (
+    <>
+      <PageHeader title="Audit log">Changes, secret reads, sign-ins and denials on every API.</PageHeader>
+      {role === 'admin' ? <Records /> : <Empty title="Only admins can read the audit log" />}
+    </>
+  );
+}
+
+function Records(): ReactNode {
+  const [filter, setFilter] = useState<Record<string, string>>({});
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const page = useGet<{ items: readonly AuditRecord[]; continue: string | null }>(
+    withQuery('/audit', { ...filter, limit: `${PAGE_SIZE}`, continue: cursors.at(-1) }),
+    5000,
+  );
+  return (
+    <div className="card stack">
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          const { until, ...values } = Object.fromEntries(new FormData(event.currentTarget)) as Record<
+            string,
+            string
+          >;
+          setFilter({ ...values, until: until ? `${until}:00Z` : '' });
+          setCursors([]);
+        }}
+      >
+        <Group gap="xs" align="end">
+          <NativeSelect
+            name="type"
+            label="Type"
+            data={[{ value: '', label: 'All types' }, ...Object.keys(TYPES)]}
+          />
+          <TextInput name="actor" label="Actor" flex="1 1 140px" />
+          <TextInput name="namespace" label="Namespace" flex="1 1 140px" />
+          <TextInput name="target" label="Target" placeholder="MongoDB/orders" flex="1 1 140px" />
+          <TextInput name="until" label="Before (UTC)" type="datetime-local" />
+          <Button type="submit" variant="default">
+            Filter
+          </Button>
+        </Group>
+      </form>
+      <Loaded query={page}>
+        {({ items, continue: next }) => (
+          <>
+            <Table
+              rows={items}
+              rowKey={({ id }) => id}
+              pageSize={PAGE_SIZE}
+              empty={<Empty title="No record matches" />}
+              columns={{
+                'Time (UTC)': ({ time }) => <time>{utc(time)}</time>,
+                Type: ({ type }) => <Pill tone={TYPES[type]}>{type}</Pill>,
+                Actor: ({ actor, api, address }) => (
+                  <>
+                    {actor ?? 'anonymous'}
+                    <div className="muted small nowrap">
+                      {api} {address}
+                    </div>
+                  </>
+                ),
+                Target: ({ target, namespace }) => (
+                  <>
+                    {target ?? '–'}
+                    <div className="muted small">{namespace}</div>
+                  </>
+                ),
+                Details: ({ action, detail }) => (
+                  <>
+                    {action}
+                    <div className="muted small">{detail}</div>
+                  </>
+                ),
+              }}
+            />
+            <Group gap="xs">
+              <SmallButton disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
+                Newer
+              </SmallButton>
+              <SmallButton disabled={next === null} onClick={() => setCursors([...cursors, next!])}>
+                Older
+              </SmallButton>
+            </Group>
+          </>
+        )}
+      </Loaded>
+    </div>
+  );
+}

@@ -1,0 +1,143 @@
+import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
+import { useHotkeys } from '@mantine/hooks';
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import { type ReactNode, useRef } from 'react';
+import { Link, useSearchParams } from 'wouter';
+import { formatCount } from '../../base/units.ts';
+import { type FleetPage, type FleetRow, HEALTH_LEVELS } from '../../model/fleet.ts';
+import { get, withQuery } from '../api/client.ts';
+import { useIdentity } from '../api/session.ts';
+import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
+import { Ago, Empty, Loaded, PageHeader, Pages, Pill, Table } from '../ui/parts.tsx';
+
+const PAGE_SIZE = 25;
+
+const COLUMNS: Readonly<Record<string, (row: FleetRow) => ReactNode>> = {
+  Name: (row) => (
+    <>
+      <Link href={databaseUrl(row)}>{row.name}</Link>
+      <div className="muted small">{row.namespace}</div>
+    </>
+  ),
+  Status: (row) => (
+    <Pill tone={HEALTH_TONES[row.health]}>{row.health === 'warning' ? 'Warning' : row.phase}</Pill>
+  ),
+  Details: (row) => <span className={row.health === 'healthy' ? 'muted' : ''}>{row.message}</span>,
+  Type: (row) => (
+    <span className="nowrap">
+      {TYPE_NAMES[row.type]}
+      {row.platform !== 'hosts' && <div className="muted small">on {capitalize(row.platform)}</div>}
+    </span>
+  ),
+  Version: (row) => <span className="nowrap">{row.version}</span>,
+  Members: (row) => `${row.readyMembers}/${row.totalMembers}`,
+  'Last backup': (row) => <Ago time={row.lastBackup} />,
+};
+
+export function Fleet(): ReactNode {
+  const [params, setParams] = useSearchParams();
+  const { search = '', namespace = '', type = '', health = '' } = Object.fromEntries(params);
+  const page = Number(params.get('page')) || 1;
+  const filters = { search, namespace, type, health };
+  const set = (name: string, value: string): void =>
+    setParams(
+      Object.entries({ ...filters, [name]: value }).filter(([, text]) => text !== ''),
+      { replace: true },
+    );
+  const path = withQuery('/fleet', {
+    ...filters,
+    limit: `${PAGE_SIZE}`,
+    offset: `${(page - 1) * PAGE_SIZE}`,
+  });
+  const fleet = useQuery({
+    queryKey: [path],
+    queryFn: () => get<FleetPage>(path),
+    placeholderData: keepPreviousData,
+  });
+  const searchBox = useRef<HTMLInputElement>(null);
+  useHotkeys([['/', () => searchBox.current?.focus()]]);
+  const mayCreate = useIdentity().role !== 'viewer';
+  const empty =
+    params.size > 0 ? (
+      <Empty title="No database matches" actions={<Link href="/">Clear the filters</Link>} />
+    ) : (
+      <Empty title="No databases yet" actions={mayCreate && <Link href="/new">Create the first one</Link>}>
+        Belay shows you its plan before it starts anything.
+      </Empty>
+    );
+  return (
+    <>
+      <PageHeader
+        title="Databases"
+        actions={
+          mayCreate && (
+            <Button component={Link} href="/new">
+              New database
+            </Button>
+          )
+        }
+      >
+        Those that need attention come first.
+      </PageHeader>
+      <div className="stats tiles">
+        {HEALTH_LEVELS.map((level) => (
+          <button
+            key={level}
+            type="button"
+            className="stat"
+            data-tone={fleet.data?.counts[level] ? HEALTH_TONES[level] : 'neutral'}
+            aria-pressed={health === level}
+            onClick={() => set('health', health === level ? '' : level)}
+          >
+            <span>{capitalize(level)}</span>
+            <strong>{fleet.data?.counts[level].toLocaleString('en') ?? '–'}</strong>
+          </button>
+        ))}
+      </div>
+      <div className="card stack">
+        <Group gap="xs">
+          <TextInput
+            ref={searchBox}
+            type="search"
+            flex="1 1 260px"
+            maxLength={256}
+            aria-label="Search"
+            placeholder="Search by name, label, host or version"
+            rightSection={<kbd>/</kbd>}
+            value={search}
+            onChange={(event) => set('search', event.target.value)}
+          />
+          <NativeSelect
+            aria-label="Namespace"
+            data={[{ value: '', label: 'All namespaces' }, ...(fleet.data?.namespaces ?? [])]}
+            value={namespace}
+            onChange={(event) => set('namespace', event.target.value)}
+          />
+          <NativeSelect
+            aria-label="Type"
+            data={[{ value: '', label: 'All types' }, ...TYPE_OPTIONS]}
+            value={type}
+            onChange={(event) => set('type', event.target.value)}
+          />
+        </Group>
+        <Loaded query={fleet}>
+          {({ items, total }) => (
+            <>
+              <Table rows={items} rowKey={databaseUrl} columns={COLUMNS} pageSize={PAGE_SIZE} empty={empty} />
+              {total > 0 && (
+                <Group justify="space-between">
+                  <span className="muted small">{formatCount(total, 'database')}</span>
+                  <Pages
+                    total={Math.ceil(total / PAGE_SIZE)}
+                    value={page}
+                    onChange={(next) => set('page', `${next}`)}
+                  />
+                </Group>
+              )}
+            </>
+          )}
+        </Loaded>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,36 @@
+import type { HealthLevel } from '../../model/fleet.ts';
+import type { MongoDBType } from '../../model/kinds/mongodb.ts';
+import type { ObjectName } from '../api/types.ts';
+
+export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral';
+
+export const HEALTH_TONES: Readonly<Record<HealthLevel, Tone>> = {
+  unhealthy: 'bad',
+  warning: 'warn',
+  changing: 'info',
+  healthy: 'good',
+  suspended: 'neutral',
+};
+
+export const TYPE_NAMES: Readonly<Record<MongoDBType, string>> = {
+  ReplicaSet: 'Replica set',
+  ShardedCluster: 'Sharded cluster',
+  Standalone: 'Standalone',
+};
+export const TYPE_OPTIONS = Object.entries(TYPE_NAMES).map(([value, label]) => ({ value, label }));
+
+export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** `WouldLoseMajority` becomes `Would lose majority`. */
+export const words = (code: string): string =>
+  capitalize(
+    code
+      .replace(/(?<=.)[A-Z](?=[a-z])/g, (letter) => ` ${letter.toLowerCase()}`)
+      .replace(/([a-z])([A-Z])/g, '$1 $2'),
+  );
+
+export const utc = (time: string | number): string =>
+  new Date(time).toISOString().slice(0, 19).replace('T', ' ');
+
+export const databaseUrl = ({ namespace, name }: ObjectName, tab = ''): string =>
+  `/databases/${namespace}/${name}${tab && `/${tab}`}`;

@@ -1,0 +1,73 @@
+/** Chromium for the console's tests and benchmark. It can reach only 127.0.0.1. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { AxeBuilder } from '@axe-core/playwright';
+import { type Browser, chromium, type Page } from 'playwright-core';
+
+const WIDE = { width: 1280, height: 800 };
+
+export function launchBrowser(): Promise<Browser> {
+  const executablePath = process.env['BELAY_CHROMIUM'] ?? '/usr/bin/chromium';
+  if (!existsSync(executablePath))
+    throw new Error('install the Debian package chromium, or set BELAY_CHROMIUM');
+  return chromium.launch({
+    executablePath,
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--no-first-run',
+      '--disable-background-networking',
+      '--disable-component-update',
+      '--disable-sync',
+      '--no-proxy-server',
+      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  });
+}
+
+/** A page with cookies of its own. Console errors, which include CSP violations, are added to `errors`. */
+export async function openPage(browser: Browser, baseURL: string, errors: string[]): Promise<Page> {
+  const context = await browser.newContext({
+    baseURL,
+    viewport: WIDE,
+    reducedMotion: 'reduce',
+    timezoneId: 'Asia/Tokyo',
+  });
+  context.setDefaultTimeout(60_000);
+  context.on('weberror', (failure) => errors.push(String(failure.error().stack)));
+  context.on('console', (message) => {
+    if (message.type() === 'error') errors.push(`${message.text()} ${message.location().url}`);
+  });
+  return context.newPage();
+}
+
+/**
+ * Serious accessibility findings in both themes, and horizontal overflow on a phone. BELAY_SCREENSHOTS names a
+ * directory for a picture of each.
+ */
+export async function inspect(page: Page, name: string): Promise<readonly string[]> {
+  const dir = process.env['BELAY_SCREENSHOTS'];
+  const capture = (variant: string): unknown =>
+    dir && page.screenshot({ path: path.join(dir, `${name}-${variant}.png`), fullPage: true });
+  const findings: string[] = [];
+  await page.getByRole('status', { name: 'Loading' }).first().waitFor({ state: 'detached' });
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.locator(`html[data-mantine-color-scheme=${colorScheme}]`).waitFor();
+    await capture(colorScheme);
+    // The legacy mode opens no second tab, and preloading would violate the CSP.
+    const axe = new AxeBuilder({ page })
+      .setLegacyMode()
+      .options({ preload: false, resultTypes: ['violations'] });
+    const { violations } = await (colorScheme === 'dark' ? axe.withRules('color-contrast') : axe).analyze();
+    for (const { id, impact, nodes } of violations)
+      if (impact === 'serious' || impact === 'critical')
+        findings.push(`${name}, ${colorScheme}: ${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`);
+  }
+  await page.setViewportSize({ width: 390, height: 800 });
+  await capture('narrow');
+  if (await page.evaluate('document.documentElement.scrollWidth > innerWidth'))
+    findings.push(`${name}: wider than a phone`);
+  await page.setViewportSize(WIDE);
+  return findings;
+}
