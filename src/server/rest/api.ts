@@ -10,12 +10,9 @@ import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
 import { serveConsole } from '../console.ts';
 import type { ApiDeps } from '../deps.ts';
-<<<<<<< Updated upstream
+import { fleetRoutes } from '../fleet/routes.ts';
 import { mcpRoutes } from '../mcp/routes.ts';
 import { McpSessions } from '../mcp/sessions.ts';
-=======
-import { fleetRoutes } from '../fleet/routes.ts';
->>>>>>> Stashed changes
 import { addOpsManagerApi, normalizeUrl } from '../opsmanager/api.ts';
 import { apiKeyRoutes } from '../opsmanager/keyRoutes.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
@@ -48,11 +45,8 @@ export function apiRoutes(
     ...apiKeyRoutes(deps),
     ...maintenanceRoutes(deps),
     ...monitorRoutes(deps),
-<<<<<<< Updated upstream
     ...mcpRoutes(deps, mcp),
-=======
     ...fleetRoutes(deps),
->>>>>>> Stashed changes
     ...objectRoutes(deps),
   ];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));
