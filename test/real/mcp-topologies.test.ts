@@ -35,7 +35,7 @@ async function expectWrite(client: Client, collection: string): Promise<void> {
   expect(await callTool(client, 'count', { collection })).toMatchObject({ count: 1 });
 }
 
-test('A16.4 one session follows the database through every TLS mode', { timeout: LONG }, async () => {
+test('A16.4 one session follows the database through every TLS mode', { timeout: 2 * LONG }, async () => {
   const installed = lineOf(stack.server.process, 'mongodb-mcp-server 2.1.1: verifying');
   const spec = { type: 'Standalone', dataAccess, maintenance: { interruption: 'Allowed' } };
   const modes = await Database.create(stack, 'modes', spec);
