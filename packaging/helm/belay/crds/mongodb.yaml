@@ -38,7 +38,7 @@ spec:
                   items:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    properties:
+                    properties: &a4
                       votes: {description: "Number of votes: 1 (default) or 0. A replica set can have at most seven voting members.", type: integer, minimum: 0, maximum: 1}
                       priority: {description: "Election priority, from 0 to 1000. Defaults to 1, or to 0 for non-voting, hidden and delayed members.", x-kubernetes-preserve-unknown-fields: true}
                       tags:
@@ -49,8 +49,8 @@ spec:
                       secondaryDelaySecs: {description: "Replication delay of a delayed member, in seconds. Requires priority 0.", x-kubernetes-preserve-unknown-fields: true}
                       arbiterOnly: {x-kubernetes-preserve-unknown-fields: true}
                 shardCount: {description: Number of shards. Can be increased; can be decreased only by shards that have not been provisioned yet., type: integer, minimum: 0, maximum: 1000}
-                mongodsPerShardCount: {description: "Number of members per shard: 1, 3, 5 or 7.", type: integer, minimum: 0, maximum: 1000}
-                configServerCount: {description: "Number of members in the config server replica set: 1, 3, 5 or 7.", type: integer, minimum: 0, maximum: 1000}
+                mongodsPerShardCount: {description: "Number of members per shard, of which 1, 3, 5 or 7 must be voting members.", type: integer, minimum: 0, maximum: 1000}
+                configServerCount: {description: "Number of config servers, of which 1, 3, 5 or 7 must be voting members.", type: integer, minimum: 0, maximum: 1000}
                 mongosCount: {description: Number of mongos routers., type: integer, minimum: 0, maximum: 1000}
                 opsManager:
                   description: The project ConfigMap, with baseUrl and orgId.
@@ -141,46 +141,90 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     properties:
                       shardNames:
+                        description: "Shards that these settings apply to: NAME-0, NAME-1 and so on."
                         minItems: 1
                         type: array
                         items: {type: string}
+                      members: {description: "Number of members of these shards, of which 1, 3, 5 or 7 must be voting members.", type: integer, minimum: 1, maximum: 50}
+                      memberConfig:
+                        description: Settings by member index. Replaces the inherited list.
+                        type: array
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          properties: *a4
+                      additionalMongodConfig: {description: "Configuration file options for these processes, nested or with dotted keys. Options that Belay manages are rejected.", type: object, x-kubernetes-preserve-unknown-fields: true}
+                      podSpec:
+                        description: Pods and volumes of these shards.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        properties: *a3
+                      statefulSet:
+                        description: Merged into the StatefulSets of these shards.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        properties: &a5
+                          spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                          metadata: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                      agent:
+                        description: Settings of Ops Manager's agent.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        properties: &a6
+                          startupOptions:
+                            type: object
+                            additionalProperties: {type: string}
+                          logLevel: {description: Log level of Ops Manager's agent., type: string}
+                          maxLogFileDurationHours: {type: integer}
+                      clusterSpecList:
+                        type: array
+                        items: {x-kubernetes-preserve-unknown-fields: true}
                 statefulSet:
                   description: Merged into the generated StatefulSet.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  properties:
-                    spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
-                    metadata: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  properties: *a5
                 additionalMongodConfig: {description: "Configuration file options for mongod, nested or with dotted keys. Options that Belay manages are rejected.", type: object, x-kubernetes-preserve-unknown-fields: true}
                 shard:
                   description: Settings of the shard members.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  properties: &a4
+                  properties: &a7
                     additionalMongodConfig: {description: "Configuration file options for these processes, nested or with dotted keys. Options that Belay manages are rejected.", type: object, x-kubernetes-preserve-unknown-fields: true}
                     agent:
                       description: Settings of Ops Manager's agent.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      properties: &a5
-                        startupOptions:
-                          type: object
-                          additionalProperties: {type: string}
-                        logLevel: {description: Log level of Ops Manager's agent., type: string}
-                        maxLogFileDurationHours: {type: integer}
+                      properties: *a6
                     clusterSpecList:
                       type: array
                       items: {x-kubernetes-preserve-unknown-fields: true}
+                    memberConfig:
+                      description: Settings by member index. Replaces the inherited list.
+                      type: array
+                      items:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        properties: *a4
                 configSrv:
                   description: Settings of the config servers.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  properties: *a4
+                  properties: *a7
                 mongos:
                   description: Settings of the routers.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  properties: *a4
+                  properties:
+                    additionalMongodConfig: {description: "Configuration file options for these processes, nested or with dotted keys. Options that Belay manages are rejected.", type: object, x-kubernetes-preserve-unknown-fields: true}
+                    agent:
+                      description: Settings of Ops Manager's agent.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties: *a6
+                    clusterSpecList:
+                      type: array
+                      items: {x-kubernetes-preserve-unknown-fields: true}
                 connectivity:
                   description: Names of the members for clients in other networks.
                   type: object
@@ -217,7 +261,7 @@ spec:
                   description: Settings of Ops Manager's agent.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  properties: *a5
+                  properties: *a6
                 backup:
                   description: Scheduled backups and point-in-time recovery.
                   type: object
@@ -349,6 +393,7 @@ spec:
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
+                dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
               x-kubernetes-validations:
                 - {rule: self.type == oldSelf.type, fieldPath: .type, message: cannot be changed}
             status:
