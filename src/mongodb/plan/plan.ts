@@ -10,7 +10,7 @@ import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
 import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
 import { asMaintenance } from './maintenanceLocks.ts';
-import { planMembership, planRetirement } from './membership/membership.ts';
+import { planMembership, planRetirement, planUnusedRuntimes } from './membership/membership.ts';
 import { planForcedReconfig } from './membership/quorum.ts';
 import { planSuspension } from './operations/suspension.ts';
 import { blocked, type Planner, type PlannerInput } from './planner.ts';
@@ -52,6 +52,7 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['ownership', planOwnership],
   ['forced reconfiguration', planForcedReconfig],
   ['volumes', planVolumes],
+  ['unused runtimes', planUnusedRuntimes],
   ['resources', planResources],
   ['import', planProvisioning],
   ['other port', planOtherPort],

@@ -432,6 +432,18 @@ export const planRetirement: Planner = (input) => {
   return verdict(decisions, false);
 };
 
+/** Dedicated runtimes are billed, so surplus ones that never started are deleted even while the others cannot start. */
+export const planUnusedRuntimes: Planner = (input) => {
+  const { observed, state } = input;
+  if (!observed.capabilities.dedicatedRuntimes || state.replicaSets.every((set) => set.stage === 'ready'))
+    return null;
+  const decisions = state.members
+    .filter((m) => m.stage === 'removing' && m.deployedVersion === null)
+    .filter((m) => pendingOf(state, m.name) === null && isOutsideSet(input, m))
+    .flatMap((member) => takeDown(input, member, 'ScaleDown'));
+  return verdict(decisions, false);
+};
+
 /** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
 function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Decision[] | null {
   const { members } = input.state;
