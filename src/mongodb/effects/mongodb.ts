@@ -38,6 +38,7 @@ import {
   underWay,
   views,
 } from '../plan/index.ts';
+import { failureEvents } from '../plan/provisioning/failureEvents.ts';
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
 import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';
@@ -149,6 +150,7 @@ function report(
   const is = status(input);
   const regarding = { kind: 'MongoDB', name: desired.name, uid: object.metadata.uid };
   const events = [
+    ...failureEvents(plannerInput),
     ...eventsFor(was, is, now, plannedDisruptions(input)),
     ...backupEvents(plannerInput, was, is),
   ].map((draft): NewEvent => ({ namespace: desired.namespace, regarding, ...draft, at: now }));

@@ -1,0 +1,19 @@
+import type { EventDraft } from '../events.ts';
+import { RETRY_CAP, RETRY_FIRST } from '../limits.ts';
+import type { PlannerInput } from '../planner.ts';
+import { backoff, isInfrastructure } from '../state.ts';
+
+/** Warns about the platform operations whose failure this observation has recorded. */
+export function failureEvents({ state, observed }: PlannerInput): readonly EventDraft[] {
+  const messages = Object.values(observed.operations).flatMap((facts) =>
+    'message' in facts ? facts.message : [],
+  );
+  return state.retries
+    .filter(({ action, message }) => isInfrastructure(action) && messages.includes(message))
+    .filter(({ nextTryAt, failures }) => nextTryAt - backoff(failures, RETRY_FIRST, RETRY_CAP) >= observed.at)
+    .map(({ action, member, failures, message }) => ({
+      type: 'Warning',
+      reason: 'Backoff',
+      message: `${action} of ${member} failed (attempt ${failures}): ${message}`,
+    }));
+}
