@@ -49,7 +49,6 @@ export function YamlEditor({
       extensions: [
         EditorView.cspNonce.of(STYLE_NONCE),
         EditorView.contentAttributes.of({ 'aria-label': 'YAML document', tabindex: '0' }),
-        EditorView.lineWrapping,
         EditorView.updateListener.of((update) => update.docChanged && changed(update.state.doc.toString())),
         EditorState.readOnly.of(readOnly),
         keymap.of([...defaultKeymap, ...historyKeymap, ...lintKeymap]),
