@@ -6,6 +6,7 @@ import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { objectPath } from '../../src/cli/client.ts';
+import { MANAGER_ANNOTATION } from '../../src/server/admission/managed.ts';
 import { Backups } from '../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../support/browser.ts';
 import { Database, type Fields } from '../support/database.ts';
@@ -66,7 +67,8 @@ async function act(name: string): Promise<void> {
   await page.getByRole('menuitem', { name }).click();
 }
 
-async function editYaml(spec: Fields, name = 'orders'): Promise<void> {
+async function editYaml(spec: Fields): Promise<void> {
+  const { name } = orders;
   const stored = (await stack.object('mongodb', name))!;
   await link('Configuration').click();
   await page.getByText('YAML', { exact: true }).click();
@@ -179,8 +181,27 @@ test('the topology follows a failover', async () => {
   await link('Clear the filters').click();
 });
 
+// PBM takes half a minute to start saving the oplog, so other tests run before the clone.
+test('backups are configured and one is taken', async () => {
+  const directory = path.join(stack.dir, 'backups');
+  mkdirSync(directory);
+  await page.goto('/databases/default/orders/backups');
+  await button('Add storage').click();
+  await page.getByLabel('Name').fill('shared');
+  await page.getByLabel('Type').selectOption('Filesystem');
+  await page.getByLabel('Directory').fill(directory);
+  await button('Create storage').click();
+  await sees(directory);
+  await editYaml({ backup: { storage: 'shared', pitr: { enabled: true, oplogSpan: '3s' } } });
+  await sees('metadata.labels.team', region('Plan'));
+  await button('Apply plan').click();
+  await sees('Change orders');
+  await link('Backups').click();
+  await button('Back up now').click();
+  await sees('Succeeded', row('on request'));
+});
+
 test('markup in a log line stays text', async () => {
-  await link('orders').click();
   await link('Logs').click();
   await page.getByLabel('Filter').fill('injected');
   await sees('No recent line matches');
@@ -211,24 +232,24 @@ test('one host is locked, and a second waits with a reason until the first is re
   await sees('Nothing is locked or waiting');
 });
 
-test('a backup is taken, and cloned from a point in time', async () => {
-  const directory = path.join(stack.dir, 'backups');
-  mkdirSync(directory);
+test('a database with the annotation of an Ops Manager project says where to edit it', async () => {
+  const stored = (await stack.object('mongodb', 'orders'))!;
+  const json = {
+    ...stored,
+    metadata: { ...stored.metadata, annotations: { [MANAGER_ANNOTATION]: 'project 1' } },
+  };
+  await page.route(`**${objectPath('mongodb', 'default', 'orders')}`, (route) => route.fulfill({ json }));
+  await page.goto('/databases/default/orders/configuration');
+  await sees('kubectl edit mongodb orders');
+  expect(await page.getByLabel('YAML document').getAttribute('aria-readonly')).toBe('true');
+  await check('managed');
+  await page.unrouteAll({ behavior: 'wait' });
+});
+
+test('a clone has the data of the chosen moment', async () => {
   await page.goto('/databases/default/orders/backups');
-  await button('Add storage').click();
-  await page.getByLabel('Name').fill('shared');
-  await page.getByLabel('Type').selectOption('Filesystem');
-  await page.getByLabel('Directory').fill(directory);
-  await button('Create storage').click();
-  await sees(directory);
-  await editYaml({ backup: { storage: 'shared', pitr: { enabled: true, oplogSpan: '3s' } } });
-  await button('Apply plan').click();
-  await sees('Change orders');
-  await link('Backups').click();
-  await button('Back up now').click();
   const backups = new Backups(orders);
   await backups.untilSummary(({ pitr, running }) => pitr === 'Running' && running === undefined);
-  await sees('Succeeded', row('on request'));
   const insert = (n: number): Promise<unknown> =>
     orders.withClient((client) => client.db('shop').collection('items').insertOne({ n }));
   await insert(2);

@@ -23,7 +23,7 @@ import { useCan, useIdentity } from '../api/session.ts';
 import type { Plan } from '../api/types.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
-import { editable, rebase, sameDocument, withFields } from './draft.ts';
+import { editable, metadataChanges, rebase, sameDocument, withFields } from './draft.ts';
 import { Review, usePlan } from './Review.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { SpecForm } from './SpecForm.tsx';
@@ -112,7 +112,13 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
     document !== undefined &&
     (base ? draft !== undefined && !equalValues(document.value, editable(base)) : name !== '');
   const conflict = base !== undefined && live !== undefined && !sameDocument(base, live);
-  const plan = usePlan(base ? 'PUT' : 'POST', path, document?.value, wanted && !conflict);
+  const plan = usePlan(
+    base ? 'PUT' : 'POST',
+    path,
+    document?.value,
+    wanted && !conflict,
+    base && metadataChanges(editable(base), document?.value),
+  );
   const problems = wanted && plan.error instanceof ApiError ? plan.error.problems : undefined;
   const markers = useMemo(
     () =>

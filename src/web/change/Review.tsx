@@ -20,10 +20,14 @@ export const usePlan = (
   path: string,
   document: unknown,
   enabled = true,
+  otherChanges: Plan['changes'] = [],
 ): UseQueryResult<Plan> =>
   useQuery({
     queryKey: [path, 'plan', JSON.stringify(document)],
-    queryFn: () => request<Plan>(method, `${path}?dryRun=plan`, document),
+    queryFn: async () => {
+      const plan = await request<Plan>(method, `${path}?dryRun=plan`, document);
+      return { ...plan, changes: [...otherChanges, ...plan.changes] };
+    },
     enabled,
     gcTime: 0,
     refetchInterval: false,

@@ -2,7 +2,8 @@
 import { isCollection, parseDocument } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
 import type { MongoDB } from '../../model/kinds/mongodb.ts';
-import { isMap, type Loose } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt } from '../../model/paths.ts';
+import type { Plan } from '../api/types.ts';
 
 /** The fields that a user owns. */
 export function editable({ apiVersion, kind, metadata, spec }: MongoDB): Loose {
@@ -25,6 +26,15 @@ export function editable({ apiVersion, kind, metadata, spec }: MongoDB): Loose {
 
 export const sameDocument = (a: MongoDB, b: MongoDB): boolean =>
   a.metadata.uid === b.metadata.uid && equalValues(editable(a), editable(b));
+
+/** The server's plan lists only changes of the spec. */
+export const metadataChanges = (before: unknown, after: unknown): Plan['changes'] =>
+  ['labels', 'annotations'].flatMap((field) => {
+    const [from, to] = [mapAt(before, 'metadata', field), mapAt(after, 'metadata', field)];
+    return Object.keys({ ...from, ...to })
+      .filter((key) => from[key] !== to[key])
+      .map((key) => ({ path: `metadata.${field}.${key}`, from: from[key] ?? null, to: to[key] ?? null }));
+  });
 
 /** Sets fields by dotted path and keeps comments. Undefined removes a field. */
 export function withFields(text: string, fields: Loose): string {

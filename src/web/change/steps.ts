@@ -11,7 +11,6 @@ const TITLES: Readonly<Record<string, string>> = {
   reconfig: 'Reconfigure',
   reconcileSystemUsers: 'Update system users',
   deleteRuntime: 'Remove process',
-  setFcv: 'Set FCV',
   pbmGoal: 'Configure backup agent',
   pbmJob: 'Run backup job',
   stageLogins: 'Generate passwords',

@@ -86,7 +86,7 @@ export function Charts({ database }: DatabaseProps): ReactNode {
   );
 }
 
-/** Members sample at different moments, so samples are grouped by interval. A missing one is a gap. */
+/** Groups samples by interval. Null is drawn as a gap; undefined, an interval that a late sample skipped, is not. */
 function align(series: readonly Series[], { field, unit }: Metric, interval: number): uPlot.AlignedData {
   const values = series.map(
     ({ samples }) => new Map(samples.map((sample) => [Math.floor(sample.at / interval), sample[field]])),
@@ -98,7 +98,9 @@ function align(series: readonly Series[], { field, unit }: Metric, interval: num
   return [
     slots.map((slot) => (slot * interval) / 1000),
     ...values.map((each) =>
-      slots.map((slot) => each.get(slot) ?? null).map((value) => value && value / unit),
+      slots
+        .map((slot) => (each.has(slot) || each.has(slot + 1) ? each.get(slot) : null))
+        .map((value) => value && value / unit),
     ),
   ];
 }

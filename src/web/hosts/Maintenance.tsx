@@ -153,7 +153,7 @@ export function Tasks(): ReactNode {
                           expires <Ago time={action.deadline} otherwise="when released" />
                         </span>
                       ) : (
-                        action.message || words(action.reason)
+                        <div>{action.message || words(action.reason)}</div>
                       )}
                     </div>
                   ))}

@@ -26,7 +26,8 @@ export const words = (code: string): string =>
   capitalize(
     code
       .replace(/(?<=.)[A-Z](?=[a-z])/g, (letter) => ` ${letter.toLowerCase()}`)
-      .replace(/([a-z])([A-Z])/g, '$1 $2'),
+      .replace(/([a-z])([A-Z])/g, '$1 $2')
+      .replace(/\b(pbm|pitr|fcv|tls)\b/gi, (acronym) => acronym.toUpperCase()),
   );
 
 export const utc = (time: string | number): string =>
