@@ -55,6 +55,7 @@ afterAll(() => rmSync(home, { recursive: true, force: true }));
 test('the package has compiled JavaScript, and no TypeScript or tests', () => {
   const files = packed.files.map((file) => file.path);
   expect(files).toContain('dist/bin/main.js');
+  expect(files).toContain('dist/console/index.html');
   expect(files.filter((file) => /\.ts$|\.test\.|^test\//.test(file))).toEqual([]);
 });
 
