@@ -130,6 +130,8 @@ export const Steps = ({
   <ol className="steps" aria-label="Steps">
     {steps.map((step, index) => {
       const { state = 'pending', millis, message } = progress?.[index] ?? {};
+      // A database is Ready without waiting for its backup steps.
+      const skipped = step.reason === 'Backup' ? 'in the background' : 'not needed';
       const expected = state !== 'done' && step.expected && `~${formatDuration(step.expected.millis)}`;
       return (
         <li key={step.number} data-state={state}>
@@ -153,7 +155,7 @@ export const Steps = ({
             )}
           </div>
           <span className="muted small nowrap">
-            {state === 'skipped' ? 'not needed' : millis === undefined ? expected : formatDuration(millis)}
+            {state === 'skipped' ? skipped : millis === undefined ? expected : formatDuration(millis)}
           </span>
         </li>
       );
