@@ -4,7 +4,7 @@ import os from 'node:os';
 import { runAgent } from '../agent/index.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { pbmInstaller } from '../agent/install/pbm.ts';
-import { type NetworkFlags, networkOptions } from '../agent/routes/settings.ts';
+import { type NetworkFlags, networkOptions, networkWarnings } from '../agent/routes/settings.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { makeLog } from '../security/log.ts';
@@ -76,6 +76,7 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
   const token = options.joinToken ?? process.env['BELAY_JOIN_TOKEN'];
   delete process.env['BELAY_JOIN_TOKEN'];
   const log = makeLog({ level: 'info' });
+  for (const warning of networkWarnings(options)) log.warn(warning);
   const running = await runAgent({
     dataDir: options.data,
     name: options.name ?? os.hostname(),

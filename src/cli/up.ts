@@ -9,7 +9,7 @@ import { type RunningAgent, runAgent } from '../agent/index.ts';
 import type { Installer } from '../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../agent/install/mongodb.ts';
 import { pbmInstaller } from '../agent/install/pbm.ts';
-import { type NetworkFlags, networkOptions } from '../agent/routes/settings.ts';
+import { type NetworkFlags, networkOptions, networkWarnings } from '../agent/routes/settings.ts';
 import { BelayError } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { CATALOG } from '../model/index.ts';
@@ -196,6 +196,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
       ),
   );
   const signIn = signInOf(options, process.env);
+  for (const warning of networkWarnings(options)) terminal.err(`warning: ${warning}`);
   const binaries = await chooseBinaries(options, dataDir, io.env, terminal);
   const { listen, agentListen, store, address } = options;
   const logFile = path.join(dataDir, 'belay.log');

@@ -46,6 +46,15 @@ export function isCidr(text: string): boolean {
   return isIpv6(address) && Number(prefix) <= 128;
 }
 
+/** Whether an IPv4 range is written as one host's address with its netmask, as `ip address` prints it. */
+export function hasHostBits(cidr: string): boolean {
+  const [address = '', prefix] = cidr.split('/');
+  if (!isCidr(cidr) || !isIpv4(address)) return false;
+  return (
+    address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0) % 2 ** (32 - Number(prefix)) !== 0
+  );
+}
+
 /** Whether the range is everybody. */
 export const isWholeInternet = (cidr: string): boolean => /\/0+$/.test(cidr);
 

@@ -346,6 +346,13 @@ test('CFG-02 X509 without TLS is refused, not ignored', () => {
   );
 });
 
+test('A10.1 exposure warns about a host address with the prefix of its network', () => {
+  const cidrs = ['203.0.113.7/24', '203.0.113.7/32', '203.0.113.128/25'];
+  expect(validate(set({ exposure: { cidrs } })).warnings).toEqual([
+    { path: 'spec.exposure.cidrs[0]', message: expect.stringContaining('allows its whole network') },
+  ]);
+});
+
 test('A10.1 exposure requires address ranges and warns about everybody', () => {
   expect(messageAt(set({ exposure: {} }), 'spec.exposure.cidrs')).toMatch(/at least one CIDR range/);
   expect(problems(set({ exposure: { enabled: false } }))).toEqual([]);

@@ -11,7 +11,7 @@ import { Inventory, type ServiceRecord } from '../inventory.ts';
 import { openLayout } from '../layout.ts';
 import { Reservations } from './reservations.ts';
 import { Routes } from './routes.ts';
-import { networkOptions } from './settings.ts';
+import { networkOptions, networkWarnings } from './settings.ts';
 
 const REQUEST = { cidrs: ['127.0.0.3/32'], port: null, reservedPorts: [] };
 
@@ -98,4 +98,10 @@ test.each([
   [{ bindIp: ['eth0'] }, 'not a plain IP address'],
 ])('the agent refuses %j', (flags, message) => {
   expect(() => networkOptions(flags, 'db1')).toThrow(message);
+});
+
+test('an address that the host does not have gets a warning', () => {
+  expect(networkWarnings({ bindIp: ['127.0.0.2,0.0.0.0'], publicIp: ['203.0.113.77'] })).toEqual([
+    expect.stringContaining('--public-ip 203.0.113.77 is not an address of this host'),
+  ]);
 });

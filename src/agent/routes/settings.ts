@@ -1,5 +1,6 @@
 /** The agent's private and public addresses. */
 import { isIP, SocketAddress } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { BelayError } from '../../base/error.ts';
 import { isDnsName } from '../../model/network.ts';
 
@@ -79,4 +80,22 @@ export function networkOptions(
       'use a name such as db1.example.com, without a port',
     );
   return { bindIp, public: { address: name, ips, mode: flags.routeMode ?? 'auto' } };
+}
+
+/** Only warnings, because a floating address can be assigned later. */
+export function networkWarnings({ bindIp, publicIp }: NetworkFlags): readonly string[] {
+  const isLocal = (ip: string): boolean =>
+    isWildcard(ip) ||
+    isLoopbackIp(ip) ||
+    Object.values(networkInterfaces())
+      .flat()
+      .some((local) => local?.address === ip);
+  return Object.entries({ '--bind-ip': bindIp, '--public-ip': publicIp }).flatMap(([flag, values]) =>
+    parseIps(flag, values)
+      .filter((ip) => !isLocal(ip))
+      .map(
+        (ip) =>
+          `${flag} ${ip} is not an address of this host; behind NAT, use the local address at which connections arrive`,
+      ),
+  );
 }

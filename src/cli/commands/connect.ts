@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import { objectPath } from '../client.ts';
+import { loginProblem } from '../clientCertificate.ts';
 import { type Context, structured } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { asText } from '../output.ts';
@@ -42,6 +43,13 @@ export async function connect(context: Context, word: string, options: ConnectOp
       options.public ? publicConnection(name, connection) : connection,
       connection.tls ? keepCa(connection.caPem, context.io.env) : null,
     ) + certificateOption(connection, options.certificate);
+  if (connection.username !== undefined && uri.includes('authMechanism=MONGODB-X509') && !context.quiet) {
+    const problem = loginProblem(
+      options.certificate && readFileSync(options.certificate, 'utf8'),
+      connection.username,
+    );
+    if (problem !== undefined) context.terminal.err(`warning: ${problem}`);
+  }
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
   else if (options.print) context.terminal.out(uri);

@@ -3,7 +3,7 @@ import type { Problem } from '../../base/error.ts';
 import { resolveVersion } from '../catalog.ts';
 import { keyPath, managedKeyProblems, routerlessKeys, unclearKeyProblems } from '../managedKeys.ts';
 import { envelope } from '../meta.ts';
-import { isDnsLabel, isDnsName, isWholeInternet } from '../network.ts';
+import { hasHostBits, isDnsLabel, isDnsName, isWholeInternet } from '../network.ts';
 import {
   booleanAt,
   isMap,
@@ -217,6 +217,11 @@ function checkExposure(spec: Loose, found: Found): void {
       found.warnings.push({
         path: `${path}[${index}]`,
         message: `${cidr} allows connections from any address`,
+      });
+    else if (hasHostBits(cidr))
+      found.warnings.push({
+        path: `${path}[${index}]`,
+        message: `${cidr} allows its whole network; for one address, use /32`,
       });
   }
 }
