@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
+import { textAt } from '../../model/paths.ts';
 import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
 import { type ApiObject, objectPath } from '../client.ts';
 import { type ApiKind, type Context, kindOf, placeOf, targetsOf } from '../context.ts';
@@ -39,11 +40,31 @@ export async function remove(
   const objects: ApiObject[] = [];
   for (const target of targets) objects.push(await context.client.get(pathOf(target)));
   const agreed = await confirmAll(context, objects, options);
-  for (const batch of batchesOf(targets)) {
+  const kept = agreed.keepBackups ? neededByBackups(objects) : [];
+  for (const { kind, metadata } of kept)
+    context.terminal.err(`keeping ${kind} ${metadata.name} for the backups`);
+  const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
+  for (const batch of batchesOf(unneeded)) {
     const asked: { readonly target: Target; readonly left: ApiObject | undefined }[] = [];
     for (const target of batch) asked.push({ target, left: await askToRemove(context, target, agreed) });
     for (const { target, left } of asked) await removed(context, target, left, options);
   }
+}
+
+/** Backups that outlive their database need their storages and the storages' credentials. */
+function neededByBackups(objects: readonly ApiObject[]): readonly ApiObject[] {
+  if (!objects.some(({ kind }) => kind === 'MongoDB')) return [];
+  const storages = objects.filter(({ kind }) => kind === 'BackupStorage');
+  const credentials = objects.filter(
+    ({ kind, metadata }) =>
+      kind === 'Secret' &&
+      storages.some(
+        (storage) =>
+          storage.metadata.namespace === metadata.namespace &&
+          textAt(storage.spec, 'credentialsSecretRef', 'name') === metadata.name,
+      ),
+  );
+  return [...storages, ...credentials];
 }
 
 /** Neighbours of one kind go together, so that many take as long as one; users are gone before their database goes. */
