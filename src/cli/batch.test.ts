@@ -1,6 +1,8 @@
 /** Documents that are applied together. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { makeCertificate, tlsFiles } from '../../test/support/certificates.ts';
 import { type CliRig, makeCli } from '../../test/support/cli/rig.ts';
+import { secretOf } from '../../test/support/suppliedCertificates.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -39,4 +41,85 @@ test('B1.4 a clash is told once, together with what else is wrong, and there is 
     stdin: `${sharded('new', 'other')}---\n${set('new-s0')}`,
   });
   expect(apart.code).toBe(0);
+});
+
+const run = (command: string, ...documents: readonly unknown[]) =>
+  cli.belay([...command.split(' '), '-f', '-'], {
+    stdin: documents.map((one) => `---\n${JSON.stringify(one)}\n`).join(''),
+  });
+const object = (kind: string, spec: unknown) => ({
+  apiVersion: 'belay.dev/v1',
+  kind,
+  metadata: { name: 'orders' },
+  spec,
+});
+const supplied = (ca?: string) =>
+  object('MongoDB', { type: 'Standalone', security: { tls: { certsSecretPrefix: 'prod', ca } } });
+
+/** Valid on both the rig's clock and the real one. */
+async function certificateFrom(ca: string): ReturnType<typeof tlsFiles> {
+  const startsInMillis = Math.min(0, cli.api.clock.now() - Date.now()) - 1_000;
+  return tlsFiles(await makeCertificate(ca, { startsInMillis }), { startsInMillis });
+}
+
+test('A9.4 a database is checked against the certificate in the same input, not the stored one', async () => {
+  const files = await certificateFrom('first');
+  const good = secretOf('prod-orders-cert', files);
+  const bad = secretOf('prod-orders-cert', { ...files, 'tls.key': (await makeCertificate('other')).key });
+  expect(await run('plan', good, supplied())).toMatchObject({
+    code: 10,
+    out: expect.not.stringContaining('refused'),
+  });
+  for (const command of ['plan', 'apply --dry-run', 'apply'])
+    expect(await run(command, bad, supplied())).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('tls.key does not match'),
+    });
+  expect((await cli.belay(['get', 'secrets', '-o', 'name'])).out).toBe('');
+  expect(await run('apply', bad)).toMatchObject({ code: 0 });
+  expect(await run('apply', good, supplied())).toMatchObject({ code: 0 });
+});
+
+test('A9.4 a new CA and its certificate can be applied together', async () => {
+  for (const ca of ['first', 'second']) {
+    const { 'ca.crt': pem, ...files } = await certificateFrom(ca);
+    const database = supplied('ca');
+    const unplaced = {
+      ...database,
+      spec: { ...(database.spec as object), placement: { hostSelector: { matchLabels: { no: 'host' } } } },
+    };
+    const { code, err } = await run(
+      'apply',
+      secretOf('ca', { 'ca-pem': pem }),
+      secretOf('prod-orders-cert', files),
+      unplaced,
+    );
+    expect(code, err).toBe(0);
+  }
+});
+
+test('only a dry run accepts pending Secrets', async () => {
+  const body = { document: supplied(), pendingSecrets: [null] };
+  expect((await cli.api.call('POST', '/api/v1/apply?dryRun=validate', { body })).status).toBe(200);
+  expect((await cli.api.call('POST', '/api/v1/apply', { body })).body.code).toBe('Invalid');
+});
+
+test('delete -f --keep-backups keeps the storage and its credentials', async () => {
+  const documents = [
+    secretOf('password', { password: 'unrelated' }),
+    secretOf('keys', { accessKeyId: 'id', secretAccessKey: 'key' }),
+    object('BackupStorage', {
+      type: 'S3',
+      bucket: 'backups',
+      endpointUrl: cli.url,
+      credentialsSecretRef: { name: 'keys' },
+    }),
+    object('MongoDB', { type: 'Standalone' }),
+  ];
+  expect(await run('apply', ...documents)).toMatchObject({ code: 0 });
+  expect(await run('delete --yes --keep-backups --no-wait -o name', ...documents)).toMatchObject({
+    code: 0,
+    out: 'mongodb/orders\nsecrets/password\n',
+    err: expect.stringContaining('keeping BackupStorage orders'),
+  });
 });

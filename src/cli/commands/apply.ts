@@ -4,7 +4,7 @@ import type { SourceDocument } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { confirmRestore } from '../backup/confirm.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';
-import { isResolvedInBatch } from '../batchReferences.ts';
+import { dryRunBody, isResolvedInBatch } from '../batchReferences.ts';
 import type { ApiObject } from '../client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
@@ -53,7 +53,9 @@ export const WAIT_DEFAULT: Millis = 5 * MINUTE;
  */
 export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
   const { documents, problems } = await readSources(options.files, context.io.stdin);
-  const tried = await inChunks(documents, (document) => attempt(context, document, true));
+  const tried = await inChunks(documents, (document) =>
+    attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
+  );
   const refused = tried.flatMap((result) => ('report' in result ? [result.report] : []));
   if (refused.length > 0 && !options.dryRun) await refuseViewer(context);
   const reports = [
@@ -107,10 +109,15 @@ const one = (objects: readonly ApiObject[]): unknown =>
 
 type Attempt = { readonly answer: ApplyAnswer } | { readonly report: Report };
 
-async function attempt(context: Context, document: SourceDocument, dryRun: boolean): Promise<Attempt> {
+async function attempt(
+  context: Context,
+  document: SourceDocument,
+  dryRun: boolean,
+  body: unknown = document.value,
+): Promise<Attempt> {
   try {
     const answer = await context.client.request<ApplyAnswer>('POST', '/api/v1/apply', {
-      body: document.value,
+      body,
       query: { namespace: context.namespace, dryRun: dryRun ? 'validate' : undefined },
     });
     return { answer };

@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import { isResolvedInBatch } from '../batchReferences.ts';
+import { dryRunBody, isResolvedInBatch } from '../batchReferences.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { readSources } from '../documents.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -59,7 +59,7 @@ export async function plan(context: Context, files: readonly string[]): Promise<
   for (const document of documents) {
     try {
       const answer = await context.client.request<PlanAnswer>('POST', '/api/v1/apply', {
-        body: document.value,
+        body: dryRunBody(document, documents, context.namespace),
         query: { namespace: context.namespace, dryRun: 'plan' },
       });
       const warnings = answer.warnings.filter(

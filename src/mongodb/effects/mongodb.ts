@@ -7,6 +7,7 @@ import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.t
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
+import type { Secrets } from '../../security/types.ts';
 import { withBackupSteps, withoutBackupSteps } from '../plan/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
 import { drillSummary } from '../plan/drill/summary.ts';
@@ -50,7 +51,7 @@ import { userStatus, userWarnings } from './userStatus.ts';
 
 export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult> {
   /** An observation for previews and admission, which includes hosts without members. */
-  readonly look: (cluster: Cluster) => Promise<Observation>;
+  readonly look: (cluster: Cluster, pending?: Secrets) => Promise<Observation>;
   /** The maintenance lock request for a disruption. */
   readonly askOf: (metadata: StoredObject['metadata'], disruption: Disruption) => LockRequest;
 }
@@ -89,7 +90,10 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     deferUntil: (cluster) => reconnectDeadline(deps, cluster),
     cachedInputs: (cluster) => cachedInputs(deps, cluster),
     observe: (cluster, fresh) => observe(deps, cluster, fresh),
-    look: (cluster) => observe(deps, cluster, false, true),
+    look: async (cluster, pending) => ({
+      ...(await observe(deps, cluster, false, true)),
+      ...(pending && (await deps.certificates.observe(cluster, true, pending))),
+    }),
     advance: (cluster, observation, now) => {
       const state = advance(cluster.state, cluster.desired, observation, now);
       seen({ ...cluster, state });

@@ -16,6 +16,7 @@ import {
   patchObject,
 } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
+import { withPendingSecrets } from '../preview/pendingSecrets.ts';
 import { differences, planDocument } from '../preview/planning.ts';
 import { noteAudit } from './auditRequest.ts';
 import { presentEvent, presentHost, presentList, presentObject, presentTopology } from './present.ts';
@@ -247,13 +248,15 @@ export async function listEvents(
 }
 
 /** Applies or previews a document of any kind. */
-export async function apply(deps: ApiDeps, call: Call): Promise<unknown> {
+export async function apply(stored: ApiDeps, call: Call): Promise<unknown> {
   const namespace = call.query['namespace'] ?? DEFAULT_NAMESPACE;
   const mode = dryRunOf(call);
-  noteTarget(call, withNamespace(call.body, namespace));
-  const key = keyOf(withNamespace(call.body, namespace), namespace);
+  const [deps, document] =
+    mode === null ? [stored, call.body] : withPendingSecrets(stored, call.body, namespace);
+  noteTarget(call, withNamespace(document, namespace));
+  const key = keyOf(withNamespace(document, namespace), namespace);
   const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
-  const applied = await applyDocument(deps, call.body, namespace, {
+  const applied = await applyDocument(deps, document, namespace, {
     by: call.identity,
     dryRun: mode !== null,
   });

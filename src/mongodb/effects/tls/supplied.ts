@@ -95,9 +95,16 @@ export class SuppliedCertificates {
     return applies(database) ? this.#current(database) : null;
   }
 
-  async observe(database: Database, preview: boolean): Promise<Pick<Observed, 'certificates'>> {
+  /** A preview reads the user's Secrets from `pending`, if given. */
+  async observe(
+    database: Database,
+    preview: boolean,
+    pending?: Secrets,
+  ): Promise<Pick<Observed, 'certificates'>> {
     if (!applies(database)) return {};
-    const { offers, problems } = await (preview ? this.#read(database, () => {}) : this.#material(database));
+    const { offers, problems } = await (preview
+      ? this.#read(database, () => {}, pending)
+      : this.#material(database));
     return { certificates: { offers, problems } };
   }
 
@@ -172,11 +179,15 @@ export class SuppliedCertificates {
     return material;
   }
 
-  async #read({ desired, state }: Database, watch: (secret: string) => void): Promise<Material> {
+  async #read(
+    { desired, state }: Database,
+    watch: (secret: string) => void,
+    secrets: Secrets = this.#secrets,
+  ): Promise<Material> {
     if (desired.suppliedCertificates === undefined) return this.#issued({ desired, state });
     const read: ReadSecret = (name, key) => {
       watch(namedSecretPrefix(desired.namespace, name));
-      return this.#secrets.get(namedSecret(desired.namespace, name, key));
+      return secrets.get(namedSecret(desired.namespace, name, key));
     };
     const all = usesPodFiles(desired)
       ? await readPodChains(this.#pods, desired, state.members, this.#clock.now())
