@@ -1,5 +1,6 @@
 /** Combines Host objects, agent reports and service lists. */
 
+import type { Millis } from '../../base/units.ts';
 import type { Agents, HostReport } from '../../channel/agents.ts';
 import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
@@ -20,6 +21,7 @@ export function observeMachines(
   { agents, informer }: { readonly agents: Agents; readonly informer: Informer },
   query: HostQuery,
   services: ServicesByHost | null,
+  startedAt: Millis,
 ): readonly Machine[] {
   const observe = (report: HostReport): Machine => reported(informer, report, query, services);
   if (query.placing === null) return query.hosts.flatMap((name) => agents.host(name) ?? []).map(observe);
@@ -29,7 +31,10 @@ export function observeMachines(
     .filter(({ metadata }) => agents.host(metadata.name) === null && !isDedicatedHost(metadata.name));
   return [
     ...sharedHosts(agents).map(observe),
-    ...unreported.map(({ metadata }) => declared(informer, metadata.name)),
+    ...unreported.map(({ metadata }) => ({
+      ...declared(informer, metadata.name),
+      ...(Date.parse(metadata.creationTimestamp) < startedAt ? { awaitedSince: startedAt } : {}),
+    })),
   ];
 }
 

@@ -1,3 +1,4 @@
+import type { Millis } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { Capabilities, ObservedHost } from '../../mongodb/plan/index.ts';
@@ -28,10 +29,12 @@ export class HostsPlatform extends AgentPlatform implements Platform<HostsListin
       this.start(host, { kind: 'closeRoute', id, serviceId, clusterUid }, fence),
   };
   readonly #deps: Deps;
+  readonly #startedAt: Millis;
 
   constructor(deps: Deps) {
     super(deps);
     this.#deps = deps;
+    this.#startedAt = deps.clock.now();
   }
 
   async listServices({ desired, hosts: placed, refresh }: ServiceQuery): Promise<HostsListing> {
@@ -49,6 +52,6 @@ export class HostsPlatform extends AgentPlatform implements Platform<HostsListin
   }
 
   hosts(query: HostQuery, listing: HostsListing | null): readonly ObservedHost[] {
-    return observeMachines(this.#deps, query, listing?.byHost ?? null);
+    return observeMachines(this.#deps, query, listing?.byHost ?? null, this.#startedAt);
   }
 }

@@ -1,8 +1,11 @@
+import type { Millis } from '../../../base/units.ts';
 import type { Observed, ObservedHost } from '../../../mongodb/plan/types.ts';
 
 /** A host with the inputs of placement. */
 export interface Machine extends ObservedHost {
   readonly schedulable: boolean;
+  /** Set if the agent has not connected since the control plane started at this time. */
+  readonly awaitedSince?: Millis;
   /** `Host.spec.firstPort`. */
   readonly firstPort: number | null;
   readonly executables: Readonly<Record<string, readonly string[]>>;

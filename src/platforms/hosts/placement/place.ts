@@ -1,4 +1,5 @@
 import { err, ok, type Result } from '../../../base/result.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import { byDomainLoad, matchesPlacement } from '../../../mongodb/plan/failureDomains.ts';
 import { FIRST_PORT, LAST_PORT } from '../../../mongodb/plan/limits.ts';
 import { taskText } from '../../../mongodb/plan/maintenanceLocks.ts';
@@ -12,6 +13,9 @@ import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { blocked, wait } from './errors.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 import { peersInDomain, spreadHosts } from './spreading.ts';
+
+/** After a start of the control plane, how long placement waits for agents. They retry every 5 s. */
+const RECONNECT_WAIT: Millis = 20 * SECOND;
 
 /**
  * Chooses a host and port for each member, deterministically. A member that was placed before keeps its host, which
@@ -119,6 +123,18 @@ function chooseHost(
       wait('NoHostAvailable', input.now, `no agent is connected (${allowed.map((h) => h.name).join(', ')})`),
     );
   }
+  // Otherwise the first agent to reconnect would get every member.
+  const awaited = allowed.find(
+    (h) => h.awaitedSince !== undefined && input.now < h.awaitedSince + RECONNECT_WAIT,
+  );
+  if (awaited !== undefined)
+    return err(
+      wait(
+        'NoHostAvailable',
+        input.now,
+        `the control plane has just started, and host ${awaited.name} has not reconnected yet`,
+      ),
+    );
   const product = productOf(member);
   const first = firstVersion(input.desired, input.state, member);
   const needed = [...new Set([first, input.desired.version])];

@@ -64,3 +64,10 @@ test('a port conflict names no member of another namespace', () => {
   expect(place(hosts, { port: 27017 })).toMatch(/in use by another database$/);
   expect(place(hosts, { port: 27017, namespace: 'shop' })).toContain('shop/carts-0');
 });
+
+test('after a start of the control plane, placement waits 20 s for agents to reconnect', () => {
+  const hosts = (awaitedSince: number) => [host('a'), host('b', { connected: false, awaitedSince })];
+  expect(place(hosts(-19_000), {})).toContain('host b has not reconnected yet');
+  expect(place(hosts(-19_000), { hosts: ['a'] })).toBe('a a a');
+  expect(place(hosts(-20_000), {})).toBe('a a a');
+});
