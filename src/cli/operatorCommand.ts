@@ -25,6 +25,9 @@ export function operatorCommand(program: Command): void {
     .option('--lease-name <name>', 'name of the leader election Lease', 'belay-operator')
     .option('--listen <host:port>', 'address of /healthz, /readyz and /metrics', '0.0.0.0:8080')
     .option('--webhook-listen <host:port>', 'address of the admission webhooks', '0.0.0.0:9443')
-    .option('--webhook-cert-dir <dir>', 'directory with tls.crt and tls.key; enables the webhooks')
+    .option(
+      '--webhook-cert-dir <dir>',
+      'directory with tls.crt, tls.key and eviction-token.sha256; enables the webhooks',
+    )
     .action(async (flags) => (await import('./operator.ts')).operator(flags));
 }

@@ -1,5 +1,5 @@
 /** The chart's options and its life cycle. */
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
 import { pipeline } from 'node:stream';
@@ -43,16 +43,25 @@ test.each([
   ['watchNamespace=a', /watchNamespace/],
   ['watchNamespaces={*,a}', /either/],
   ['existingSecrets.tls=own', /caCertificate/],
+  ['existingSecrets.tls=own,caCertificate=ca', /webhook.evictionToken/],
+  ['webhook.evictionToken=short', /webhook.evictionToken/],
+  ['projectNamespaces={shop}', /set watchNamespaces to .*,shop/],
 ])('the value %s is refused', (value, message) =>
   expect(render('--set', value)).rejects.toThrow(new RegExp(`\\nError: .*${message.source}`, 's')),
 );
 
 test('with existing Secrets, the chart generates nothing', async () => {
-  const values =
-    '--set=existingSecrets.masterKey=a,existingSecrets.credentials=b,existingSecrets.tls=c,caCertificate=d';
+  const values = `--set=existingSecrets.masterKey=a,existingSecrets.credentials=b,existingSecrets.tls=c,caCertificate=d,webhook.evictionToken=${'e'.repeat(32)}`;
   const manifests = await render(values);
   expect(manifests).not.toContain('kind: Secret');
   expect(await render(values)).toBe(manifests);
+});
+
+test('each installation has its own eviction token, and the operator gets its hash', async () => {
+  const manifests = await render();
+  const token = /path: \/evict\/(\w{64})\n/.exec(manifests)?.[1] ?? '';
+  expect(manifests).toContain(`eviction-token.sha256: "${hash('sha256', token)}"`);
+  expect(await render()).not.toContain(token);
 });
 
 test('B5.1 a database in another namespace outlives an upgrade and a reinstallation', async () => {

@@ -59,3 +59,6 @@ webhook:
   enabled: true
   # While no operator answers, Fail refuses to evict StatefulSet pods in the watched namespaces. Ignore allows it.
   evictionFailurePolicy: Fail
+  # Authenticates the API server to the eviction webhook: 32 to 64 lower-case letters and digits.
+  # Required with existingSecrets.tls, and otherwise generated.
+  evictionToken: ""

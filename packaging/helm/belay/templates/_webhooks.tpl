@@ -1,6 +1,13 @@
-{{/* Takes (list ROOT CA). It is rendered from secrets.yaml, where the CA is generated. */}}
+{{/* Takes (list ROOT CA TOKEN). It is rendered from secrets.yaml, where both are generated. */}}
 {{- define "belay.webhooks" }}
 {{- $root := first . -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $root.Release.Name }}-webhook
+data:
+  eviction-token.sha256: {{ last . | sha256sum | quote }}
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -32,7 +39,10 @@ admissionReviewVersions: [v1]
 timeoutSeconds: 15
 clientConfig:
   caBundle: {{ index . 1 | b64enc }}
-  service: {name: {{ $root.Release.Name }}-webhook, namespace: {{ quote $root.Release.Namespace }}, path: /{{ last . }}}
+  service:
+    name: {{ $root.Release.Name }}-webhook
+    namespace: {{ quote $root.Release.Namespace }}
+    path: /{{ last . }}{{ if eq (last .) "evict" }}/{{ index . 2 }}{{ end }}
 {{- if not (has "*" $root.Values.watchNamespaces) }}
 namespaceSelector:
   matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]

@@ -60,7 +60,9 @@ spec:
             - --cluster-domain={{ .Values.clusterDomain }}
             - --lease-name={{ $name }}
             - --pod-template=/etc/belay/pod-template.yaml
+            {{- if .Values.webhook.enabled }}
             - --webhook-cert-dir=/etc/belay
+            {{- end }}
             {{- range .Values.imagePullSecrets }}
             - --image-pull-secret={{ . }}
             {{- end }}
@@ -93,4 +95,7 @@ spec:
             sources:
               - secret: {name: {{ include "belay.tlsSecret" . }}}
               - configMap: {name: {{ $name }}}
+              {{- if .Values.webhook.enabled }}
+              - configMap: {name: {{ .Release.Name }}-webhook}
+              {{- end }}
         {{- include "belay.items" $operator.volumes | nindent 8 }}

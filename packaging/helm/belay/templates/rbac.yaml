@@ -44,12 +44,18 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 {{- if and (has "*" .Values.watchNamespaces) (gt (len .Values.watchNamespaces) 1) }}
 {{- fail "watchNamespaces must be either [\"*\"] or a list of names" }}
 {{- end }}
+{{- $watched := include "belay.watched" . | fromJsonArray }}
+{{- range without .Values.projectNamespaces .Release.Namespace }}
+{{- if not (or (has "*" $watched) (has . $watched)) }}
+{{- fail (printf "the operator would ignore resources in the project namespace %s; set watchNamespaces to {%s}" . (concat $watched $.Values.projectNamespaces | uniq | join ",")) }}
+{{- end }}
+{{- end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ .Release.Name }}-operator
 {{- include "belay.grant" (list . .Release.Namespace "lease") }}
-{{- range include "belay.watched" . | fromJsonArray }}
+{{- range $watched }}
 {{- include "belay.grant" (list $ . "databases") }}
 {{- end }}
 {{- if .Values.operator.clusterRoles }}

@@ -19,6 +19,7 @@ data: {{ $data | default (dict "belay-master-key" (randBytes 32 | b64enc)) | toJ
 {{- end }}
 
 {{- $ca := .Values.caCertificate }}
+{{- $token := .Values.webhook.evictionToken }}
 {{- if ne (empty $ca) (empty .Values.existingSecrets.tls) }}
 {{- fail "set both existingSecrets.tls and caCertificate, or neither" }}
 {{- else if not $ca }}
@@ -30,6 +31,7 @@ data: {{ $data | default (dict "belay-master-key" (randBytes 32 | b64enc)) | toJ
 {{- $data = dict "ca.crt" (b64enc $issuer.Cert) "tls.crt" (b64enc $pair.Cert) "tls.key" (b64enc $pair.Key) }}
 {{- end }}
 {{- $ca = get $data "ca.crt" | b64dec }}
+{{- $token = $token | default (get $data "tls.key" | print "eviction:" | sha256sum) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -78,6 +80,9 @@ data:
 {{- end }}
 
 {{- if .Values.webhook.enabled }}
+{{- if not (regexMatch "^[a-z0-9]{32,64}$" $token) }}
+{{- fail "set webhook.evictionToken to the output of `openssl rand -hex 16`; it is required with existingSecrets.tls" }}
+{{- end }}
 ---
-{{ include "belay.webhooks" (list . $ca) }}
+{{ include "belay.webhooks" (list . $ca $token) }}
 {{- end }}
