@@ -84,7 +84,9 @@ const RESOURCES: readonly Resource[] = [
     group: 'belay.dev',
     names: { kind: 'Restore', plural: 'restores' },
     description: 'Restores a MongoDB from a backup or to a point in time.',
-    spec: restoreSchema.shape.spec,
+    spec: restoreSchema.shape.spec.extend({
+      backup: z.string().optional().describe('Name of the Backup. Optional with pointInTime.'),
+    }),
     status: phaseStatus,
     columns: DATABASE,
   },

@@ -54,7 +54,9 @@ export async function requestJson(
     });
     return { status: response.statusCode ?? 0, headers: response.headers, body: await readJson(response) };
   } catch (error) {
-    throw new Error(`Request to ${url.origin} failed: ${signal.aborted ? 'timed out' : messageOf(error)}`);
+    throw new Error(`Request to ${url.origin} failed: ${signal.aborted ? 'timed out' : messageOf(error)}`, {
+      cause: error,
+    });
   }
 }
 

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -82,6 +83,26 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
     await belay.kubectl('delete', 'backups.belay.dev/orders', '--timeout=240s');
     expect(await files()).toEqual([]);
     await belay.kubectl('delete', 'mdbu/copy-app', 'mdb/copy', '--timeout=240s');
+  });
+
+  test('a Restore with only a point in time finds its backup', async () => {
+    const backup = { ...BACKUP, pitr: { enabled: true, oplogSpan: '1m' } };
+    await belay.apply(mongodb('ledger', { members: 1, backup }));
+    await belay.phase('mdb/ledger', 'Running');
+    const items = await itemsOf(await belay.addUser('ledger'));
+    const status = (path: string) =>
+      belay.kubectl('get', 'mdb/ledger', `-o=jsonpath={.status.backup.${path}}`);
+    await until('a base backup', () => status('lastSuccessful.name'));
+    await items.insertOne({ written: 'before' });
+    const time = Math.ceil(Date.now() / 1000 + 1) * 1000;
+    await until('the point in time', () => Date.now() > time + 1000);
+    await items.insertOne({ written: 'after' });
+    await until('the saved oplog', async () => Date.parse(await status('restorable[*].to')) >= time);
+    const pointInTime = new Date(time).toISOString();
+    await belay.apply(resource('Restore', 'ledger', { mongodbResourceRef: { name: 'ledger' }, pointInTime }));
+    await belay.phase('restores.belay.dev/ledger', 'Succeeded');
+    expect(await items.distinct('written')).toEqual(['before']);
+    await belay.kubectl('delete', 'mdbu/ledger-app', 'mdb/ledger', '--timeout=240s');
   });
 
   test('A11.2 a sharded cluster is backed up, and restored after its router was replaced', async () => {

@@ -38,6 +38,14 @@ export async function connect(
   ref: ProjectRef = projectRefOf(owner),
 ): Promise<Session> {
   const { namespace, uid } = owner.metadata;
+  const settings = await reader.data('ConfigMap', namespace, ref.configMap);
+  if (settings === undefined)
+    throw new Halt(
+      pending(
+        'ConfigMapMissing',
+        `ConfigMap ${namespace}/${ref.configMap} does not exist; the chart creates RELEASE-project and RELEASE-credentials in its own namespace and in projectNamespaces`,
+      ),
+    );
   const baseUrl = (await reader.value('ConfigMap', namespace, ref.configMap, 'baseUrl'))
     .trim()
     .replace(/\/+$/, '');
@@ -48,8 +56,7 @@ export async function connect(
         `baseUrl in ConfigMap ${ref.configMap} must be an http or https URL without credentials or query`,
       ),
     );
-  const settings = await reader.data('ConfigMap', namespace, ref.configMap);
-  const setting = (key: string): string | undefined => settings?.[key]?.trim() || undefined;
+  const setting = (key: string): string | undefined => settings[key]?.trim() || undefined;
   const key = async (name: string): Promise<string> =>
     (await reader.value('Secret', namespace, ref.credentials, name)).trim();
   const legacy = (await reader.data('Secret', namespace, ref.credentials))?.['publicApiKey'] !== undefined;

@@ -15,6 +15,8 @@ export interface Connection {
   readonly verifyCertificate: boolean;
 }
 
+const UNKNOWN_CA = /SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)|CERT_SIGNATURE_FAILURE/;
+
 const md5 = (...parts: readonly string[]): string => createHash('md5').update(parts.join(':')).digest('hex');
 
 export class OpsManagerClient {
@@ -33,7 +35,17 @@ export class OpsManagerClient {
     const url = new URL(`${baseUrl}/api/public/v1.0${path}`);
     const attempt = (): Promise<JsonResponse> => {
       const all = { ...headers, 'content-type': 'application/json', ...this.#authorization(method, url) };
-      return requestJson(url, { method, ca, rejectUnauthorized: verifyCertificate, headers: all }, body);
+      return requestJson(
+        url,
+        { method, ca, rejectUnauthorized: verifyCertificate, headers: all },
+        body,
+      ).catch((error: Error) => {
+        const code = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? '';
+        if (!UNKNOWN_CA.test(code)) throw error;
+        throw new Error(
+          `The certificate of ${baseUrl} is not trusted (${code}); set sslMMSCAConfigMap in the project ConfigMap to a ConfigMap with its CA in mms-ca.crt, such as the chart's belay-ca`,
+        );
+      });
     };
     let response = await attempt();
     if (response.status === 401) {

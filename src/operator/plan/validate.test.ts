@@ -71,6 +71,42 @@ test('warns about every field without effect', () => {
   ]);
 });
 
+test('names each quantity that Kubernetes would refuse', () => {
+  const resources = { limits: { cpu: 0.5, memory: '700MB' }, requests: { cpu: '250m', memory: '129e6' } };
+  const template = { spec: { containers: [{ name: 'mongodb-enterprise-database', resources }] } };
+  const spec = {
+    ...SHARDED,
+    podSpec: { podTemplate: template },
+    mongosPodSpec: { cpu: '2 cores', memory: '1.5Gi' },
+    shardOverrides: [{ shardNames: ['db-0'], statefulSet: { spec: { template } } }],
+  };
+  expect(paths(check(resourceOf(spec)).problems)).toEqual([
+    'spec.mongosPodSpec.cpu',
+    'spec.podSpec.podTemplate.spec.containers[0].resources.limits.memory',
+    'spec.shardOverrides[0].statefulSet.spec.template.spec.containers[0].resources.limits.memory',
+  ]);
+});
+
+test('a Restore needs a backup or a point in time', () => {
+  const problems = (spec: object) =>
+    paths(check(object('Restore', 'x', { spec: { mongodbResourceRef: { name: 'db' }, ...spec } })).problems);
+  expect(problems({})).toEqual(['spec.backup']);
+  expect(problems({ pointInTime: '2026-01-01T00:00:00Z' })).toEqual([]);
+});
+
+test('refuses a restore drill', () => {
+  const backup = { storage: 's3', drill: { cron: '0 4 * * sun' } };
+  expect(paths(check(resourceOf({ backup })).problems)).toEqual(['spec.backup.drill']);
+});
+
+test('warns about backups that are stored in the pod', () => {
+  const warns = (path: string): boolean =>
+    check(object('BackupStorage', 'x', { spec: { type: 'Filesystem', path } })).warnings.some(({ message }) =>
+      message.includes('lost with the pod'),
+    );
+  expect(['/tmp/backups', '/data', '/database-backups'].map(warns)).toEqual([true, true, false]);
+});
+
 test('a value of the wrong type in any field is reported', () => {
   for (const field of Object.keys(operatorMongodbSpec.shape))
     for (const value of [-1.5, [[null]]]) {

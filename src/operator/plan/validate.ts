@@ -5,6 +5,7 @@ import { formatPath, type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } 
 import { ABSENT_CONTAINERS, kubernetesFields, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
 import { merge } from './merge.ts';
 import type { Manifest } from './objects.ts';
+import { quantityProblems } from './quantities.ts';
 
 export interface Checked {
   /** The belay.dev/v1 form, with defaults. */
@@ -22,9 +23,30 @@ export function check(resource: Manifest, previous?: Manifest): Checked {
   if (resource.kind === 'MongoDB') return checkDatabase(resource, spec);
   if (resource.kind === 'ClusterMongoDBRole') return checkRole(spec);
   const current = previous && check(previous).object;
-  const result = validate(documentOf(resource, spec), current === undefined ? {} : { current });
-  return { ...result, problems: [...result.problems, ...referenceProblems(resource, spec)] };
+  // The control plane chooses the backup for a point in time.
+  const implied = resource.kind === 'Restore' && 'pointInTime' in spec && { backup: 'automatic' };
+  const result = validate(
+    documentOf(resource, { ...implied, ...spec }),
+    current === undefined ? {} : { current },
+  );
+  return {
+    ...result,
+    problems: [...result.problems, ...referenceProblems(resource, spec)],
+    warnings: [...result.warnings, ...storageWarnings(spec)],
+  };
 }
+
+/** Any other path is read-only in a pod without a mount, and so fails the storage check. */
+const storageWarnings = (spec: Loose): readonly Problem[] =>
+  spec['type'] === 'Filesystem' && /^\/(tmp|data)(\/|$)/.test(textAt(spec, 'path') ?? '')
+    ? [
+        {
+          path: 'spec.path',
+          message:
+            'backups in /tmp or /data are lost with the pod or its volume; use S3, or mount a ReadWriteMany claim at another path',
+        },
+      ]
+    : [];
 
 const documentOf = ({ apiVersion, kind, metadata: { name, namespace } }: Manifest, spec: Loose): Loose => ({
   apiVersion,
@@ -82,6 +104,12 @@ function checkDatabase(resource: Manifest, spec: Loose): Checked {
       path: 'opsManager.configMapRef.name',
       message: 'is required: the name of the project ConfigMap',
     });
+  if (valueAt(spec, ['backup', 'drill']) !== undefined)
+    problems.push({
+      path: 'backup.drill',
+      message: 'is not supported on Kubernetes; to test a backup, create a MongoDB with spec.dataSource',
+    });
+  problems.push(...quantityProblems(spec));
   const unknown = issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys' ? issue.keys.map((key) => formatPath([...issue.path, key])) : [],
   );

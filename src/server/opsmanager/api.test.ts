@@ -442,6 +442,12 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
     (await om.send('PUT', `${at}/belay/restores/one`, { spec: { backup: 'one', backupNamespace: 'native' } }))
       .body.detail,
   ).toContain('in namespace backups');
+  const restore = (spec: object) => om.call('PUT', `${at}/belay/restores/one`, { spec });
+  await expect(restore({})).rejects.toThrow('or set spec.backup');
+  await expect(restore({ backup: 'typo' })).rejects.toThrow('Backup typo does not exist');
+  await expect(restore({ pointInTime: '2026-01-01T00:00:00Z' })).rejects.toThrow(
+    'orders has no successful backup',
+  );
   expect((await om.call('GET', `${(await project('backups/b')).at}/belay/backups`)).results).toEqual([]);
   expect((await om.call('PATCH', settings, { statusName: 'STOPPED' })).statusName).toBe('STOPPED');
   expect((await om.call('PATCH', settings, { statusName: 'TERMINATING' })).statusName).toBe('INACTIVE');

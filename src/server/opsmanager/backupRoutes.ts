@@ -4,11 +4,12 @@ import { equalValues } from '../../base/equal.ts';
 import { secret } from '../../base/secret.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { someText } from '../../model/fields.ts';
+import { someText, timestampText } from '../../model/fields.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
+import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import { selectBackup } from '../../mongodb/plan/backup/selection.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
 import { presentObject } from '../rest/present.ts';
@@ -133,16 +134,17 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
   const { deps, project } = call;
   const { spec } = parse(jobSchema, call.body);
   // The spec of an existing job is immutable, and its references may be gone.
-  if ((await ownObject(deps.store, project, kind, nameOf(call))) === null) {
-    if (
-      project.status.appliedVersion !== project.goal.version ||
-      (await databaseOf(deps.store, project)) === null
-    )
+  const existing = await ownObject(deps.store, project, kind, nameOf(call));
+  const omitsBackup = kind === 'Restore' && spec['backup'] === undefined;
+  if (existing === null) {
+    const database = await databaseOf(deps.store, project);
+    if (project.status.appliedVersion !== project.goal.version || database === null)
       throw new ApiError(
         409,
         'DEPLOYMENT_NOT_READY',
         'the deployment does not exist or its config is not applied yet',
       );
+    if (omitsBackup) spec['backup'] = await backupForTime(call, database, textAt(spec, 'pointInTime'));
     const problems = [
       ...(await storageProblems(deps.store, project, 'spec.storage', textAt(spec, 'storage'))),
       ...(await sourceProblems(
@@ -154,8 +156,24 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
       )),
     ];
     if (problems.length > 0) throw invalidRequest(problems);
-  }
+  } else if (omitsBackup) spec['backup'] = textAt(existing.spec, 'backup');
   return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
+}
+
+/** Scheduled backups have no Kubernetes resource, so the author of a Restore may not know their names. */
+async function backupForTime({ deps }: ProjectCall, { metadata }: StoredObject, time = ''): Promise<string> {
+  const path = 'spec.pointInTime';
+  if (!timestampText().safeParse(time).success)
+    throw invalidRequest([
+      { path, message: 'must be a time such as 2026-11-29T10:00:00Z, or set spec.backup' },
+    ]);
+  const backups = await listObjects(deps.store, { kind: 'Backup', namespace: metadata.namespace });
+  const chosen = selectBackup(
+    backups.map((backup) => ({ name: backup.metadata.name, status: mapAt(backup, 'status') })),
+    { database: metadata.name, uid: metadata.uid, time: Date.parse(time) },
+  );
+  if (!chosen.ok) throw invalidRequest([{ path, message: chosen.error }]);
+  return chosen.value.name;
 }
 
 async function remove(call: ProjectCall, kind: string): Promise<Json | undefined> {

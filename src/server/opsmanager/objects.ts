@@ -65,7 +65,9 @@ export async function sourceProblems(
     return [{ path, message: `must be a Backup in namespace ${owner.namespace}` }];
   const backup = await store.get({ kind: 'Backup', namespace, name });
   const storage = await ownObject(store, owner, 'BackupStorage', textAt(backup, 'status', 'storage') ?? null);
-  return storage === null ? [{ path, message: `Backup ${name} is not on a storage of this project` }] : [];
+  return storage === null
+    ? [{ path, message: `Backup ${name} does not exist on a storage of this project` }]
+    : [];
 }
 
 /** The backup of a clone is needed only at its creation. */

@@ -25,7 +25,7 @@ spec:
             spec:
               description: The desired state.
               type: object
-              required: [mongodbResourceRef, backup]
+              required: [mongodbResourceRef]
               x-kubernetes-preserve-unknown-fields: true
               properties:
                 mongodbResourceRef:
@@ -36,7 +36,7 @@ spec:
                   properties:
                     name: {description: Name of the MongoDB., type: string}
                     namespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
-                backup: {description: Name of the Backup., type: string}
+                backup: {description: Name of the Backup. Optional with pointInTime., type: string}
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
                 pointInTime: {description: Point in time to restore to. Requires oplog backups., type: string}
                 namespaces:
