@@ -28,11 +28,19 @@ export function zeropsOf(
 ): ZeropsOptions | undefined {
   if (!Object.keys(flags).some((name) => name.startsWith('zerops'))) return undefined;
   const { zeropsUrl: url, zeropsProject: project, zeropsTokenFile: tokenFile } = flags;
-  if (!url || !project || !tokenFile || !flags.publicUrl)
-    throw new BelayError('Usage', 'the Zerops settings are incomplete', {
+  if (!url || !project || !tokenFile || !flags.publicUrl) {
+    const required = {
+      '--zerops-url': url,
+      '--zerops-project': project,
+      '--zerops-token-file': tokenFile,
+      '--public-url': flags.publicUrl,
+    };
+    const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]));
+    throw new BelayError('Usage', `the Zerops settings lack ${missing.join(', ')}`, {
       retry: 'never',
       fix: 'set --zerops-url, --zerops-project, --zerops-token-file, and a --public-url that the project can reach',
     });
+  }
   const namespaces = flags.zeropsNamespaces?.split(',');
   return { url, project, tokenFile, namespaces, publicName: flags.zeropsPublicName, node: flags.zeropsNode };
 }

@@ -166,7 +166,9 @@ test('A2.6 a revoked token is reported without its value, and a new one is read 
 });
 
 test('invalid settings name their flag', async () => {
-  expect(() => zeropsOf({ zeropsProject: 'p' })).toThrow('incomplete');
+  expect(() => zeropsOf({ zeropsProject: 'p' })).toThrow(
+    'lack --zerops-url, --zerops-token-file, --public-url',
+  );
   await expect(start('other', { url: 'ftp://127.0.0.1' })).rejects.toThrow('--zerops-url');
   await expect(start('other', { tokenFile: fake.token })).rejects.toThrow(
     /^--zerops-token-file must name a readable file \(ENOENT\)$/,
