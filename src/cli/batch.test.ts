@@ -123,3 +123,13 @@ test('delete -f --keep-backups keeps the storage and its credentials', async () 
     err: expect.stringContaining('keeping BackupStorage orders'),
   });
 });
+
+test('delete -f --keep-volumes suspends the database and keeps the other objects', async () => {
+  const documents = [secretOf('password', { password: 'kept' }), object('MongoDB', { type: 'Standalone' })];
+  await run('apply', ...documents);
+  expect(await run('delete --keep-volumes --no-wait', ...documents)).toMatchObject({
+    code: 0,
+    out: 'mongodb/orders is being suspended\n',
+  });
+  expect((await cli.belay(['get', 'secrets', '-o', 'name'])).out).toBe('secrets/password\n');
+});

@@ -40,9 +40,8 @@ export async function remove(
   const objects: ApiObject[] = [];
   for (const target of targets) objects.push(await context.client.get(pathOf(target)));
   const agreed = await confirmAll(context, objects, options);
-  const kept = agreed.keepBackups ? neededByBackups(objects) : [];
-  for (const { kind, metadata } of kept)
-    context.terminal.err(`keeping ${kind} ${metadata.name} for the backups`);
+  const kept = keptObjects(objects, agreed);
+  for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
   for (const batch of batchesOf(unneeded)) {
     const asked: { readonly target: Target; readonly left: ApiObject | undefined }[] = [];
@@ -51,9 +50,11 @@ export async function remove(
   }
 }
 
-/** Backups that outlive their database need their storages and the storages' credentials. */
-function neededByBackups(objects: readonly ApiObject[]): readonly ApiObject[] {
+/** A suspended database needs everything declared with it. Kept backups need their storages and credentials. */
+function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): readonly ApiObject[] {
   if (!objects.some(({ kind }) => kind === 'MongoDB')) return [];
+  if (options.keepVolumes) return objects.filter(({ kind }) => kind !== 'MongoDB');
+  if (!options.keepBackups) return [];
   const storages = objects.filter(({ kind }) => kind === 'BackupStorage');
   const credentials = objects.filter(
     ({ kind, metadata }) =>
