@@ -65,6 +65,8 @@ export class Cache {
   readonly #contents = new WeakMap<KubeObject, KubeObject>();
   /** The resource version that each watch has reached, by key prefix. */
   readonly #versions = new Map<string, string>();
+  /** Key prefixes that could not be listed yet. Reading them fails, because their objects would seem deleted. */
+  readonly #forbidden = new Set<string>();
   onChange: Listener = () => {};
 
   constructor(client: KubeClient, log: Log) {
@@ -73,7 +75,16 @@ export class Cache {
   }
 
   get(kind: Kind, id: string): KubeObject | undefined {
+    this.#checkAccess(kind, id);
     return this.#objects.get(objectKey(kind, id));
+  }
+
+  #checkAccess(kind: Kind, id: string): void {
+    const [namespace = ''] = id.split('/');
+    if (this.#forbidden.has(prefixOf(kind, namespace)))
+      throw new Error(
+        `The operator may not list ${kind} in namespace ${namespace}; restore its Role with helm upgrade`,
+      );
   }
 
   /** The whole Secret or ConfigMap, fetched once per version. */
@@ -88,6 +99,7 @@ export class Cache {
   }
 
   related(kind: Kind, parent: string): readonly KubeObject[] {
+    this.#checkAccess(kind, parent);
     return this.#index
       .get(indexKey(kind, parent))
       .toSorted()
@@ -124,6 +136,7 @@ export class Cache {
           prefix,
           await this.#client.list(kind, namespace, selector, (item) => listed.push(trim(item))),
         );
+        this.#forbidden.delete(prefix);
         this.#replace(prefix, listed);
         synced();
         while (!signal.aborted) {
@@ -137,7 +150,15 @@ export class Cache {
       } catch (error) {
         const missing = hasStatus(error, 404);
         // The other kinds work without this CRD.
-        if (missing) synced();
+        if (missing) {
+          this.#forbidden.delete(prefix);
+          synced();
+        }
+        // Deleting a namespace deletes the operator's Role in it, which must not stop work in the others.
+        if (hasStatus(error, 403) && namespace !== '' && failures > 1 && !this.#versions.has(prefix)) {
+          this.#forbidden.add(prefix);
+          synced();
+        }
         this.#log.warn(missing ? 'CRD is not installed' : 'watch failed; retrying', {
           kind,
           namespace,
