@@ -31,6 +31,8 @@ export const LAST_PORT = 65_535;
 export const DRIVER_HEARTBEAT: Millis = 10 * SECOND;
 /** How long the election after a planned step-down may take before the cluster is Degraded. */
 export const ELECTION_GRACE: Millis = 15 * SECOND;
+/** How long the members' reports may disagree after a planned restart or step-down. */
+export const HEARTBEAT_GRACE: Millis = 10 * SECOND;
 /** MongoDB's limit on voting members in a replica set. */
 export const MAX_VOTERS = 7;
 /** The hash of a user that may or may not have been created. It is still dropped with its document. */

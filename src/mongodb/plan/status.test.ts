@@ -352,3 +352,29 @@ test('initial sync progress is shown only during the sync', () => {
   );
   expect(of({ ...o, members }).members.map((m) => m.progressPercent)).toEqual([undefined, undefined, 40]);
 });
+
+test.each([
+  ['an unknown lag', { lagMillis: null }, 'Reconciling'],
+  ['a missed heartbeat', { healthy: false }, 'Reconciling'],
+  ['a long lag', { lagMillis: DAY }, 'Degraded'],
+])('A7.4 a report of %s (%j) just after a planned restart gives %s', (_, report, phase) => {
+  const recovered = advance(
+    withMember(state, 'orders-2', { stage: 'reloading' }),
+    d,
+    seen(state, d, HEALTHY),
+    0,
+  );
+  const peers = state.members.map(({ index, address, port }) => ({
+    id: index,
+    host: `${address}:${port}`,
+    state: HEALTHY[index]!,
+    healthy: true,
+    lagMillis: 0,
+    message: null,
+    ...(index === 2 && report),
+  }));
+  const late = seen(state, d, HEALTHY, { peers });
+  expect(of(late, 2_000, { state: recovered })).toMatchObject({ phase, readyMembers: 2 });
+  expect(of(late, 11_000, { state: recovered }).phase).toBe('Degraded');
+  expect(of(late, 2_000).phase).toBe('Degraded');
+});

@@ -7,8 +7,18 @@ import { isBackupAction } from './backup/state.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from './exposure/status.ts';
-import { configRowOf, isHealthy, type MemberView, primaryOf, quorumOf, stateOf, views } from './interpret.ts';
-import { ELECTION_GRACE, RETRY_KEEPS_FAILING } from './limits.ts';
+import {
+  configRowOf,
+  isHealthy,
+  lagOf,
+  type MemberView,
+  peerReportingDown,
+  primaryOf,
+  quorumOf,
+  stateOf,
+  views,
+} from './interpret.ts';
+import { ELECTION_GRACE, HEARTBEAT_GRACE, RETRY_KEEPS_FAILING } from './limits.ts';
 import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { operationSummaries } from './operations/summary.ts';
@@ -187,7 +197,20 @@ const isSteppingDown = (
 const isExpectedDown = (input: StatusInput, view: MemberView, all: readonly MemberView[]): boolean =>
   UNDER_WAY.has(view.member.stage) ||
   holderOf(input.observed, view.member.name) !== null ||
-  isElecting(input, view, all);
+  isElecting(input, view, all) ||
+  awaitsHeartbeat(input, view, all);
+
+/** The member is up after a planned restart or step-down, but some reports still describe the time before. */
+function awaitsHeartbeat({ state, now }: StatusInput, view: MemberView, all: readonly MemberView[]): boolean {
+  const isRecent = (at?: Millis): boolean => at !== undefined && Math.abs(now - at) <= HEARTBEAT_GRACE;
+  const { recoveredAt, replicaSet } = view.member;
+  if (stateOf(view) === 'SECONDARY' && lagOf(view, all) === null)
+    return (
+      isRecent(recoveredAt) ||
+      isRecent(state.replicaSets.find((set) => set.name === replicaSet)?.handedOverAt)
+    );
+  return isRecent(recoveredAt) && peerReportingDown(view, all) !== null;
+}
 
 /** A secondary's lag is unknown during the election after a planned step-down. */
 function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly MemberView[]): boolean {
@@ -205,7 +228,10 @@ function isElecting({ state, now }: StatusInput, view: MemberView, all: readonly
 export function plannedDisruptions(input: StatusInput): ReadonlySet<string> {
   const all = views(input.state, input.observed);
   const planned = isPlannedOutage(input.state, input.desired) || input.state.restore?.active !== undefined;
-  const ours = all.filter((v) => planned || RESTARTED.has(v.member.stage) || isElecting(input, v, all));
+  const ours = all.filter(
+    (v) =>
+      planned || RESTARTED.has(v.member.stage) || isElecting(input, v, all) || awaitsHeartbeat(input, v, all),
+  );
   return new Set(ours.map((v) => v.member.name));
 }
 const RESTARTED: ReadonlySet<string> = new Set(['reloading', 'upgrading']);

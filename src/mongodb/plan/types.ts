@@ -183,6 +183,8 @@ export interface MemberState extends MemberExposure {
   readonly deployedVersion: string | null;
   /** The binary was changed, and the member has not been observed to recover. */
   readonly unproven?: boolean;
+  /** When it first looked healthy after its last planned restart. */
+  readonly recoveredAt?: Millis;
   /** The newest release series observed to run on its volume. */
   readonly newestRun?: string;
   /** The config that the member's agent last accepted. */

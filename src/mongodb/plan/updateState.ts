@@ -181,7 +181,12 @@ function updateStages(state: State, desired: Desired, observed: Observed, now: M
       // A replacement member continues to join; it may already vote.
       const onItsWay = isRouter(view.member) ? 'healthy' : 'syncing';
       const back = isReplacement(state, view.member) ? onItsWay : 'active';
-      next = withMember(next, view.member.name, { stage: back, unanswered: [], unproven: false });
+      next = withMember(next, view.member.name, {
+        stage: back,
+        unanswered: [],
+        unproven: false,
+        recoveredAt: now,
+      });
     }
   }
   return next;
