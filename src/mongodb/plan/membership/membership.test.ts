@@ -317,7 +317,7 @@ test('A6.4 golden: the plan of 5 → 3 with a primary that leaves', () => {
     converges,
   ]).toMatchInlineSnapshot(`
     [
-      "stepDown orders-4 · step down orders-4; writes pause for an election · writes pause for an election",
+      "stepDown orders-4 · let a caught-up secondary become primary · writes pause for an election",
       "reconfig orders · remove orders-4 from the replica set: votes 5 → 4, majority 3 → 3 · nothing goes down",
       "reconfig orders · remove orders-3 from the replica set: votes 4 → 3, majority 3 → 2 · nothing goes down",
       "deleteRuntime orders-3 · stop and remove orders-3 · these members go down",

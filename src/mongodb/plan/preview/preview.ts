@@ -144,11 +144,13 @@ function describe(
   });
   const { verb, detail = action.detail, impact, copies = null } = all[0]!;
   const targets = all.map(({ label }) => label);
+  // A plan shows the targets beside the detail.
+  const subject = `${targets.join(', ')}: `;
   return {
     number,
     verb,
     targets,
-    detail,
+    detail: detail.startsWith(subject) ? detail.slice(subject.length) : detail,
     impact,
     reason: action.because,
     copies,

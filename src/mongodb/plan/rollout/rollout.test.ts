@@ -395,10 +395,10 @@ test('A9.3 golden: the plan of a TLS change names every restart and hand-over be
   );
   expect(lines).toMatchInlineSnapshot(`
     [
-      "reload orders-2 · orders-2 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
-      "reload orders-1 · orders-1 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
-      "stepDown orders-0 · step down orders-0; writes pause for an election · writes pause for an election",
-      "reload orders-0 · orders-0 (a secondary): configuration 2, TLS preferTLS → requireTLS · 1 member restarts",
+      "reload orders-2 · TLS preferTLS → requireTLS on a secondary · 1 member restarts",
+      "reload orders-1 · TLS preferTLS → requireTLS on a secondary · 1 member restarts",
+      "stepDown orders-0 · let a caught-up secondary become primary · writes pause for an election",
+      "reload orders-0 · TLS preferTLS → requireTLS on a secondary · 1 member restarts",
     ]
   `);
 });

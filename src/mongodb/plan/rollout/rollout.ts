@@ -384,18 +384,22 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
   const alone = input.all.every((v) => v === view || v.member.replicaSet !== member.replicaSet);
   const leader = alone ? 'the only member' : 'the primary';
   const inSet =
-    stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'already down' : 'a secondary';
+    stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'a member that is down' : 'a secondary';
   const role = member.role === 'router' && !isDown(view) ? 'a router' : inSet;
+  const reason = reasonOf(input, member);
   const what =
     need === 'upgrade'
-      ? `${member.deployedVersion} → ${input.desired.version}`
-      : `configuration ${configVersion}${tlsText(input.state, member)}`;
-  return act(reasonOf(input, member), [step], `${member.name} (${role}): ${what}`);
+      ? `${member.deployedVersion} → ${input.desired.version} on`
+      : lacks === 'certificate'
+        ? 'load the current certificates on'
+        : reloadPurpose(input.state, member, reason);
+  return act(reason, [step], `${member.name}: ${what} ${role}`);
 }
 
-function tlsText({ goal }: State, { activated }: MemberState): string {
-  if (goal === null || activated === null || activated.tlsMode === goal.tlsMode) return '';
-  return `, TLS ${activated.tlsMode} → ${goal.tlsMode}`;
+function reloadPurpose({ goal }: State, { activated }: MemberState, reason: Reason): string {
+  if (goal !== null && activated !== null && activated.tlsMode !== goal.tlsMode)
+    return `TLS ${activated.tlsMode} → ${goal.tlsMode} on`;
+  return reason === 'RestartRequested' ? 'requested restart of' : 'apply the new configuration to';
 }
 
 /** A newer goal skips the backoff of the failed one. */

@@ -100,7 +100,11 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     ...NO_STATE_UPDATES,
     onIntent: (state, step, { now }) => withReplicaSet(state, step.replicaSet, { handedOverAt: now }),
     predict: predictStepDown,
-    describe: (step) => ({ label: step.member, impact: 'writes pause for an election' }),
+    describe: (step) => ({
+      label: step.member,
+      detail: 'let a caught-up secondary become primary',
+      impact: 'writes pause for an election',
+    }),
   },
   setFcv: {
     target: replicaSetTarget,
