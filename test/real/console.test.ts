@@ -129,6 +129,7 @@ test('a change is checked inline, reviewed again after a concurrent edit, and wa
 
   await editYaml({ additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 250 } } });
   await sees('2 of 3 voters up, majority 2', region('Plan'));
+  await sees(/^apply the new configuration to a secondary$/, region('Plan'));
   await check('plan');
   // The other edit arrives at the last moment, between the console's own check and its write.
   await page.route(`**${objectPath('mongodb', 'default', 'orders')}`, async (route) => {

@@ -28,10 +28,16 @@ export class ApiError extends Error {
 export const hasStatus = (error: unknown, ...statuses: number[]): boolean =>
   error instanceof ApiError && statuses.includes(error.status);
 
+/** Stops at a denial, since each one is audited, and at an object that was never there. */
+const pollEvery =
+  (millis: number) =>
+  ({ state }: { state: { error: Error | null; data: unknown } }): number | false =>
+    hasStatus(state.error, 403) || (hasStatus(state.error, 404) && state.data === undefined) ? false : millis;
+
 // The control plane may be on this machine, so the browser's offline state means nothing.
 export const queries = new QueryClient({
   defaultOptions: {
-    queries: { retry: false, networkMode: 'always', refetchInterval: 2000, gcTime: 10_000 },
+    queries: { retry: false, networkMode: 'always', refetchInterval: pollEvery(2000), gcTime: 10_000 },
     mutations: { networkMode: 'always', gcTime: 0 },
   },
 });
@@ -72,6 +78,28 @@ export const collectionPath = (plural: string, namespace: string): string =>
 export const objectPath = (plural: string, { namespace, name }: ObjectName): string =>
   `${collectionPath(plural, namespace)}/${encodeURIComponent(name)}`;
 
+/** Deletes the object that the user saw, never a newer one with its name. Status updates in between are retried. */
+export async function deleteObject(
+  plural: string,
+  seen: ObjectName & { readonly uid?: string },
+  query = '',
+  attempts = 5,
+): Promise<void> {
+  const path = objectPath(plural, seen);
+  const { metadata } = await get<{ metadata: { uid: string; resourceVersion: string } }>(path);
+  if (metadata.uid !== seen.uid)
+    throw new ApiError(409, {
+      detail: `${seen.name} has been deleted and created again, so nothing was deleted`,
+      fix: 'close this dialog and check the new one',
+    });
+  try {
+    await request('DELETE', path + query, undefined, { 'if-match': metadata.resourceVersion });
+  } catch (error) {
+    if (attempts === 1 || !hasStatus(error, 412)) throw error;
+    await deleteObject(plural, seen, query, attempts - 1);
+  }
+}
+
 export const documentOf = (kind: string, metadata: ObjectName, spec: object): object => ({
   apiVersion: 'belay.dev/v1',
   kind,
@@ -86,15 +114,15 @@ export const uniqueName = (prefix: string): string =>
 export const jobOf = (kind: string, { namespace, name }: ObjectName, spec: object = {}): object =>
   documentOf(kind, { namespace, name: uniqueName(name) }, { mongodbResourceRef: { name }, ...spec });
 
-export const useGet = <T>(path: string, refetchInterval = 2000): UseQueryResult<T> =>
-  useQuery({ queryKey: [path], queryFn: () => get<T>(path), refetchInterval });
+export const useGet = <T>(path: string, millis = 2000): UseQueryResult<T> =>
+  useQuery({ queryKey: [path], queryFn: () => get<T>(path), refetchInterval: pollEvery(millis) });
 
 /** Every page of a list. Null disables the query. */
 export const useList = <T>(path: string | null): UseQueryResult<readonly T[]> =>
   useQuery({
     queryKey: [path],
     enabled: path !== null,
-    refetchInterval: 5000,
+    refetchInterval: pollEvery(5000),
     queryFn: async () => {
       const items: T[] = [];
       let next: string | undefined;

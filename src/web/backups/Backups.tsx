@@ -5,7 +5,15 @@ import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/fleet.ts';
 import type { Backup, Restore } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import { collectionPath, jobOf, objectPath, request, useAction, useRelated } from '../api/client.ts';
+import {
+  collectionPath,
+  deleteObject,
+  jobOf,
+  objectPath,
+  request,
+  useAction,
+  useRelated,
+} from '../api/client.ts';
 import { isActive } from '../change/run.ts';
 import { type DatabaseProps, managerOf, useRights } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
@@ -64,7 +72,7 @@ export function Backups({ database }: DatabaseProps): ReactNode {
           )
         }
       </Loaded>
-      <Storages namespace={metadata.namespace} mayAdd={edit} />
+      <Storages namespace={metadata.namespace} mayEdit={edit} />
     </>
   );
 }
@@ -157,7 +165,9 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
               isActive(backup.status?.state) ? (
                 <SmallButton onClick={() => cancel.mutate(backup)}>Cancel</SmallButton>
               ) : (
-                <SmallButton onClick={() => setDeleting(backup.metadata)}>Delete</SmallButton>
+                !backup.metadata.deletionTimestamp && (
+                  <SmallButton onClick={() => setDeleting(backup.metadata)}>Delete</SmallButton>
+                )
               )),
         }}
       />
@@ -166,7 +176,7 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
           title="Delete snapshot"
           submit="Delete snapshot"
           confirm={deleting.name}
-          action={() => request('DELETE', objectPath('backups', deleting))}
+          action={() => deleteObject('backups', deleting)}
           onClose={() => setDeleting(undefined)}
         >
           {deleting.finalizers

@@ -1,21 +1,35 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import type { BackupStorage } from '../../model/index.ts';
-import { collectionPath, documentOf, objectPath, request, uniqueName, useList } from '../api/client.ts';
+import {
+  collectionPath,
+  deleteObject,
+  documentOf,
+  objectPath,
+  request,
+  uniqueName,
+  useList,
+} from '../api/client.ts';
+import { useCan } from '../api/session.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { byUid, Card, Empty, Loaded, SmallButton, State, Table } from '../ui/parts.tsx';
 
-export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boolean }): ReactNode {
+export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: boolean }): ReactNode {
   const path = collectionPath('backupstorages', namespace);
   const storages = useList<BackupStorage>(path);
   const [adding, setAdding] = useState(false);
   const [type, setType] = useState('S3');
+  const [deleting, setDeleting] = useState<BackupStorage>();
+  // A directory or the machine's identity could reach the backups of other namespaces.
+  const mayUseHost = useCan('operator');
   const add = async ({
     name = '',
     accessKeyId,
     secretAccessKey,
     ...fields
   }: Readonly<Record<string, string>>): Promise<void> => {
+    if (Boolean(accessKeyId) !== Boolean(secretAccessKey))
+      throw new Error('Enter both the access key ID and the secret access key.');
     const secret = { namespace, name: uniqueName(name) };
     const given = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== ''));
     const storage = documentOf(
@@ -37,7 +51,7 @@ export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boo
   return (
     <Card
       title={`Storages in ${namespace}`}
-      actions={mayAdd && <SmallButton onClick={() => setAdding(true)}>Add storage</SmallButton>}
+      actions={mayEdit && <SmallButton onClick={() => setAdding(true)}>Add storage</SmallButton>}
     >
       <Loaded query={storages}>
         {(items) => (
@@ -54,10 +68,26 @@ export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boo
                   <div className="muted small">{status?.message}</div>
                 </>
               ),
+              Actions:
+                mayEdit &&
+                ((storage) => <SmallButton onClick={() => setDeleting(storage)}>Remove</SmallButton>),
             }}
           />
         )}
       </Loaded>
+      {deleting && (
+        <FormDialog
+          title={`Remove storage ${deleting.metadata.name}`}
+          submit="Remove storage"
+          action={() => deleteObject('backupstorages', deleting.metadata)}
+          onClose={() => setDeleting(undefined)}
+        >
+          Its files are kept.
+          {deleting.spec.type === 'S3' &&
+            deleting.spec.credentialsSecretRef &&
+            ` Its keys stay in the Secret ${deleting.spec.credentialsSecretRef.name}.`}
+        </FormDialog>
+      )}
       {adding && (
         <FormDialog
           title="Add backup storage"
@@ -70,7 +100,7 @@ export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boo
             <NativeSelect
               name="type"
               label="Type"
-              data={['S3', 'Filesystem']}
+              data={mayUseHost ? ['S3', 'Filesystem'] : ['S3']}
               value={type}
               onChange={(event) => setType(event.target.value)}
             />
@@ -84,12 +114,14 @@ export function Storages({ namespace, mayAdd }: { namespace: string; mayAdd: boo
                   name="accessKeyId"
                   label="Access key ID"
                   autoComplete="off"
-                  placeholder="The machine's identity"
+                  required={!mayUseHost}
+                  placeholder={mayUseHost ? "The machine's identity" : undefined}
                 />
                 <TextInput
                   name="secretAccessKey"
                   label="Secret access key"
                   type="password"
+                  required={!mayUseHost}
                   autoComplete="off"
                 />
               </>

@@ -4,7 +4,7 @@ import { formatDuration } from '../../base/units.ts';
 import type { Plan, PlanStep, Quorum } from '../api/types.ts';
 import { words } from '../ui/format.ts';
 import { Notice, Pill, Stat } from '../ui/parts.tsx';
-import { isDestructive, isDisruptive, type StepProgress, stepTitle } from './steps.ts';
+import { isDestructive, isDisruptive, isRestart, type StepProgress, stepTitle } from './steps.ts';
 
 export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
   <>
@@ -22,11 +22,13 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
         <div>Fix: {fix}</div>
       </Notice>
     ))}
-    {plan.waits?.map(({ on, detail }) => (
-      <Notice key={detail} tone="info" title={`Waits: ${words(on)}`}>
-        {detail}
+    {plan.waits !== undefined && plan.waits.length > 0 && (
+      <Notice tone="info" title="This plan has to wait">
+        {plan.waits.map(({ detail }) => (
+          <div key={detail}>{detail}</div>
+        ))}
       </Notice>
-    ))}
+    )}
     {plan.warnings.length > 0 && (
       <Notice tone="warn" title="Before you apply">
         {plan.warnings.map(({ path, message }) => (
@@ -86,7 +88,7 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
       ) : (
         <Stat label="Steps">{steps.length}</Stat>
       )}
-      <Stat label="Restarts">{count('reload')}</Stat>
+      <Stat label="Restarts">{steps.filter(isRestart).length}</Stat>
       <Stat label="Elections">{count('stepDown')}</Stat>
       {count('deleteVolume') > 0 && (
         <Stat label="Volumes deleted" tone="bad">
@@ -120,6 +122,10 @@ const MARKS: Readonly<Record<string, ReactNode>> = {
   running: <Loader size={14} color="var(--info)" />,
 };
 
+/** The title of a restart already states its impact. */
+const showsImpact = (step: PlanStep): boolean =>
+  isDisruptive(step) && !(step.verb === 'reload' && isRestart(step));
+
 export const Steps = ({
   steps,
   progress,
@@ -142,9 +148,9 @@ export const Steps = ({
             <strong>{stepTitle(step.verb)}</strong>{' '}
             <code>{step.targets.filter((target) => target !== 'cluster').join(', ')}</code>
             <div className="muted small">{step.detail}</div>
-            {state !== 'done' && state !== 'skipped' && (isDisruptive(step) || step.votes) && (
+            {state !== 'done' && state !== 'skipped' && (showsImpact(step) || step.votes) && (
               <Group gap="4px 12px" mt={4}>
-                {isDisruptive(step) && <Pill tone={isDestructive(step) ? 'bad' : 'warn'}>{step.impact}</Pill>}
+                {showsImpact(step) && <Pill tone={isDestructive(step) ? 'bad' : 'warn'}>{step.impact}</Pill>}
                 {step.votes && <Votes {...step.votes.after} />}
               </Group>
             )}

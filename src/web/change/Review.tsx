@@ -140,6 +140,7 @@ export function JobDialog({
   const plural = `${kind.toLowerCase()}s`;
   const path = collectionPath(plural, metadata.namespace);
   const [document] = useState(() => jobOf(kind, metadata, spec));
+  const [busy] = useState(database.status?.phase === 'Reconciling');
   const query = usePlan('POST', path, document);
   const apply = async (plan: Plan): Promise<void> => {
     const after = await lastStepTime(metadata);
@@ -150,6 +151,11 @@ export function JobDialog({
   };
   return (
     <Dialog title={title} onClose={onClose} wide>
+      {kind === 'Operation' && busy && (
+        <Notice tone="info" title="Another change is in progress">
+          The plan includes its remaining steps.
+        </Notice>
+      )}
       <Review query={query} name={metadata.name} label="Apply plan" apply={apply} />
     </Dialog>
   );

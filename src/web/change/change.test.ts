@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { JournalEntry, Plan, PlanStep } from '../api/types.ts';
 import { rebase, withFields } from './draft.ts';
-import { matchJournal, needsNewReview } from './steps.ts';
+import { isRestart, matchJournal, needsNewReview } from './steps.ts';
 
 const step = (verb: string, ...targets: string[]): PlanStep => ({
   number: 1,
@@ -73,4 +73,10 @@ test('the form keeps comments and other fields, and a version stays a string', (
   });
   expect(text).toContain('# mine');
   expect(parse(text)).toEqual({ spec: { port: 1, version: '8.0', backup: { storage: 's3' } } });
+});
+
+test('an upgrade counts as a restart, and the configuration that follows it does not', () => {
+  const upgrade = { ...step('reload', 'a'), verb: 'upgrade' };
+  const reload = { ...step('reload', 'a'), impact: 'no additional downtime: the member is already down' };
+  expect([upgrade, reload, step('publish', 'a')].filter(isRestart)).toEqual([upgrade]);
 });

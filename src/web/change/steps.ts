@@ -20,6 +20,7 @@ const TITLES: Readonly<Record<string, string>> = {
 export const stepTitle = (kind: string): string => TITLES[kind] ?? words(kind);
 
 export const isDisruptive = ({ impact }: PlanStep): boolean => impact !== 'nothing goes down';
+export const isRestart = ({ impact }: PlanStep): boolean => impact.includes('restarts');
 export const isDestructive = ({ impact }: PlanStep): boolean => /cannot be undone|destroys/.test(impact);
 
 /** Whether `fresh` does anything that the reader of `reviewed` has not accepted. Doing less is fine. */

@@ -3,7 +3,7 @@ import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { seriesOf } from '../../model/catalog.ts';
 import type { OperationType } from '../../model/index.ts';
-import { objectPath, request } from '../api/client.ts';
+import { deleteObject } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { Notice } from '../ui/parts.tsx';
@@ -19,7 +19,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
   );
   const fcv = status?.featureCompatibilityVersion;
   const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
-    await request('DELETE', `${objectPath('mongodb', metadata)}?keepBackups=${keep !== undefined}`);
+    await deleteObject('mongodb', metadata, `?keepBackups=${keep !== undefined}`);
     navigate('/');
   };
   return (

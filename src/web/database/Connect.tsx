@@ -4,6 +4,7 @@ import { type ReactNode, useState } from 'react';
 import type { MongoDBUser } from '../../model/index.ts';
 import {
   collectionPath,
+  deleteObject,
   documentOf,
   get,
   objectPath,
@@ -123,7 +124,8 @@ function Users({ database }: DatabaseProps): ReactNode {
               Actions:
                 (edit || readPasswords) &&
                 ((user) =>
-                  user.metadata.namespace === namespace && (
+                  user.metadata.namespace === namespace &&
+                  !user.metadata.deletionTimestamp && (
                     <>
                       {readPasswords && (
                         <SmallButton onClick={() => reveal.mutate(user.metadata.name)}>
@@ -163,7 +165,7 @@ function Users({ database }: DatabaseProps): ReactNode {
           title="Delete user"
           submit="Delete user"
           confirm={deleting.spec.username}
-          action={() => request('DELETE', objectPath('mongodbusers', deleting.metadata))}
+          action={() => deleteObject('mongodbusers', deleting.metadata)}
           onClose={() => setDeleting(undefined)}
         >
           Applications that authenticate as this user lose access.

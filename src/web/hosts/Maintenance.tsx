@@ -1,12 +1,12 @@
 import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
-import { get, request, uniqueName, useGet } from '../api/client.ts';
+import { get, hasStatus, request, uniqueName, useGet } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import type { List, Task, TaskAction } from '../api/types.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
-import { words } from '../ui/format.ts';
-import { Ago, Card, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
+import { utc, words } from '../ui/format.ts';
+import { Card, Copyable, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
 const TASKS = '/maintenance/tasks';
 const PREFIX = 'console';
@@ -15,6 +15,9 @@ const isGranted = ({ state }: TaskAction): boolean => state === 'performed';
 const isWaiting = ({ state }: TaskAction): boolean => state === 'pending';
 const holdsLocks = ({ groups }: Task): boolean => groups.flat().some(({ id }) => id !== null);
 const subjectOf = ({ scope }: TaskAction): string => scope.host ?? scope.node ?? JSON.stringify(scope);
+
+/** No amount of waiting would get the request granted. */
+const isImpossible = (error: unknown): boolean => hasStatus(error, 422);
 
 const Duration = ({ label }: { label: string }): ReactNode => (
   <NativeSelect
@@ -31,12 +34,29 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
     queryFn: () =>
       request<Task & { switch: { disabled: boolean } }>('POST', '/maintenance/explain', { hosts: [host] }),
     gcTime: 0,
+    refetchInterval: ({ state }) => !isImpossible(state.error) && 2000,
   });
   const mayLock = useCan('operator');
   const actions = query.data?.groups.flat() ?? [];
   const obstacle = actions.find((action) => !isGranted(action));
   const primaries = actions.flatMap((action) => action.primaries ?? []);
   const title = `Can I take ${host} down now?`;
+  if (isImpossible(query.error))
+    return (
+      <Dialog title={title} onClose={onClose}>
+        <Notice tone="bad" title="No">
+          {query.error?.message}
+        </Notice>
+        {mayLock && (
+          <>
+            To accept the downtime and lock it anyway, run:
+            <Copyable
+              text={`belay maintenance create --host ${host} --mode force --duration 1h --reason maintenance`}
+            />
+          </>
+        )}
+      </Dialog>
+    );
   const answer = (
     <Loaded query={query}>
       {(task) => (
@@ -150,7 +170,7 @@ export function Tasks(): ReactNode {
                       <strong>{subjectOf(action)}</strong>{' '}
                       {isGranted(action) ? (
                         <span className="muted">
-                          expires <Ago time={action.deadline} otherwise="when released" />
+                          until {action.deadline ? `${utc(action.deadline)} UTC` : 'released'}
                         </span>
                       ) : (
                         <div>{action.message || words(action.reason)}</div>
@@ -200,6 +220,7 @@ export function Tasks(): ReactNode {
           onClose={() => setExtending(undefined)}
         >
           <Duration label="Duration from now" />
+          <div className="muted">A lock that already lasts longer is not shortened.</div>
         </FormDialog>
       )}
     </Card>

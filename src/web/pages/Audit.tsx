@@ -1,5 +1,6 @@
 import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import type { AUDIT_TYPES } from '../../engine/audit.ts';
 import { useGet, withQuery } from '../api/client.ts';
 import { useIdentity } from '../api/session.ts';
 import { type Tone, utc } from '../ui/format.ts';
@@ -13,16 +14,19 @@ type AuditRecord = Readonly<
 const TYPES: Readonly<Record<string, Tone>> = {
   change: 'info',
   'secret-read': 'warn',
+  'data-access': 'warn',
   'sign-in': 'neutral',
   denial: 'bad',
-};
+} satisfies Record<(typeof AUDIT_TYPES)[number], Tone>;
 const PAGE_SIZE = 50;
 
 export function Audit(): ReactNode {
   const { role } = useIdentity();
   return (
     <>
-      <PageHeader title="Audit log">Changes, secret reads, sign-ins and denials on every API.</PageHeader>
+      <PageHeader title="Audit log">
+        Changes, secret reads, data access, sign-ins and denials on every API.
+      </PageHeader>
       {role === 'admin' ? <Records /> : <Empty title="Only admins can read the audit log" />}
     </>
   );
