@@ -40,6 +40,18 @@ test('C6.1 S13 what was handed over is granted at once, once the control plane h
   expect(other.handOvers()).toEqual([]);
 });
 
+test('C6.1 a member that is briefly unavailable after the step-down only delays the grant', async () => {
+  const { another, source } = stage();
+  const maintenance = await another();
+  source.setRole('a', 'default/a-0', 'PRIMARY');
+  await maintenance.create(task('t', ['h0'], { stepDown: true }), undefined);
+  source.setNode('a', 'default/a-1', 'down');
+  source.setRole('a', 'default/a-0', 'SECONDARY');
+  expect(states(await maintenance.get('t'))).toEqual(['h0 PENDING']);
+  source.setNode('a', 'default/a-1', 'up');
+  await expect.poll(async () => states(await maintenance.get('t'))).toEqual(['h0 PERFORMED']);
+});
+
 test('C3.2 a wish of the engine that nobody repeats is given up and holds nobody back', async () => {
   const { another, clock } = stage();
   const maintenance = await another();

@@ -1,6 +1,6 @@
 /** Tasks that wait for a primary to step down. */
 import type { Millis } from '../../base/units.ts';
-import { type Desk, ENGINE_OWNER, type Entry, type Refusal } from '../availability/index.ts';
+import { type Desk, ENGINE_OWNER, type Entry, HAND_OVER_TAKES, type Refusal } from '../availability/index.ts';
 
 export const waitsForStepDown = (entry: Entry): boolean =>
   entry.stepDown === true &&
@@ -16,7 +16,9 @@ export function recheckAfterStepDown(desk: Desk, entry: Entry, now: Millis): voi
   const waits = tried.pending.some(
     ({ refusal }) => refusal?.reason === 'PrimaryStepsDown' || isEngineLock(refusal),
   );
-  if (tried.granted.length > 0 || !waits) desk.check(entry.id, now);
+  // Members disagree for a moment after the election, and count as unavailable meanwhile.
+  const electing = now < entry.refreshedAt + HAND_OVER_TAKES;
+  if (tried.granted.length > 0 || !(waits || electing)) desk.check(entry.id, now);
 }
 
 /** The task is blocked by Belay's own lock, as is expected during the step-down that it requested. */
