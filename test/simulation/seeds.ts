@@ -337,4 +337,8 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     kind: 'maintained',
     showed: 'the control plane got a lock while another voter was partitioned',
   },
+  {
+    seed: 7_250_318,
+    showed: 'a certificate rotation waited for a new member that could not join until it ended',
+  },
 ];

@@ -15,7 +15,7 @@ import {
   type Refusal,
   refuse,
 } from '../guard.ts';
-import { isHealthy } from '../interpret.ts';
+import { unhealthyPeers } from '../rollout/availability.ts';
 import { withMember } from '../state.ts';
 import { memberTarget, noImpact, notDisruptive, type StepTable, unchanged } from '../stepDefinition.ts';
 import { hasExpired } from './certificates.ts';
@@ -54,7 +54,7 @@ function guardRotation(step: StepOf<'rotateCertificate'>, input: GuardInput): Re
   const other = guardNoOtherDisruption(step, input);
   if (other !== null || hasExpired(view.member, input.now)) return other;
   const members = viewsOfSet(input, view.member.replicaSet);
-  const unhealthy = members.find((v) => v.member.name !== step.member && !isHealthy(v, members));
+  const unhealthy = unhealthyPeers(view, members).find((v) => v.member.name !== step.member);
   return unhealthy === undefined
     ? null
     : refuse('WouldLoseMajority', `${unhealthy.member.name} is not healthy`);
