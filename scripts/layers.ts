@@ -63,6 +63,7 @@ export const MODULES: readonly Module[] = [
     name: 'web',
     purpose: 'the web console, a client of the REST API',
     imports: ['base', 'model', 'mongodb/plan'],
+    interfaces: ['engine/audit.ts'],
   },
   { name: 'agent', purpose: 'process supervision and MongoDB commands', imports: [...CORE, 'channel'] },
   { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
