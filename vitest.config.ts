@@ -19,7 +19,7 @@ export default defineConfig({
           // Importing the product takes longer than most test files run, so files share a worker's modules.
           isolate: false,
           restoreMocks: true,
-          setupFiles: 'test/support/seedProperties.ts',
+          setupFiles: ['test/support/seedProperties.ts', 'test/support/restoreTls.ts'],
           unstubEnvs: true,
           testTimeout: 120_000,
           hookTimeout: 60_000,

@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { inlineRefs } from '../../../test/support/jsonRefs.ts';
 import { type ApiRig, CA_PEM, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
+import { PAGES } from '../console.ts';
 import { PUBLIC_ROUTES } from '../opsmanager/api.ts';
 import { apiRoutes } from './api.ts';
 
@@ -35,7 +36,7 @@ test('bad JSON, no body, a body too large, text: problems that do not repeat wha
 test('unknown paths and kinds are problems with a way on', async () => {
   const { call } = await api();
   for (const url of [
-    '/',
+    '/nothing',
     '/api',
     '/api/v1/mongos',
     '/api/v1/namespaces/default/mongo/x',
@@ -131,9 +132,9 @@ test('/openapi.json is 3.1, every reference leads somewhere, every route of the 
   const printed = apiRoutes(deps, () => CA_PEM).map((r) => `${r.method.toLowerCase()} ${r.path}`);
   expect(new Set(printed)).toEqual(described);
   const routed = app.printRoutes({ commonPrefix: false }).match(/\((?:[A-Z, ]+)\)/g) ?? [];
-  // The Ops Manager API is not part of the OpenAPI document.
+  // The Ops Manager API, the console's pages and its one asset route are not part of the OpenAPI document.
   expect(routed.join().match(/GET|POST|PUT|PATCH|DELETE/g)?.length).toBe(
-    printed.length + PUBLIC_ROUTES.length,
+    printed.length + PUBLIC_ROUTES.length + PAGES.length + 1,
   );
 });
 
