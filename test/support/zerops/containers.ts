@@ -15,9 +15,11 @@ import { onHost } from '../namespaces.ts';
 import type { Containers, FakeService } from './model.ts';
 import type { RouteRule, Setup } from './requests.ts';
 
+/** The container has its own /tmp and /var, so it sees the machine's, which may hold the binaries, below /mnt/machine. */
 const BOOT = `set -e
 mount -t tmpfs tmpfs /mnt; mkdir /mnt/www "/mnt/$3"
 mount --bind "$1" /mnt/www; mount --bind "$2" "/mnt/$3"
+for d in tmp var; do mkdir -p /mnt/machine/$d; mount --rbind /$d /mnt/machine/$d; done
 mount -t tmpfs tmpfs /var; mkdir /var/www; mount --bind /mnt/www /var/www
 mount -t tmpfs tmpfs /tmp
 cd /var/www; "$4" & wait $!`;
@@ -34,7 +36,12 @@ export class NamespaceContainers implements Containers {
 
   constructor(directory: string, environment: Readonly<Record<string, string>>) {
     this.#directory = directory;
-    this.#environment = environment;
+    this.#environment = Object.fromEntries(
+      Object.entries(environment).map(([name, value]) => [
+        name,
+        value.replace(/(^|:)(?=\/(tmp|var)\/)/g, '$1/mnt/machine'),
+      ]),
+    );
   }
 
   readonly start = async (service: FakeService, { run, deploy }: Setup, archive: Buffer): Promise<void> => {
