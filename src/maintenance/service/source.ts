@@ -29,6 +29,8 @@ export class InformerFleet implements FleetSource {
   /** When pushed health expires, by part name. */
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
+  /** MongoDB objects by part name. */
+  readonly #databases: Map<string, StoredObject>;
 
   constructor(
     informer: Pick<Informer, 'all' | 'onChange'>,
@@ -36,6 +38,7 @@ export class InformerFleet implements FleetSource {
   ) {
     this.#informer = informer;
     this.#agents = agents;
+    this.#databases = new Map(informer.all('MongoDB').map((object) => [nameOf(object), object]));
     this.#stop = [
       informer.onChange((change) => this.#learn(change)),
       agents.onChange((change) => {
@@ -75,7 +78,7 @@ export class InformerFleet implements FleetSource {
   }
 
   async observe(database: string): Promise<ReadonlyMap<string, FreshHealth>> {
-    const object = this.#informer.all('MongoDB').find((o) => nameOf(o) === `mongodb/${database}`);
+    const object = this.#databases.get(`mongodb/${database}`);
     const members = (object?.status as MongoDBStatus | null | undefined)?.members ?? [];
     const facts = await Promise.all(
       members.map(({ hostName: host, serviceId }) =>
@@ -129,13 +132,17 @@ export class InformerFleet implements FleetSource {
   #learn({ before, after }: ObjectChanged): void {
     const object = after ?? before;
     if (object === null) return;
+    if (after?.kind === 'MongoDB') this.#databases.set(nameOf(after), after);
+    // After a relist, a deletion can be reported after the creation of a database with the same name.
+    else if (this.#databases.get(nameOf(object))?.metadata.uid === object.metadata.uid)
+      this.#databases.delete(nameOf(object));
     if (object.kind === 'Host') this.#mark(HOSTS, null);
     else if (object.kind === 'Topology' || object.kind === 'MongoDB') this.#mark(nameOf(object), after);
   }
 
   #hostChanged(host: string): void {
     for (const name of this.#byHost.get(host) ?? []) {
-      const object = this.#informer.all('MongoDB').find((o) => nameOf(o) === name);
+      const object = this.#databases.get(name);
       if (object !== undefined) this.#mark(name, object);
     }
   }
