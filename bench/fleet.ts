@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
-import { statusOf } from '../src/cli/rows.ts';
+import { statusOf } from '../src/cli/display/rows.ts';
 import { type Server, Stack } from '../test/support/stack.ts';
 import {
   clusterName,

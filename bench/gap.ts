@@ -2,7 +2,7 @@
  * How long a client that writes with majority concern is stopped while a whole set is restarted, one member after the
  * other, against a bare stepDown of the same set in the same run.
  */
-import { objectPath } from '../src/cli/client.ts';
+import { objectPath } from '../src/cli/connection/client.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';

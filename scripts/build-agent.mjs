@@ -2,7 +2,10 @@
 import { build } from 'rolldown';
 
 await build({
-  input: { main: 'src/cli/containerAgent.ts', communityWorker: 'src/agent/install/communityWorker.ts' },
+  input: {
+    main: 'src/cli/daemons/containerAgent.ts',
+    communityWorker: 'src/agent/install/communityWorker.ts',
+  },
   platform: 'node',
   // Optional dependencies of the driver and of ws, which both load inside try blocks.
   external:

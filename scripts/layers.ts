@@ -9,28 +9,39 @@ interface Module {
   readonly pure?: true;
 }
 
-const PURE = ['base', 'model', 'mongodb/plan', 'maintenance/availability'];
+const PURE = ['base', 'model', 'protocol', 'mongodb/plan', 'maintenance/availability'];
 const CORE = [...PURE, 'engine'];
+const WITHOUT_PLANNERS = ['base', 'model', 'protocol', 'engine'];
 
 export const MODULES: readonly Module[] = [
   { name: 'base', purpose: 'units, results, secrets, errors, Clock and Log', imports: [], pure: true },
   { name: 'model', purpose: 'API schemas, validation, converters', imports: ['base'], pure: true },
   {
+    name: 'protocol',
+    purpose: 'reports, configurations and commands of agents',
+    imports: ['base', 'model'],
+    pure: true,
+  },
+  {
     name: 'mongodb/plan',
     purpose: 'planners, guards, preview, status',
-    imports: ['base', 'model'],
+    imports: ['base', 'model', 'protocol'],
     pure: true,
   },
   {
     name: 'maintenance/availability',
     purpose: 'availability rules for maintenance locks',
-    imports: ['base', 'model', 'mongodb/plan'],
+    imports: ['base', 'model', 'protocol', 'mongodb/plan'],
     pure: true,
   },
   { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
-  { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: CORE },
-  { name: 'security', purpose: 'certificate authorities, encrypted secrets, tokens', imports: CORE },
-  { name: 'channel', purpose: 'both ends of the agent channel', imports: CORE },
+  { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: WITHOUT_PLANNERS },
+  {
+    name: 'security',
+    purpose: 'certificate authorities, encrypted secrets, tokens',
+    imports: WITHOUT_PLANNERS,
+  },
+  { name: 'channel', purpose: 'both ends of the agent channel', imports: WITHOUT_PLANNERS },
   {
     name: 'platforms',
     purpose: 'placement, runtimes and volumes of members',
@@ -62,10 +73,14 @@ export const MODULES: readonly Module[] = [
   {
     name: 'web',
     purpose: 'the web console, a client of the REST API',
-    imports: ['base', 'model', 'mongodb/plan'],
+    imports: ['base', 'model', 'protocol', 'mongodb/plan'],
     interfaces: ['engine/audit.ts'],
   },
-  { name: 'agent', purpose: 'process supervision and MongoDB commands', imports: [...CORE, 'channel'] },
+  {
+    name: 'agent',
+    purpose: 'process supervision and MongoDB commands',
+    imports: [...WITHOUT_PLANNERS, 'channel'],
+  },
   { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
   {
     name: 'cli',

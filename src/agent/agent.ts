@@ -12,28 +12,34 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
-import type { HostFacts, MemberFacts } from '../mongodb/plan/facts.ts';
+import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { systemClock } from './clock.ts';
-import { type Executables, openExecutables } from './executables.ts';
+import { Preflights } from './config/preflight.ts';
+import { Tunnels } from './database/tunnels.ts';
 import { readJson, writeJson } from './files.ts';
-import { readHostFacts } from './hostFacts.ts';
-import { type IdentityKeeper, identityFacts, keepRenewed, loadOrJoin, type Membership } from './identity.ts';
+import { type Executables, openExecutables } from './host/executables.ts';
+import { readHostFacts } from './host/hostFacts.ts';
+import {
+  type IdentityKeeper,
+  identityFacts,
+  keepRenewed,
+  loadOrJoin,
+  type Membership,
+} from './host/identity.ts';
+import { Inventory } from './host/inventory.ts';
+import { takeLock } from './host/lock.ts';
+import { openJournal } from './host/operationJournal.ts';
+import { Operations } from './host/operations.ts';
 import type { Installer } from './install/installer.ts';
 import { findPbm, installPbm, type PbmBuild } from './install/pbm.ts';
-import { Inventory } from './inventory.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
-import { takeLock } from './lock.ts';
 import { Member } from './member.ts';
 import { answerMonitor } from './monitor/answer.ts';
-import { openJournal } from './operationJournal.ts';
-import { Operations } from './operations.ts';
-import { Preflights } from './preflight.ts';
-import { quiesceMillis } from './quiesce.ts';
+import { quiesceMillis } from './process/quiesce.ts';
 import { Routes } from './routes/routes.ts';
 import type { PublicSettings } from './routes/settings.ts';
 import { runStorageCommand } from './storage/run.ts';
-import { Tunnels } from './tunnels.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */

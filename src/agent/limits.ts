@@ -75,3 +75,6 @@ export const PEER_TIMEOUT: Millis = 2 * SECOND;
 export const JOIN_RETRY: Millis = 2 * SECOND;
 /** Ports looked at when a free one may be chosen. */
 export const PORTS_TRIED = 2_000;
+/** The backoff after a failed installation or configuration check. */
+export const PREFLIGHT_RETRY_FIRST: Millis = 30 * SECOND;
+export const PREFLIGHT_RETRY_CAP: Millis = 600 * SECOND;

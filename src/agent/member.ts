@@ -2,27 +2,33 @@
 
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { hostPort } from '../base/address.ts';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
-import { isPbmCommand } from '../mongodb/plan/backup/pbm.ts';
-import type { MemberFacts, VolumeFacts } from '../mongodb/plan/facts.ts';
+import type { MemberFacts, VolumeFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
   DatabaseCommand,
   MemberCommand,
   MemberGoalConfig,
-} from '../mongodb/plan/goalConfig.ts';
-import { hostPort } from '../mongodb/plan/topology.ts';
+} from '../protocol/goalConfig.ts';
+import { isPbmCommand } from '../protocol/pbm.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
 import { CommandQueue } from './commands/queue.ts';
 import { runCommand } from './commands/run.ts';
-import { readEnforced } from './enforced.ts';
-import type { Executables } from './executables.ts';
+import { renderConfig } from './config/render.ts';
+import { checkSnapshot, runOf } from './config/snapshotRules.ts';
+import { FirstElection } from './database/firstElection.ts';
+import { ClientPool, clientCertificate } from './database/mongo.ts';
+import { Observer } from './database/observer.ts';
+import { withProbedPeers } from './database/peers.ts';
+import { printOf, servedCertificate } from './database/served.ts';
+import { redirectSecondaries } from './database/syncSources.ts';
 import {
   atomicWrite,
   derivedWriteIfChanged,
@@ -32,27 +38,21 @@ import {
   readJson,
   readText,
 } from './files.ts';
-import { FirstElection } from './firstElection.ts';
-import type { Inventory, ServiceRecord } from './inventory.ts';
-import { signal } from './launch.ts';
+import type { Executables } from './host/executables.ts';
+import type { Inventory, ServiceRecord } from './host/inventory.ts';
+import { readSpace, steadySpace, usedBytes } from './host/space.ts';
 import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
-import { localProcess } from './localProcess.ts';
-import { rotateLog } from './logRotation.ts';
-import { ClientPool, clientCertificate } from './mongo.ts';
 import { Sampler } from './monitor/sampler.ts';
-import { Observer } from './observer.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
-import { withProbedPeers } from './peers.ts';
-import { listenerFor, portHolder } from './procfs.ts';
-import { quiesceMillis } from './quiesce.ts';
-import { renderConfig } from './render.ts';
-import { printOf, servedCertificate } from './served.ts';
-import { checkSnapshot, runOf } from './snapshotRules.ts';
-import { readSpace, steadySpace, usedBytes } from './space.ts';
-import { type Goal, type RunPlan, Supervisor } from './supervisor.ts';
-import { redirectSecondaries } from './syncSources.ts';
+import { readEnforced } from './process/enforced.ts';
+import { signal } from './process/launch.ts';
+import { localProcess } from './process/localProcess.ts';
+import { rotateLog } from './process/logRotation.ts';
+import { listenerFor, portHolder } from './process/procfs.ts';
+import { quiesceMillis } from './process/quiesce.ts';
+import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
 
 export interface MemberOptions {
   readonly serviceId: string;

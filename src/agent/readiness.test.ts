@@ -6,7 +6,7 @@ import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
 import { snapshot } from '../../test/support/channel/facts.ts';
 import { freePort } from '../../test/support/engine/freePort.ts';
 import { revealSnapshot } from '../channel/index.ts';
-import type { MemberStateName } from '../mongodb/plan/facts.ts';
+import type { MemberStateName } from '../protocol/facts.ts';
 import { layoutOf } from './layout.ts';
 import { checkMember, judgeLiveness, judgeReadiness, main } from './readiness.ts';
 

@@ -9,14 +9,14 @@ import { parseArgs } from 'node:util';
 import type { Document } from 'mongodb';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { hideSnapshot } from '../channel/index.ts';
-import type { MemberStateName } from '../mongodb/plan/facts.ts';
-import type { MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
+import type { MemberStateName } from '../protocol/facts.ts';
+import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
+import { codeOf, dropClient, endpointOf, listens, openClient } from './database/mongo.ts';
+import { readHello } from './database/reading.ts';
 import { readJson } from './files.ts';
-import type { ServiceRecord, VolumeRecord } from './inventory.ts';
+import type { ServiceRecord, VolumeRecord } from './host/inventory.ts';
 import { layoutOf, servicePaths } from './layout.ts';
 import { OBSERVE_TIMEOUT } from './limits.ts';
-import { codeOf, dropClient, endpointOf, listens, openClient } from './mongo.ts';
-import { readHello } from './reading.ts';
 
 export interface Verdict {
   readonly ok: boolean;

@@ -1,16 +1,16 @@
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
-import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
-import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
-import type { RouteRequest } from '../mongodb/plan/exposure/types.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
+import type { RouteRequest } from '../protocol/exposure.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
+  ConfigInputs,
   MemberCommand,
   MemberGoalConfig,
   ServiceSpec,
-} from '../mongodb/plan/goalConfig.ts';
+} from '../protocol/goalConfig.ts';
+import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
 import type { MonitorQuery } from './monitor.ts';
 import type { TunnelReply, TunnelRequest } from './tunnel.ts';
 

@@ -15,7 +15,7 @@ import {
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import type { Fence } from '../engine/store.ts';
-import type { MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
+import type { MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
 import type { AgentChange } from './agents.ts';
 import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
 

@@ -1,7 +1,7 @@
 /** The agent's side of the channel: one persistent connection per control plane. */
 
 import type { BelayError } from '../base/error.ts';
-import type { OperationFacts } from '../mongodb/plan/facts.ts';
+import type { OperationFacts } from '../protocol/facts.ts';
 import { ControlPlaneLink } from './clientLink.ts';
 import type { ConnectOptions } from './clientOptions.ts';
 

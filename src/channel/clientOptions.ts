@@ -3,10 +3,14 @@
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
-import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
-import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
+import type {
+  CommandOutcome,
+  ConfigInputs,
+  MemberCommand,
+  MemberGoalConfig,
+} from '../protocol/goalConfig.ts';
+import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';

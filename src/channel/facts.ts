@@ -8,8 +8,8 @@ import type {
   OperationFacts,
   ProcessFacts,
   ServiceFacts,
-} from '../mongodb/plan/facts.ts';
-import type { CommandOutcome } from '../mongodb/plan/goalConfig.ts';
+} from '../protocol/facts.ts';
+import type { CommandOutcome } from '../protocol/goalConfig.ts';
 import { pbmFacts } from './pbm.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 

@@ -7,7 +7,7 @@ import type {
   PbmStorage,
   StorageCommand,
   StorageResult,
-} from '../mongodb/plan/backup/pbm.ts';
+} from '../protocol/pbm.ts';
 import { flag, list, number, object, secretText, text, union } from './wire.ts';
 
 const optionalText = text.exactOptional();

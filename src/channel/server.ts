@@ -12,10 +12,14 @@ import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
-import type { StorageCommand, StorageResult } from '../mongodb/plan/backup/pbm.ts';
-import type { ConfigInputs } from '../mongodb/plan/configInputs.ts';
-import type { MemberFacts, OperationFacts, ServiceFacts } from '../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../mongodb/plan/goalConfig.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
+import type {
+  CommandOutcome,
+  ConfigInputs,
+  MemberCommand,
+  MemberGoalConfig,
+} from '../protocol/goalConfig.ts';
+import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
 import type {
   AgentChange,
   Agents,

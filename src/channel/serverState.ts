@@ -1,7 +1,7 @@
 /** The cached reports of one host. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Millis } from '../base/units.ts';
-import type { HostFacts } from '../mongodb/plan/facts.ts';
+import type { HostFacts } from '../protocol/facts.ts';
 import type { AgentChange, HostReport, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';

@@ -1,10 +1,10 @@
 /** Shell completion: short scripts that ask this program, so that names of real objects complete too. */
 import type { Command, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
-import { type ApiList, type ApiObject, objectPath } from './client.ts';
+import { type ApiList, type ApiObject, objectPath } from './connection/client.ts';
 import { kindOf, makeContext, placeOf } from './context.ts';
+import { statusOf } from './display/rows.ts';
 import type { Io } from './io.ts';
-import { statusOf } from './rows.ts';
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `_belay() {

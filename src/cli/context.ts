@@ -1,8 +1,8 @@
 import { BelayError } from '../base/error.ts';
-import { ApiClient, serverUrl } from './client.ts';
+import { ApiClient, serverUrl } from './connection/client.ts';
+import { findToken, readProfile } from './connection/profile.ts';
+import { type Terminal, terminalOf } from './display/output.ts';
 import type { Io } from './io.ts';
-import { type Terminal, terminalOf } from './output.ts';
-import { findToken, readProfile } from './profile.ts';
 
 /** Options every verb takes; they may stand before or behind it. */
 export interface GlobalOptions {

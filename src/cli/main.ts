@@ -1,10 +1,10 @@
 /** The command line: the one place where errors become words and exit codes. */
 import type { BelayError } from '../base/error.ts';
+import { helpWords } from './definitions/help.ts';
+import { asFailure } from './display/failures.ts';
+import { inBlock, inLine } from './display/output.ts';
 import { EXIT, Exit, exitCodeFor } from './exit.ts';
-import { asFailure } from './failures.ts';
-import { helpWords } from './helpWords.ts';
 import { type Io, realIo } from './io.ts';
-import { inBlock, inLine } from './output.ts';
 import { buildProgram } from './program.ts';
 import { ownVersion } from './version.ts';
 

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { belay } from '../../test/support/cli/rig.ts';
 import { formatLimit } from '../base/units.ts';
 import { goalTest } from './commands/wait.ts';
+import { parseTimeout } from './definitions/options.ts';
+import { age, table } from './display/output.ts';
 import { EXIT, exitCodeFor } from './exit.ts';
-import { age, table } from './output.ts';
 import { buildProgram } from './program.ts';
-import { parseTimeout } from './verbKit.ts';
 
 /** Nothing listens there: whatever answers anyway needs no control plane. */
 const NOWHERE = { env: { BELAY_SERVER: 'http://127.0.0.1:1', XDG_CONFIG_HOME: '/nonexistent' } };

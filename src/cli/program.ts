@@ -3,18 +3,17 @@
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { accessCommands, signInFlags } from './access/definitions.ts';
-import { apiKeyCommands } from './apiKeyCommands.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
-import { certificateCommand } from './certificateDefinition.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
-import { drainCommand } from './drainDefinition.ts';
-import { type Io, realIo } from './io.ts';
-import { maintenanceVerbs } from './maintenanceVerbs.ts';
-import { mcpCommand } from './mcpDefinition.ts';
-import { withNetworkFlags } from './networkFlags.ts';
-import { operationVerbs } from './operationVerbs.ts';
-import { operatorCommand } from './operatorCommand.ts';
-import { definePodAgent } from './podAgent.ts';
+import { definePodAgent } from './daemons/podAgent.ts';
+import { apiKeyCommands } from './definitions/apiKeys.ts';
+import { certificateCommand } from './definitions/certificate.ts';
+import { drainCommand } from './definitions/drain.ts';
+import { maintenanceVerbs } from './definitions/maintenance.ts';
+import { mcpCommand } from './definitions/mcp.ts';
+import { withNetworkFlags } from './definitions/networkFlags.ts';
+import { operationVerbs } from './definitions/operations.ts';
+import { operatorCommand } from './definitions/operator.ts';
 import {
   collect,
   examples,
@@ -26,8 +25,9 @@ import {
   parseTimeout,
   text,
   timeOption,
-} from './verbKit.ts';
-import { withZeropsFlags } from './zeropsFlags.ts';
+} from './definitions/options.ts';
+import { withZeropsFlags } from './definitions/zeropsFlags.ts';
+import { type Io, realIo } from './io.ts';
 
 const fileOption = (): Option =>
   new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
@@ -473,7 +473,7 @@ function processVerbs(program: Command, io: Io): void {
     .description('install a MongoDB version, Percona Backup for MongoDB or the MCP server on this machine')
     .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm or mcp')
     .option('--archive <file>', 'install from this release archive')
-    .action(async (version, o) => (await import('./install.ts')).install(version, o, io));
+    .action(async (version, o) => (await import('./commands/install.ts')).install(version, o, io));
   listen(
     installing(withNetworkFlags(program.command('up'))).description(
       'run a control plane and an agent on this machine',
@@ -484,14 +484,14 @@ function processVerbs(program: Command, io: Io): void {
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--address <name>', 'hostname that members on this machine advertise', 'localhost')
     .option('--no-color', 'disable coloured output')
-    .action(async (o) => (await import('./up.ts')).up(withStore(o, io), io));
+    .action(async (o) => (await import('./daemons/up.ts')).up(withStore(o, io), io));
   installing(program.command('demo'))
     .description('run a temporary control plane and replica set')
     .option('-f, --filename <file>', 'document to apply')
     .option('--once', 'exit after a test write and read')
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'disable coloured output')
-    .action(async (o) => (await import('./demo.ts')).demo(o, io));
+    .action(async (o) => (await import('./commands/demo.ts')).demo(o, io));
   withZeropsFlags(listen(installing(program.command('server')).description('run the control plane')))
     .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
@@ -509,7 +509,7 @@ function processVerbs(program: Command, io: Io): void {
       '--public-url <url...>',
       'URLs that agents use to reach this control plane (default: the listen address)',
     )
-    .action(async (o) => (await import('./processes.ts')).server(withStore(o, io)));
+    .action(async (o) => (await import('./daemons/processes.ts')).server(withStore(o, io)));
   installing(withNetworkFlags(program.command('agent')))
     .description('run the agent on a host')
     .requiredOption('--data <dir>', "data directory for members, volumes and the agent's certificate")
@@ -520,7 +520,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--address <name>', 'hostname that members on this host advertise (default: the hostname)')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--label <key=value>', 'label to set on this host', collect, [])
-    .action(async (o) => (await import('./processes.ts')).agent(o));
+    .action(async (o) => (await import('./daemons/processes.ts')).agent(o));
   definePodAgent(installing(program.command('pod-agent')));
 }
 

@@ -8,7 +8,6 @@ import { BelayError } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
-import type { RouteRequest } from '../mongodb/plan/exposure/types.ts';
 import type {
   Capabilities,
   Desired,
@@ -19,6 +18,7 @@ import type {
   Placement,
   ServiceFacts,
 } from '../mongodb/plan/index.ts';
+import type { RouteRequest } from '../protocol/exposure.ts';
 
 export interface Attempt {
   /** Idempotency key: starting a step twice is one operation. */

@@ -7,8 +7,8 @@ import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
-import { type CaRotationPhase, trustOf } from '../mongodb/plan/tls/caRotation.ts';
-import type { CaInfo } from '../mongodb/plan/types.ts';
+import type { CaInfo } from '../protocol/trust.ts';
+import { type CaRotationPhase, trustOf } from '../protocol/trust.ts';
 import type { Subject } from './subject.ts';
 import type { CertificateAuthority, CertificateRequest, IssuedCertificate, Secrets } from './types.ts';
 

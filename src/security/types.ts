@@ -1,6 +1,6 @@
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
-import type { CaInfo } from '../mongodb/plan/types.ts';
+import type { CaInfo } from '../protocol/trust.ts';
 import type { Subject } from './subject.ts';
 
 /** The sealed secret store. Names are paths: `clusters/<uid>/users/userAdmin`, `installation/ca`. Values are text. */

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { commandLine } from '../../src/agent/procfs.ts';
+import { commandLine } from '../../src/agent/process/procfs.ts';
 import { caFingerprint } from '../../src/channel/index.ts';
 import {
   type Bench,

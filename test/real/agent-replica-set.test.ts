@@ -10,7 +10,7 @@ import {
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { secret } from '../../src/base/secret.ts';
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../src/mongodb/plan/facts.ts';
+import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../src/protocol/facts.ts';
 import {
   type Bench,
   configOf,

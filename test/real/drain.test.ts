@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { listAll, objectPath } from '../../src/cli/client.ts';
+import { listAll, objectPath } from '../../src/cli/connection/client.ts';
 import { EXIT } from '../../src/cli/exit.ts';
 import { Database } from '../support/database.ts';
 import { killChild, processesOn, startHost, storedOn } from '../support/hosts.ts';

@@ -2,9 +2,10 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { checkConfig } from '../../src/agent/checkConfig.ts';
-import { type ConfigInputs, configInputs } from '../../src/mongodb/plan/configInputs.ts';
+import { checkConfig } from '../../src/agent/config/checkConfig.ts';
+import { configInputs } from '../../src/mongodb/plan/configInputs.ts';
 import type { MemberState } from '../../src/mongodb/plan/types.ts';
+import type { ConfigInputs } from '../../src/protocol/goalConfig.ts';
 import { scratch } from '../support/agent/scratch.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
 import { desired } from '../support/plan/fixtures.ts';

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { endpointOf, internalLogin, openClient } from '../../src/agent/mongo.ts';
+import { endpointOf, internalLogin, openClient } from '../../src/agent/database/mongo.ts';
 import { PbmJournal } from '../../src/agent/pbm/journal.ts';
-import { commandLine, findByConfig } from '../../src/agent/procfs.ts';
+import { commandLine, findByConfig } from '../../src/agent/process/procfs.ts';
 import { secret } from '../../src/base/secret.ts';
 import { managedRoles, systemUser } from '../../src/mongodb/effects/users.ts';
-import type { PbmGoal, PbmJob, PbmRequest, StorageCommand } from '../../src/mongodb/plan/backup/pbm.ts';
+import type { PbmGoal, PbmJob, PbmRequest, StorageCommand } from '../../src/protocol/pbm.ts';
 import {
   type Bench,
   configOf,

@@ -4,12 +4,12 @@
  */
 
 import { CommandQueue } from '../../src/agent/commands/queue.ts';
-import type { ServiceRecord } from '../../src/agent/inventory.ts';
-import { LAG_CONFIRM } from '../../src/agent/lag.ts';
+import { checkSnapshot, runOf } from '../../src/agent/config/snapshotRules.ts';
+import { LAG_CONFIRM } from '../../src/agent/database/lag.ts';
+import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
+import { Operations } from '../../src/agent/host/operations.ts';
 import { OBSERVE_TIMEOUT, STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
-import { Operations } from '../../src/agent/operations.ts';
-import { checkSnapshot, runOf } from '../../src/agent/snapshotRules.ts';
-import { type Goal, Supervisor } from '../../src/agent/supervisor.ts';
+import { type Goal, Supervisor } from '../../src/agent/process/supervisor.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { equalValues } from '../../src/base/equal.ts';
 import { BelayError } from '../../src/base/error.ts';

@@ -3,7 +3,7 @@
  * delays. What is lost is not lost quietly: it ends as an unknown outcome, as on a real connection.
  */
 
-import { clusterOf } from '../../src/agent/operations.ts';
+import { clusterOf } from '../../src/agent/host/operations.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { asBelayError, BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';

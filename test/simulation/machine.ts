@@ -1,7 +1,7 @@
 /** One host: what lies on its disk, what runs on it, and the agent that looks after both. */
-import type { ServiceRecord, VolumeRecord } from '../../src/agent/inventory.ts';
-import type { Entry } from '../../src/agent/operationJournal.ts';
-import type { RunRecord } from '../../src/agent/supervisor.ts';
+import type { ServiceRecord, VolumeRecord } from '../../src/agent/host/inventory.ts';
+import type { Entry } from '../../src/agent/host/operationJournal.ts';
+import type { RunRecord } from '../../src/agent/process/supervisor.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';

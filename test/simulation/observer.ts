@@ -4,7 +4,7 @@ import type { ReplicaSetConfig } from '../../simulator/src/member/config.ts';
 import type { OpTime } from '../../simulator/src/member/optime.ts';
 import { peerOf } from '../../simulator/src/member/turn.ts';
 import { STATES } from '../../simulator/src/member/types.ts';
-import { type LagMemory, settleLag } from '../../src/agent/lag.ts';
+import { type LagMemory, settleLag } from '../../src/agent/database/lag.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type {
   DatabaseFacts,

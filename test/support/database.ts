@@ -1,8 +1,8 @@
 /** One database of a stack, driven through the API and inspected through the driver. */
 import { readFileSync } from 'node:fs';
 import { type Document, MongoClient } from 'mongodb';
-import { objectPath } from '../../src/cli/client.ts';
-import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/rows.ts';
+import { objectPath } from '../../src/cli/connection/client.ts';
+import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/display/rows.ts';
 import { user } from './documents.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
 import { MajorityWriter } from './writer.ts';

@@ -14,7 +14,7 @@ import { cacheDirectory } from '../../src/agent/install/settings.ts';
 import { runStorageCommand } from '../../src/agent/storage/run.ts';
 import { s3Client, s3Files } from '../../src/agent/storage/s3.ts';
 import { secret } from '../../src/base/secret.ts';
-import type { PbmStorage } from '../../src/mongodb/plan/backup/pbm.ts';
+import type { PbmStorage } from '../../src/protocol/pbm.ts';
 import { makeTestCa } from './channel/pki.ts';
 import { freePort } from './engine/freePort.ts';
 

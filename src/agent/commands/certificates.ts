@@ -1,5 +1,5 @@
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
-import { endpointOf } from '../mongo.ts';
+import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
+import { endpointOf } from '../database/mongo.ts';
 import { type CommandContext, done } from './context.ts';
 
 /**

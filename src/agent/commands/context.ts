@@ -1,7 +1,7 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
-import type { CommandOutcome, Login, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
-import { type ClientPool, codeOf, dropClient, endpointOf, openClient, refusal } from '../mongo.ts';
+import type { CommandOutcome, Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { type ClientPool, codeOf, dropClient, endpointOf, openClient, refusal } from '../database/mongo.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 export interface CommandContext {

@@ -4,9 +4,9 @@ import { type Document, MongoNetworkError, MongoServerError, MongoServerSelectio
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import type { ConfigMember, ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
-import type { ClientPool } from '../mongo.ts';
+import type { ConfigMember, ReplSetConfig } from '../../protocol/facts.ts';
+import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { ClientPool } from '../database/mongo.ts';
 import { runCommand } from './run.ts';
 
 type Reply = Document | Error;

@@ -1,10 +1,10 @@
 /** `replSetInitiate`, once in a set's life (S6). */
 
 import { BSON, type Document } from 'mongodb';
-import type { ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome } from '../../mongodb/plan/goalConfig.ts';
-import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
-import { probe } from '../peers.ts';
+import type { ReplSetConfig } from '../../protocol/facts.ts';
+import type { CommandOutcome } from '../../protocol/goalConfig.ts';
+import { codeOf, mayHaveHappened, refusal } from '../database/mongo.ts';
+import { probe } from '../database/peers.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';
 

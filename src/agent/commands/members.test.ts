@@ -1,6 +1,6 @@
 import { MongoServerError } from 'mongodb';
 import { expect, test } from 'vitest';
-import { refusal } from '../mongo.ts';
+import { refusal } from '../database/mongo.ts';
 import { whenStale } from './refusals.ts';
 
 const failure = (errmsg: string): MongoServerError =>

@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { BSON, type Db, type Document } from 'mongodb';
-import type { ReplSetConfig } from '../../mongodb/plan/facts.ts';
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
-import { codeOf, mayHaveHappened, refusal } from '../mongo.ts';
+import type { ReplSetConfig } from '../../protocol/facts.ts';
+import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
+import { codeOf, mayHaveHappened, refusal } from '../database/mongo.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';
 import { whenStale } from './refusals.ts';
 

@@ -1,4 +1,4 @@
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
+import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done } from './context.ts';
 
 /** Resizes this member's oplog. The size is not replicated, survives restarts, and is safe to set twice. */

@@ -1,5 +1,5 @@
 import { BelayError } from '../../base/error.ts';
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
+import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
 import { ANSWERS_KEPT, MAX_QUEUED_COMMANDS } from '../limits.ts';
 
 /** Runs one member's commands in order. A repeated command gets the earlier outcome, unless that was a failure. */

@@ -1,5 +1,5 @@
 /** What helps against a refusal; the played agent of the deterministic world judges by it too. Pure. */
-import type { CommandOutcome } from '../../mongodb/plan/index.ts';
+import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 
 /** A5.4: elections, step-downs, shutdowns, conflicts, timeouts and networks pass by themselves. */
 const TRANSIENT = new Set([

@@ -1,8 +1,8 @@
 /** Commands before and after a restore. Afterwards, the keyfile is the only credential that is known to work. */
 import type { Db, Document } from 'mongodb';
 import { SECOND } from '../../base/units.ts';
-import type { CommandOutcome, Login, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
-import { internalLogin } from '../mongo.ts';
+import type { CommandOutcome, Login, MemberCommand } from '../../protocol/goalConfig.ts';
+import { internalLogin } from '../database/mongo.ts';
 import { admin, type CommandContext, done, notPrimary, unless } from './context.ts';
 import { reconcileUsers } from './users.ts';
 

@@ -2,8 +2,8 @@ import { type Document, MongoNetworkError } from 'mongodb';
 import { expect, test } from 'vitest';
 import { manualClock } from '../../../test/support/channel/clock.ts';
 import { secret } from '../../base/secret.ts';
-import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
-import type { ClientPool } from '../mongo.ts';
+import type { CommandOutcome, DatabaseCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { ClientPool } from '../database/mongo.ts';
 import { runCommand } from './run.ts';
 
 const as = { user: 'userAdmin', db: 'admin', password: secret('p') };

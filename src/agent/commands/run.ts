@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../mongodb/plan/goalConfig.ts';
-import { mayHaveHappened, refusal } from '../mongo.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
+import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { rotateCertificates } from './certificates.ts';
 import { checkData } from './checkData.ts';
 import { type CommandContext, tryLogin } from './context.ts';

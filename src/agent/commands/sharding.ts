@@ -1,7 +1,7 @@
 /** Commands that only a router knows. */
-import type { CommandOutcome, MemberCommand } from '../../mongodb/plan/goalConfig.ts';
-import { mayHaveHappened, refusal } from '../mongo.ts';
-import { type Ask, readAutoMerge, writeAutoMerge } from '../router.ts';
+import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
+import { mayHaveHappened, refusal } from '../database/mongo.ts';
+import { type Ask, readAutoMerge, writeAutoMerge } from '../database/router.ts';
 import { admin, type CommandContext, done } from './context.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;

@@ -9,8 +9,8 @@ import type {
   ManagedRole,
   ManagedUser,
   MemberCommand,
-} from '../../mongodb/plan/goalConfig.ts';
-import { mayHaveHappened, refusal } from '../mongo.ts';
+} from '../../protocol/goalConfig.ts';
+import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { admin, type CommandContext, done, notPrimary, tryLogin, unless } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';
 

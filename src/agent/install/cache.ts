@@ -9,7 +9,7 @@ import { dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { HOUR, MINUTE } from '../../base/units.ts';
-import { takeLock } from '../lock.ts';
+import { takeLock } from '../host/lock.ts';
 import type { InstallJob } from './source.ts';
 
 const BUILDS = '.builds';

@@ -19,7 +19,7 @@ const ARGUMENTS = [
   '--cache=.cache',
 ];
 
-export function npmSource(version: string, lockFile: URL, own: NodeJS.ProcessEnv): Source {
+export function npmSource(version: string, lockFile: string, own: NodeJS.ProcessEnv): Source {
   return {
     name: 'npm',
     maxAge: HOUR,

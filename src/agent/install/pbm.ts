@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { BelayError } from '../../base/error.ts';
 import { HOUR, MINUTE } from '../../base/units.ts';
 import { compareVersions, PBM_VERSION } from '../../model/catalog.ts';
-import { processEnvironment } from '../launch.ts';
+import { processEnvironment } from '../process/launch.ts';
 import { installArchive, readChecksums } from './archive.ts';
 import { isWritable } from './cache.ts';
 import { goSource } from './go.ts';

@@ -4,9 +4,9 @@ import type { Clock } from '../../base/clock.ts';
 import { hash } from '../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../channel/monitor.ts';
-import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
 import { bounded } from '../clock.ts';
-import type { Space } from '../space.ts';
+import type { Space } from '../host/space.ts';
 import { type Activity, type Oplog, readActivity, readOplog } from './measure.ts';
 
 const OPLOG_INTERVAL: Millis = MINUTE;

@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { compareVersions } from '../../model/catalog.ts';
-import type { PbmJob, PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { PbmBuild } from '../install/pbm.ts';
-import { processEnvironment } from '../launch.ts';
+import { processEnvironment } from '../process/launch.ts';
 
 const CLI_TIMEOUT: Millis = 10 * MINUTE;
 

@@ -5,12 +5,7 @@
 import type { Document, FindOptions, MongoClient, ObjectId, Timestamp } from 'mongodb';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
-import {
-  type PbmBackup,
-  type PbmInventory,
-  type PbmStorage,
-  storageLocation,
-} from '../../mongodb/plan/backup/pbm.ts';
+import { type PbmBackup, type PbmInventory, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
 import { backupMetadata, backupOf, type Chunk, isStale, mergeChunks, rangesOf } from './metadata.ts';
 import type { Redactor } from './redact.ts';
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmJob, PbmRequest } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
 import type { PbmCollections } from './collections.ts';
 import type { JournalEntry } from './journal.ts';
 import type { PbmProcess } from './process.ts';

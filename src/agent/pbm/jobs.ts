@@ -1,7 +1,7 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
 import { MINUTE } from '../../base/units.ts';
-import type { PbmJob, PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import { pbmTime, storageConfig, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
 

@@ -4,7 +4,7 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { pbmJob } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
-import type { PbmJob, PbmRequest } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../files.ts';
 
 const REPORTED = 32;

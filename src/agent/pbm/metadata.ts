@@ -2,7 +2,7 @@
 import { Timestamp } from 'mongodb';
 import { z } from 'zod';
 import { SECOND } from '../../base/units.ts';
-import type { PbmBackup, PbmRange } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmBackup, PbmRange } from '../../protocol/pbm.ts';
 import type { Redactor } from './redact.ts';
 
 /** PBM's own limit for a heartbeat, in seconds of cluster time. */

@@ -1,6 +1,6 @@
 /** Runs a member's journalled PBM jobs in order. */
 import { asBelayError } from '../../base/error.ts';
-import type { PbmJob } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmJob } from '../../protocol/pbm.ts';
 import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
 import { runRepeatable } from './jobs.ts';
 import type { JournalEntry, PbmJournal } from './journal.ts';

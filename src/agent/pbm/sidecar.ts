@@ -5,10 +5,17 @@ import type { MongoClient } from 'mongodb';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { PbmFacts, PbmGoal, PbmInventory } from '../../mongodb/plan/backup/pbm.ts';
-import type { DatabaseFacts } from '../../mongodb/plan/facts.ts';
-import type { Login, MemberGoalConfig } from '../../mongodb/plan/goalConfig.ts';
-import { clientCertificate, codeOf, dropClient, type Endpoint, internalLogin, openClient } from '../mongo.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
+import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { PbmFacts, PbmGoal, PbmInventory } from '../../protocol/pbm.ts';
+import {
+  clientCertificate,
+  codeOf,
+  dropClient,
+  type Endpoint,
+  internalLogin,
+  openClient,
+} from '../database/mongo.ts';
 import { PbmCollections } from './collections.ts';
 import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';

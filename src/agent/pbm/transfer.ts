@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmStorage } from '../../protocol/pbm.ts';
 import { storageConfig, type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
 import {

@@ -1,6 +1,6 @@
 /** A pod's readiness and its health-status file, derived from the agent's reports. Pure. */
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { MemberFacts, MemberStateName } from '../../mongodb/plan/facts.ts';
+import type { MemberFacts, MemberStateName } from '../../protocol/facts.ts';
 
 export interface PodState {
   /** By member name. */

@@ -2,16 +2,16 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
+import { backoff } from '../../base/backoff.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL, registerPod } from '../../channel/registration.ts';
 import { isLoopback } from '../../model/network.ts';
-import { backoff } from '../../mongodb/plan/state.ts';
 import { type AgentOptions, type LocalAgent, startAgent } from '../agent.ts';
 import { derivedWriteIfChanged } from '../files.ts';
-import { loadMembership, saveMembership } from '../identity.ts';
+import { loadMembership, saveMembership } from '../host/identity.ts';
 import { layoutOf } from '../layout.ts';
 import { readCertificateFile } from './certificateFiles.ts';
 import { healthStatus, unreadyReason } from './health.ts';

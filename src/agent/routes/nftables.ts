@@ -3,8 +3,8 @@ import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { hostPort } from '../../base/address.ts';
 import { SECOND } from '../../base/units.ts';
-import { hostPort } from '../../mongodb/plan/topology.ts';
 import { atomicWrite, readText } from '../files.ts';
 import { familyOf, rangesFor } from './settings.ts';
 

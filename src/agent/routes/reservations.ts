@@ -1,12 +1,12 @@
 /** The routes on disk. A public port belongs to the member's volume, so it stays reserved while the member is suspended. */
 import { z } from 'zod';
+import { LAST_PORT } from '../../base/address.ts';
 import { BelayError } from '../../base/error.ts';
 import { isCidr } from '../../model/network.ts';
-import type { RouteRequest } from '../../mongodb/plan/exposure/types.ts';
-import { LAST_PORT } from '../../mongodb/plan/limits.ts';
+import type { RouteRequest } from '../../protocol/exposure.ts';
 import { readJson, writeJson } from '../files.ts';
-import type { Inventory, ServiceRecord } from '../inventory.ts';
-import { portsInUse } from '../procfs.ts';
+import type { Inventory, ServiceRecord } from '../host/inventory.ts';
+import { portsInUse } from '../process/procfs.ts';
 
 const reservation = z.object({
   volumeId: z.string(),

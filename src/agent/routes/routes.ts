@@ -1,15 +1,15 @@
 /** Keeps this host's listeners and nftables rules equal to the routes on disk, with or without a control plane. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { hostPort } from '../../base/address.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { HostOperation } from '../../channel/agents.ts';
 import type { MemberItem } from '../../channel/index.ts';
-import type { ExposureFacts } from '../../mongodb/plan/exposure/types.ts';
-import type { HostFacts, MemberFacts } from '../../mongodb/plan/facts.ts';
-import { hostPort } from '../../mongodb/plan/topology.ts';
+import type { ExposureFacts } from '../../protocol/exposure.ts';
+import type { HostFacts, MemberFacts } from '../../protocol/facts.ts';
 import { readText } from '../files.ts';
-import type { Inventory, ServiceRecord } from '../inventory.ts';
+import type { Inventory, ServiceRecord } from '../host/inventory.ts';
 import type { Layout } from '../layout.ts';
 import { type Forward, NftTable } from './nftables.ts';
 import { PortProxy } from './proxy.ts';

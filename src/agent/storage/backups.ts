@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { BSON, Timestamp } from 'mongodb';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { PbmBackup, StorageResult, StoredBackups } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmBackup, StorageResult, StoredBackups } from '../../protocol/pbm.ts';
 import { type BackupMetadata, backupMetadata, backupOf, type Chunk, rangesOf } from '../pbm/metadata.ts';
 import { Redactor } from '../pbm/redact.ts';
 import type { StorageFiles } from './files.ts';

@@ -1,7 +1,7 @@
 /** Runs a storage command on this host. */
 import { randomUUID } from 'node:crypto';
 import type { Millis } from '../../base/units.ts';
-import { type StorageCommand, type StorageResult, storageLocation } from '../../mongodb/plan/backup/pbm.ts';
+import { type StorageCommand, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
 import { bounded, systemClock } from '../clock.ts';
 import { Redactor } from '../pbm/redact.ts';
 import { deleteBackups, listBackups, verifyBackup } from './backups.ts';

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { createSecureContext, getCACertificates } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
-import type { PbmStorage } from '../../mongodb/plan/backup/pbm.ts';
+import type { PbmStorage } from '../../protocol/pbm.ts';
 import type { StorageFiles } from './files.ts';
 
 type S3Storage = Extract<PbmStorage, { type: 's3' }>;

@@ -2,8 +2,8 @@
 import type { AuditRecord } from '../../engine/audit.ts';
 import { parseDuration } from '../../model/index.ts';
 import { type Context, structured, targetOf } from '../context.ts';
-import { asText, table } from '../output.ts';
-import { type Options, text } from '../verbKit.ts';
+import { type Options, text } from '../definitions/options.ts';
+import { asText, table } from '../display/output.ts';
 
 export async function consoleLink(context: Context): Promise<void> {
   const { client, terminal } = context;

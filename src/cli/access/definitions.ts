@@ -1,7 +1,7 @@
 /** Definitions of the sign-in flags, `belay console` and `belay audit`. */
 import { type Command, Option } from 'commander';
 import { AUDIT_TYPES } from '../../engine/audit.ts';
-import { examples, type MakeVerb, parseCount } from '../verbKit.ts';
+import { examples, type MakeVerb, parseCount } from '../definitions/options.ts';
 
 export const signInFlags = (command: Command): Command =>
   command

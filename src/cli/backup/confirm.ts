@@ -2,12 +2,12 @@
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { listAt, textAt } from '../../model/paths.ts';
-import { type ApiObject, listAll, objectPath } from '../client.ts';
 import { type PlanAnswer, planText } from '../commands/plan.ts';
+import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
+import { inLine, table } from '../display/output.ts';
+import { rowsOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { inLine, table } from '../output.ts';
-import { rowsOf } from '../rows.ts';
 
 const MAX_LISTED = 20;
 

@@ -1,6 +1,14 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
 import { type Command, Option } from 'commander';
-import { type Action, examples, flag, type MakeVerb, parseCount, text, timeOption } from '../verbKit.ts';
+import {
+  type Action,
+  examples,
+  flag,
+  type MakeVerb,
+  parseCount,
+  text,
+  timeOption,
+} from '../definitions/options.ts';
 import type { ACTIONS } from './commands.ts';
 
 /** Accepts names as commands print them, such as `backups/nightly`. */

@@ -9,8 +9,8 @@ import {
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { listAt, numberAt, textAt } from '../../model/paths.ts';
-import type { ApiObject } from '../client.ts';
-import { age } from '../output.ts';
+import type { ApiObject } from '../connection/client.ts';
+import { age } from '../display/output.ts';
 
 type Read = (object: ApiObject, now: Millis) => string | undefined;
 type Pair = readonly [label: string, value: string];

@@ -1,12 +1,12 @@
 /** Waiting for a Backup, Restore or RestoreDrill. Unlike a database, each runs once and ends. */
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { ApiObject } from '../client.ts';
+import type { ApiObject } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, structured } from '../context.ts';
+import { asText, inLine } from '../display/output.ts';
+import { follow } from '../display/progress.ts';
+import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText, inLine } from '../output.ts';
-import { follow } from '../progress.ts';
-import { statusOf } from '../rows.ts';
 
 const STATES: Readonly<Record<string, readonly string[]>> = {
   Backup: ['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Missing'],

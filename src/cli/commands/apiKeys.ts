@@ -1,7 +1,7 @@
 /** `belay api-key`: keys for the Ops Manager API. */
 import type { ApiKey } from '../../server/opsmanager/keys.ts';
 import { type Context, structured } from '../context.ts';
-import { age, asText, table } from '../output.ts';
+import { age, asText, table } from '../display/output.ts';
 
 const PATH = '/api/v1/api-keys';
 

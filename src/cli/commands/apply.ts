@@ -4,13 +4,10 @@ import type { SourceDocument } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { confirmRestore } from '../backup/confirm.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';
-import { dryRunBody, isResolvedInBatch } from '../batchReferences.ts';
-import type { ApiObject } from '../client.ts';
+import type { ApiObject } from '../connection/client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
-import { readSources } from '../documents.ts';
-import { EXIT, Exit } from '../exit.ts';
-import { asText } from '../output.ts';
-import { follow } from '../progress.ts';
+import { asText } from '../display/output.ts';
+import { follow } from '../display/progress.ts';
 import {
   clashingNames,
   isDocumentRefusal,
@@ -21,7 +18,10 @@ import {
   syntaxReports,
   titleOf,
   warningsOf,
-} from '../reports.ts';
+} from '../display/reports.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
+import { readSources } from '../input/documents.ts';
 import { goalTest } from './wait.ts';
 
 /** What the server says of one applied document. */

@@ -2,9 +2,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { objectPath } from '../client.ts';
+import { objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
-import { asText } from '../output.ts';
+import { asText } from '../display/output.ts';
 
 interface Rotation {
   readonly phase: 'stable' | 'introduced' | 'switched';

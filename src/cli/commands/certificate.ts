@@ -2,9 +2,9 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import { makeSigningRequest } from '../../channel/csr.ts';
-import { objectPath } from '../client.ts';
+import { objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
-import { asText, inLine } from '../output.ts';
+import { asText, inLine } from '../display/output.ts';
 
 interface Issued {
   readonly certificatePem: string;

@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import os from 'node:os';
 import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
-import { objectPath } from '../client.ts';
-import { loginProblem } from '../clientCertificate.ts';
+import { objectPath } from '../connection/client.ts';
+import { loginProblem } from '../connection/clientCertificate.ts';
 import { type Context, structured } from '../context.ts';
+import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText } from '../output.ts';
 
 interface Connection {
   readonly connectionString: string;

@@ -2,13 +2,13 @@ import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { textAt } from '../../model/paths.ts';
 import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
-import { type ApiObject, objectPath } from '../client.ts';
+import { type ApiObject, objectPath } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, placeOf, targetsOf } from '../context.ts';
-import { readSources } from '../documents.ts';
+import { follow } from '../display/progress.ts';
+import { report, syntaxReports } from '../display/reports.ts';
+import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { follow } from '../progress.ts';
-import { report, syntaxReports } from '../reports.ts';
-import { statusOf } from '../rows.ts';
+import { readSources } from '../input/documents.ts';
 
 export interface DeleteOptions {
   readonly keepVolumes: boolean;

@@ -1,10 +1,10 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
 import { backupFields } from '../backup/display.ts';
-import { type ApiList, type ApiObject, objectPath } from '../client.ts';
+import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
-import { age, asText, inLine, table } from '../output.ts';
-import { lag, type MemberRow, rowsOf, type SetRow, type StatusRow, statusOf } from '../rows.ts';
+import { age, asText, inLine, table } from '../display/output.ts';
+import { lag, type MemberRow, rowsOf, type SetRow, type StatusRow, statusOf } from '../display/rows.ts';
 import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
 
 /** Events shown with a description. */

@@ -1,15 +1,15 @@
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { openExecutables } from '../../agent/executables.ts';
+import { openExecutables } from '../../agent/host/executables.ts';
 import { mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../base/units.ts';
 import { resolveVersion } from '../../model/index.ts';
-import type { ApiList } from '../client.ts';
+import type { ApiList } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
+import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText } from '../output.ts';
 import { switchedOff, tasksOf } from './maintenance.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
 import { type HostRow, inMaintenance } from './taskText.ts';

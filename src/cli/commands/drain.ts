@@ -3,11 +3,11 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
 import { booleanAt, listAt, textAt } from '../../model/paths.ts';
 import { confirm } from '../backup/confirm.ts';
-import { type ApiObject, listAll, objectPath } from '../client.ts';
+import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
+import { asText, inLine } from '../display/output.ts';
+import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText, inLine } from '../output.ts';
-import { statusOf } from '../rows.ts';
 import { followed, hasEnded, outcome } from './operations.ts';
 import { type PlanAnswer, planText } from './plan.ts';
 

@@ -1,8 +1,8 @@
 import { BelayError } from '../../base/error.ts';
-import { type ApiList, type ApiObject, listAll, objectPath } from '../client.ts';
+import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
-import { asText, table, type Widths } from '../output.ts';
-import { rowsOf } from '../rows.ts';
+import { asText, table, type Widths } from '../display/output.ts';
+import { rowsOf } from '../display/rows.ts';
 
 export interface EventOptions {
   readonly limit: number;

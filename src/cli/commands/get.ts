@@ -1,8 +1,8 @@
 import { BelayError } from '../../base/error.ts';
-import { type ApiList, type ApiObject, listAll, objectPath } from '../client.ts';
+import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, placeOf, structured, targetsOf } from '../context.ts';
-import { asText, painter, table, type Widths } from '../output.ts';
-import { rowsOf } from '../rows.ts';
+import { asText, painter, table, type Widths } from '../display/output.ts';
+import { rowsOf } from '../display/rows.ts';
 
 export interface GetOptions {
   readonly watch: boolean;

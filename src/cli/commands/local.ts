@@ -10,10 +10,10 @@ import {
   validate,
 } from '../../model/index.ts';
 import { type Context, kindOf, structured } from '../context.ts';
-import { readSources } from '../documents.ts';
+import { asText, table } from '../display/output.ts';
+import { noteText, type Report, report, syntaxReports, titleOf, warningsOf } from '../display/reports.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText, table } from '../output.ts';
-import { noteText, type Report, report, syntaxReports, titleOf, warningsOf } from '../reports.ts';
+import { readSources } from '../input/documents.ts';
 
 /** `belay explain [KIND[.path]]`. */
 export async function explainKind(context: Context, what: string | undefined): Promise<void> {

@@ -1,9 +1,9 @@
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { LogPage } from '../../channel/monitor.ts';
-import { objectPath } from '../client.ts';
+import { objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
-import { statusOf } from '../rows.ts';
+import { statusOf } from '../display/rows.ts';
 
 const POLL: Millis = SECOND;
 const REQUEST_TIMEOUT: Millis = 30 * SECOND;

@@ -1,8 +1,8 @@
 /** `belay maintenance …`: asking for hosts and nodes, and what became of it. */
 import { BelayError } from '../../base/error.ts';
 import { type Context, structured } from '../context.ts';
+import { asText, inLine } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText, inLine } from '../output.ts';
 import { Patience } from './patience.ts';
 import { pause } from './pause.ts';
 import {

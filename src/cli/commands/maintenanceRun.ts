@@ -6,8 +6,8 @@
 import { BelayError } from '../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../base/units.ts';
 import type { Context } from '../context.ts';
+import { makePainter } from '../display/progress.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { makePainter } from '../progress.ts';
 import { ask, taskPath, type Wanted } from './maintenance.ts';
 import { Patience } from './patience.ts';
 import { pause } from './pause.ts';

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { BelayError } from '../../base/error.ts';
 import type { DataAccess } from '../../model/index.ts';
-import { type ApiObject, objectPath } from '../client.ts';
+import { type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
-import { asText } from '../output.ts';
+import { asText } from '../display/output.ts';
 
 const TOKEN_VARIABLE = 'BELAY_MCP_TOKEN';
 

@@ -2,12 +2,12 @@
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../model/index.ts';
-import { type ApiObject, listAll, objectPath } from '../client.ts';
+import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
+import { asText, inLine } from '../display/output.ts';
+import { follow } from '../display/progress.ts';
+import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { asText, inLine } from '../output.ts';
-import { follow } from '../progress.ts';
-import { statusOf } from '../rows.ts';
 import { get } from './get.ts';
 import { type PlanAnswer, showPlans } from './plan.ts';
 

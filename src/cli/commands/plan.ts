@@ -1,10 +1,7 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import { dryRunBody, isResolvedInBatch } from '../batchReferences.ts';
 import { type Context, kindOf, structured } from '../context.ts';
-import { readSources } from '../documents.ts';
-import { EXIT, Exit } from '../exit.ts';
-import { asText, inLine } from '../output.ts';
+import { asText, inLine } from '../display/output.ts';
 import {
   atSource,
   clashingNames,
@@ -15,7 +12,10 @@ import {
   syntaxReports,
   titleOf,
   warningsOf,
-} from '../reports.ts';
+} from '../display/reports.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
+import { readSources } from '../input/documents.ts';
 
 /** The server's answer to a plan. */
 export interface PlanAnswer {

@@ -3,7 +3,7 @@
  * to ask again. What is said here is said alike by every verb.
  */
 import { formatCount } from '../../base/units.ts';
-import { table } from '../output.ts';
+import { table } from '../display/output.ts';
 
 /** One action as the API tells it. */
 export interface ActionRow {

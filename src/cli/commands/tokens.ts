@@ -1,6 +1,6 @@
 import { formatGrants, type Grants } from '../../security/grants.ts';
 import { type Context, structured } from '../context.ts';
-import { age, asText, table } from '../output.ts';
+import { age, asText, table } from '../display/output.ts';
 
 interface Invitation {
   readonly token: string;

@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { type Context, structured } from '../context.ts';
-import { asText } from '../output.ts';
+import { asText } from '../display/output.ts';
 import { ownVersion } from '../version.ts';
 
 /** `belay version`: this program, and the control plane when one answers. */

@@ -2,11 +2,11 @@ import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../model/meta.ts';
 import { isJob, waitForJobs } from '../backup/jobs.ts';
-import type { ApiObject } from '../client.ts';
+import type { ApiObject } from '../connection/client.ts';
 import { type ApiKind, type Context, structured, targetsOf } from '../context.ts';
-import { asText } from '../output.ts';
-import { follow } from '../progress.ts';
-import { statusOf } from '../rows.ts';
+import { asText } from '../display/output.ts';
+import { follow } from '../display/progress.ts';
+import { statusOf } from '../display/rows.ts';
 
 /**
  * `belay wait KIND NAME --for CONDITION`: `Ready`, `condition=Ready`, `condition=Ready=False`, `phase=Suspended`, `delete`;

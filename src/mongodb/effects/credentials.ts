@@ -2,16 +2,17 @@
  * A cluster's secrets: keyfile, system passwords, owner key and member certificates. Creation is idempotent, so an
  * interrupted step can be repeated.
  */
+
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { remembered } from '../../base/memo.ts';
 import type { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
+import type { CaInfo } from '../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import {
   type AssignedCertificate,
-  type CaInfo,
   CERTIFICATE_RENEWAL,
   type Desired,
   type Login,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { desired, markerOf, ref, requested, serviceOf } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import type { ConfigMember, ServiceFacts } from './facts.ts';
+import type { ConfigMember, ServiceFacts } from '../../protocol/facts.ts';
 import { plan } from './plan.ts';
 import { memberOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, disruptionsOf, guard, startStep } from './steps.ts';

@@ -1,7 +1,8 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
+
 import { type Bytes, GIB } from '../../base/units.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
-import type { MemberGoalConfig } from './goalConfig.ts';
+import type { ConfigInputs } from '../../protocol/goalConfig.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
 import {
   type ComponentKey,
@@ -180,11 +181,6 @@ export function restartToken(state: Pick<State, 'operation'>, member: MemberStat
     return operation.uid;
   return member?.activated?.restartToken ?? null;
 }
-
-export type ConfigInputs = Omit<
-  MemberGoalConfig,
-  'caPem' | 'certificatePem' | 'keyFile' | 'monitor' | 'nextMonitor'
->;
 
 /** A member's config without secrets. The member must have been placed. */
 export function configInputs(

@@ -1,6 +1,6 @@
 /** Applies the definition of health to observations made outside a reconcile. */
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
-import type { MemberFacts } from './facts.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
 import { isHealthy, stateOf, view } from './interpret.ts';
 import { plannedMember } from './state.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired, markerOf, placed, running, seen, serviceOf } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
+import type { DatabaseFacts, MemberStateName } from '../../protocol/facts.ts';
 import type { Step } from './decisions.ts';
-import type { DatabaseFacts, MemberStateName } from './facts.ts';
 import type { Refusal } from './guard.ts';
 import { plan } from './plan.ts';
 import { withMember } from './state.ts';

@@ -1,8 +1,11 @@
 /** The MongoDB planner: pure decisions about one cluster. */
 
+export * from '../../protocol/facts.ts';
+export type * from '../../protocol/goalConfig.ts';
+export type { ConfigInputs } from '../../protocol/goalConfig.ts';
+export { type CaRotationPhase, trustOf } from '../../protocol/trust.ts';
 export {
   assignedConfig,
-  type ConfigInputs,
   cacheGb,
   configFingerprint,
   configInputs,
@@ -12,9 +15,7 @@ export {
 export type * from './decisions.ts';
 export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
 export { type EventDraft, eventsFor } from './events.ts';
-export * from './facts.ts';
 export { type FreshHealth, freshHealth } from './freshHealth.ts';
-export type * from './goalConfig.ts';
 export type { Refusal } from './guard.ts';
 export { stateOf, views } from './interpret.ts';
 export * from './limits.ts';
@@ -47,13 +48,7 @@ export {
   targetOf,
   underWay,
 } from './steps.ts';
-export {
-  type CaRotationPhase,
-  type CertificateHolder,
-  holdersOf,
-  outdatedHolders,
-  trustOf,
-} from './tls/caRotation.ts';
+export { type CertificateHolder, holdersOf, outdatedHolders } from './tls/caRotation.ts';
 export { certificateNeed, supportsOnlineRotation } from './tls/certificates.ts';
 export * from './topology.ts';
 export type * from './types.ts';

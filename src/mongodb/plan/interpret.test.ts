@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired, host, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import type { DatabaseFacts, MemberStateName } from './facts.ts';
+import type { DatabaseFacts, MemberStateName } from '../../protocol/facts.ts';
 import {
   initiated,
   isHealthy,

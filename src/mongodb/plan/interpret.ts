@@ -7,7 +7,7 @@ import type {
   MemberStateName,
   PeerFacts,
   ReplSetConfig,
-} from './facts.ts';
+} from '../../protocol/facts.ts';
 import { LAG_LIMIT } from './limits.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } from './types.ts';

@@ -26,7 +26,6 @@ export const SPACE_WARNING = 0.1;
 export const CATCH_UP_RECHECK: Millis = 1 * SECOND;
 /** MongoDB's default port; the first the platform tries. */
 export const FIRST_PORT = 27017;
-export const LAST_PORT = 65_535;
 /** The drivers' default `heartbeatFrequencyMS`: the time they need to rediscover a restarted member. */
 export const DRIVER_HEARTBEAT: Millis = 10 * SECOND;
 /** How long the election after a planned step-down may take before the cluster is Degraded. */

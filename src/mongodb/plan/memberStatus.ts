@@ -1,7 +1,7 @@
 /** The status of members and replica sets, and client endpoints. */
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import type { Plan, Step } from './decisions.ts';
-import type { ConfigMember, ProcessFacts, ReplSetConfig } from './facts.ts';
 import {
   configRowOf,
   isHealthy,

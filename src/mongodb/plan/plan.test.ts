@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
+import { backoff } from '../../base/backoff.ts';
 import type { TlsMode } from '../../model/index.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
-import { backoff, initialState } from './state.ts';
+import { initialState } from './state.ts';
 import { applyOutcome, guard, startStep } from './steps.ts';
 import { connectionString } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';

@@ -3,8 +3,8 @@
  * a password reset in the database, so the step is also retried after `RETRY_CAP`.
  */
 import { hash } from '../../base/rng.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
 import { stable } from './configInputs.ts';
-import type { DatabaseFacts } from './facts.ts';
 import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
 
 /** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */

@@ -2,6 +2,7 @@
  * Basic updates of a cluster's persisted state, all of which preserve unknown keys. See `steps.ts` for updates from
  * steps, and `advance` for updates from observations.
  */
+import { backoff } from '../../base/backoff.ts';
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { REPAIR_CAP, REPAIR_FIRST, RETRY_CAP, RETRY_FIRST } from './limits.ts';
@@ -193,11 +194,6 @@ export const withoutRetry = (state: State, action: string, target: string): Stat
   retryOf(state, action, target) === null
     ? state
     : { ...state, retries: state.retries.filter((r) => r.action !== action || r.member !== target) };
-
-/** The delay before attempt `failures + 1`. */
-export function backoff(failures: number, first: Millis, cap: Millis): Millis {
-  return Math.min(cap, first * 2 ** Math.min(failures - 1, 20));
-}
 
 /** Counts a failure and schedules the retry. */
 export function withFailure(

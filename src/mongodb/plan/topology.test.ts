@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, placed } from '../../../test/support/plan/fixtures.ts';
+import { hostPort } from '../../base/address.ts';
 import { initialState, withMember } from './state.ts';
 import {
   connectionString,
-  hostPort,
   initialConfig,
   isBeingReplaced,
   serviceHostname,

@@ -1,12 +1,13 @@
 /** Names, order and addresses of a cluster's members. */
+import { hostPort } from '../../base/address.ts';
 import { type PodProcess, statefulSetNames } from '../../model/kinds/kubernetes.ts';
-import type { ConfigMember, ReplSetConfig } from './facts.ts';
+import type { ConfigMember, ReplSetConfig } from '../../protocol/facts.ts';
+import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type {
   Desired,
   DesiredComponent,
   DesiredMember,
   DesiredShards,
-  MemberRole,
   MemberState,
   ReplicaSetState,
   State,
@@ -99,11 +100,6 @@ export const isRouter = (member: Pick<MemberState, 'role'>): boolean => member.r
  */
 export const serviceHostname = (desired: Pick<Desired, 'namespace'>, member: string): string =>
   desired.namespace === 'default' ? member : `${desired.namespace}--${member}`;
-
-/** `host:port`, IPv6 hosts bracketed. */
-export function hostPort(address: string, port: number): string {
-  return address.includes(':') && !address.startsWith('[') ? `[${address}]:${port}` : `${address}:${port}`;
-}
 
 /** The member's `host:port`; null until it is placed. */
 export function memberHost(member: MemberState): string | null {

@@ -5,9 +5,11 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
+import type { MemberRole } from '../../protocol/goalConfig.ts';
+import type { CaInfo } from '../../protocol/trust.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
-import type { MemberFacts, OperationFacts, ServiceFacts } from './facts.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './tls/types.ts';
@@ -21,8 +23,6 @@ export interface DesiredMember {
   readonly secondaryDelaySecs: number;
   readonly tags: Readonly<Record<string, string>>;
 }
-
-export type MemberRole = 'replicaSet' | 'shardServer' | 'configServer' | 'router';
 
 /** The members and settings of one component of a sharded cluster. */
 export interface DesiredComponent {
@@ -541,20 +541,6 @@ export interface StepDownRequest {
   /** The step-down inherits the task's priority and mode. */
   readonly priority: number;
   readonly mode: 'strong' | 'weak' | 'force' | 'smart';
-}
-
-/** The CA that signs a database's certificates. */
-export interface CaInfo {
-  /** Identifies the CA bundle that all members must trust. */
-  readonly trust: string;
-  /** Fingerprint of the issuing CA. */
-  readonly issuer: string;
-  /** The issuing CA's expiry, which limits the lifetime of its certificates. */
-  readonly notAfter: Millis;
-  /** During a CA rotation, a member whose bundle is unknown must get the new one. */
-  readonly rotating: boolean;
-  /** This is the control-plane CA, which databases created by Belay 0.1.0 use. */
-  readonly shared?: boolean;
 }
 
 /** Where a member and its agent run: a machine, a pod or a cloud service. */

@@ -2,10 +2,10 @@
 
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
+import type { OperationFacts } from '../../protocol/facts.ts';
 import { updateBackups } from './backup/update.ts';
 import { goalOf } from './configInputs.ts';
 import { recordSuppliedNames, updateExposure } from './exposure/policy.ts';
-import type { OperationFacts } from './facts.ts';
 import {
   configRowOf,
   hasUnacknowledgedConfig,

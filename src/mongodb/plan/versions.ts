@@ -1,7 +1,8 @@
 /** Order of release series. */
 import { SUPPORTED_SERIES, seriesOf } from '../../model/index.ts';
+import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { MemberView } from './interpret.ts';
-import type { Desired, MemberRole, MemberState, State } from './types.ts';
+import type { Desired, MemberState, State } from './types.ts';
 
 export type MajorStep = 'same' | 'next' | 'skip' | 'down';
 

@@ -1,11 +1,11 @@
 /** HTTP access to Zerops: authentication, retries, rate limits and paging. */
 import { z } from 'zod';
+import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { isLoopback } from '../../model/network.ts';
-import { backoff } from '../../mongodb/plan/state.ts';
 import { failureSchema } from './schemas.ts';
 
 const PAGE_SIZE = 1000;

@@ -1,7 +1,7 @@
 /** A service's owner marker is a plain variable, so that checking it needs no permission to read secrets. */
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import type { OwnerMarker } from '../../mongodb/plan/facts.ts';
+import type { OwnerMarker } from '../../protocol/facts.ts';
 import type { ResourceRef } from '../platform.ts';
 import { ignoring, parseJson } from './api.ts';
 import { dataDirectory, volumeName } from './names.ts';

@@ -12,7 +12,6 @@ import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
 import { backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
 import { DRILL_FINALIZER, systemPasswordSecret } from '../../mongodb/effects/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
-import { dataCheckSchema } from '../../mongodb/plan/drill/dataCheck.ts';
 import {
   concluded,
   type DrillAction,
@@ -22,6 +21,7 @@ import {
   withCheck,
 } from '../../mongodb/plan/drill/plan.ts';
 import { withResult } from '../../mongodb/plan/drill/summary.ts';
+import { dataCheckSchema } from '../../protocol/dataCheck.ts';
 import { admit } from '../admission/admission.ts';
 import { withExactVersion } from '../admission/versions.ts';
 import {

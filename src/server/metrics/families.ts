@@ -3,7 +3,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
 import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import type { MemberFacts } from '../../mongodb/plan/facts.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
 import type { Family, Labelled } from './exposition.ts';
 
 export interface MemberRow extends Labelled {

@@ -15,7 +15,7 @@ import {
 } from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
-import { storageLocation } from '../../mongodb/plan/backup/pbm.ts';
+import { storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';

@@ -5,7 +5,7 @@
  * read a moment before.
  */
 
-import { clusterOf } from '../../../src/agent/operations.ts';
+import { clusterOf } from '../../../src/agent/host/operations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Deed } from '../agent.ts';
 import type { Machine } from '../machine.ts';

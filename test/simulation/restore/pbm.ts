@@ -2,14 +2,14 @@
 import { BelayError } from '../../../src/base/error.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import type { AgentChange, Agents, HostReport, MemberRef } from '../../../src/channel/agents.ts';
+import type { CommandOutcome, MemberCommand, MemberFacts } from '../../../src/mongodb/plan/index.ts';
 import {
   type PbmFacts,
   type PbmGoal,
   type PbmJob,
   type PbmRequest,
   storageLocation,
-} from '../../../src/mongodb/plan/backup/pbm.ts';
-import type { CommandOutcome, MemberCommand, MemberFacts } from '../../../src/mongodb/plan/index.ts';
+} from '../../../src/protocol/pbm.ts';
 import { groupOf } from '../truth.ts';
 import type { World } from '../world.ts';
 

@@ -7,7 +7,7 @@ import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
 import { pbmInstaller } from '../../../src/agent/install/pbm.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
-import { findByConfig } from '../../../src/agent/procfs.ts';
+import { findByConfig } from '../../../src/agent/process/procfs.ts';
 import { asBelayError } from '../../../src/base/error.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
@@ -18,14 +18,14 @@ import {
   createAgentServer,
   createJoinHandler,
 } from '../../../src/channel/index.ts';
-import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/mongodb/plan/facts.ts';
+import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/protocol/facts.ts';
 import type {
   CommandOutcome,
   Login,
   MemberCommand,
   MemberGoalConfig,
   ServiceSpec,
-} from '../../../src/mongodb/plan/goalConfig.ts';
+} from '../../../src/protocol/goalConfig.ts';
 import { realClock } from '../channel/clock.ts';
 import { quiet } from '../channel/facts.ts';
 import { makeTestCa, type TestCa } from '../channel/pki.ts';

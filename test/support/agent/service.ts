@@ -1,5 +1,5 @@
-import type { OwnerMarker } from '../../../src/mongodb/plan/facts.ts';
-import type { ServiceSpec } from '../../../src/mongodb/plan/goalConfig.ts';
+import type { OwnerMarker } from '../../../src/protocol/facts.ts';
+import type { ServiceSpec } from '../../../src/protocol/goalConfig.ts';
 
 /** Whose a service of these tests is. */
 export const owner = (change: Partial<OwnerMarker> = {}): OwnerMarker => ({

@@ -2,8 +2,8 @@
 
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
-import type { HostFacts, MemberFacts } from '../../../src/mongodb/plan/facts.ts';
-import type { MemberGoalConfig } from '../../../src/mongodb/plan/goalConfig.ts';
+import type { HostFacts, MemberFacts } from '../../../src/protocol/facts.ts';
+import type { MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 
 export const quiet: Log = { debug() {}, info() {}, warn() {}, error() {} };
 

@@ -11,7 +11,7 @@ import {
   connectAgent,
 } from '../../../src/channel/index.ts';
 import { type AgentServer, type AgentServerOptions, createAgentServer } from '../../../src/channel/server.ts';
-import type { OperationFacts } from '../../../src/mongodb/plan/facts.ts';
+import type { OperationFacts } from '../../../src/protocol/facts.ts';
 import { realClock } from './clock.ts';
 import { hostFacts, quiet } from './facts.ts';
 import type { TestCa } from './pki.ts';

@@ -3,7 +3,6 @@ import { DAY, MINUTE } from '../../../src/base/units.ts';
 import { timeText } from '../../../src/mongodb/plan/backup/catalog.ts';
 import { configTask } from '../../../src/mongodb/plan/backup/config.ts';
 import { goalSteps } from '../../../src/mongodb/plan/backup/goals.ts';
-import type { PbmInventory, PbmRequest } from '../../../src/mongodb/plan/backup/pbm.ts';
 import { withBackupSteps } from '../../../src/mongodb/plan/backup/plan.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/backup/retention.ts';
 import { withBackup } from '../../../src/mongodb/plan/backup/state.ts';
@@ -25,6 +24,7 @@ import {
   views,
 } from '../../../src/mongodb/plan/index.ts';
 import type { PlannerInput } from '../../../src/mongodb/plan/planner.ts';
+import type { PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
 import { desired, running, seen } from './fixtures.ts';
 
 export class BackupFixture {

@@ -2,13 +2,6 @@
 
 import { DAY } from '../../../src/base/units.ts';
 import { configFingerprint, goalOf } from '../../../src/mongodb/plan/configInputs.ts';
-import type {
-  DatabaseFacts,
-  MemberFacts,
-  MemberStateName,
-  OwnerMarker,
-  ServiceFacts,
-} from '../../../src/mongodb/plan/facts.ts';
 import { UNINITIATED } from '../../../src/mongodb/plan/preview/routers.ts';
 import { initialState } from '../../../src/mongodb/plan/state.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
@@ -22,6 +15,13 @@ import type {
 } from '../../../src/mongodb/plan/types.ts';
 import type { Machine } from '../../../src/platforms/hosts/placement/machine.ts';
 import { placeAll } from '../../../src/platforms/hosts/placement/place.ts';
+import type {
+  DatabaseFacts,
+  MemberFacts,
+  MemberStateName,
+  OwnerMarker,
+  ServiceFacts,
+} from '../../../src/protocol/facts.ts';
 
 export const desired = (change: Partial<Desired> = {}, members = 3): Desired => ({
   uid: '11111111-2222-3333-4444-555555555555',

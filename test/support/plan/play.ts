@@ -2,12 +2,10 @@
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/decisions.ts';
-import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/mongodb/plan/facts.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
 import type {
-  CaInfo,
   Desired,
   MemberState,
   Observed,
@@ -17,6 +15,8 @@ import type {
   State,
 } from '../../../src/mongodb/plan/types.ts';
 import { advance } from '../../../src/mongodb/plan/updateState.ts';
+import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/protocol/facts.ts';
+import type { CaInfo } from '../../../src/protocol/trust.ts';
 import { facts, running, seen } from './fixtures.ts';
 
 export class Play {

@@ -6,7 +6,7 @@ import type { Informer } from '../../../engine/informer.ts';
 import type { Subject } from '../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
-import { storageLocation } from '../../plan/backup/pbm.ts';
+import { storageLocation } from '../../../protocol/pbm.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/backup/types.ts';
 import type { Desired, State } from '../../plan/index.ts';
 import { replicaSetKey } from '../../plan/nameClash.ts';

@@ -1,7 +1,7 @@
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { ObjectChange } from '../../../engine/store.ts';
-import type { PbmGoal, PbmJob } from '../../plan/backup/pbm.ts';
+import type { PbmGoal, PbmJob } from '../../../protocol/pbm.ts';
 import { backupState } from '../../plan/backup/state.ts';
 import type { BackupStep, PbmTask } from '../../plan/backup/types.ts';
 import type { StepOf } from '../../plan/index.ts';

@@ -8,7 +8,7 @@ import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
 import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
-import type { PbmStorage, StorageCommand, StorageResult } from '../../plan/backup/pbm.ts';
+import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
 

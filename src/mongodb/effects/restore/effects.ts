@@ -1,7 +1,7 @@
 import { asBelayError, BelayError, check } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
-import { type PbmJob, type PbmStorage, storageLocation } from '../../plan/backup/pbm.ts';
+import { type PbmJob, type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
 import type { StepOf } from '../../plan/decisions.ts';
 import { type MemberCommand, oldestVersion } from '../../plan/index.ts';
 import { replicaSetMapping, selects } from '../../plan/restore/checks.ts';

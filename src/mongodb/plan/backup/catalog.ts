@@ -1,8 +1,8 @@
 /** The database's Backup objects, and what can be restored from them. */
 import type { Millis } from '../../../base/units.ts';
+import type { PbmRange } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
 import { inventoryOf } from './goals.ts';
-import type { PbmRange } from './pbm.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from './types.ts';
 

@@ -2,8 +2,8 @@
 import { hash } from '../../../base/rng.ts';
 import { formatMoment } from '../../../base/units.ts';
 import type { Backup } from '../../../model/kinds/backup.ts';
+import type { PbmBackup, StoredBackups } from '../../../protocol/pbm.ts';
 import { timeText, withPresence } from './catalog.ts';
-import type { PbmBackup, StoredBackups } from './pbm.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 

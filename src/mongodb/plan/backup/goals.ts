@@ -1,11 +1,11 @@
 /** Which members run pbm-agent, and with which credentials. */
 import { hash } from '../../../base/rng.ts';
+import type { PbmInventory } from '../../../protocol/pbm.ts';
 import { stable } from '../configInputs.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
 import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm } from '../restore/state.ts';
 import { pendingOf } from '../state.ts';
-import type { PbmInventory } from './pbm.ts';
 import { backupState } from './state.ts';
 import type { BackupStep, Obstacle } from './types.ts';
 

@@ -1,11 +1,11 @@
 /** Follows the one running PBM job to its end. */
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import type { PbmRequest } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
 import { timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
-import type { PbmRequest } from './pbm.ts';
 import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 

@@ -1,3 +1,4 @@
+import type { PbmFacts } from '../../../protocol/pbm.ts';
 import type { StepOf } from '../decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../guard.ts';
 import { views } from '../interpret.ts';
@@ -16,7 +17,6 @@ import {
 import type { State } from '../types.ts';
 import { backupsOf, goodBackups, storageOf } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
-import type { PbmFacts } from './pbm.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
 import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';

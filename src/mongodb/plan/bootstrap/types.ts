@@ -1,4 +1,4 @@
-import type { ReplSetConfig } from '../facts.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
 
 export type BootstrapStep =
   | {

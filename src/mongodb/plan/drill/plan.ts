@@ -18,9 +18,9 @@ import {
   seriesOf,
 } from '../../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../../model/kinds/drill.ts';
+import type { CheckDataCommand, DataCheck } from '../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
-import type { CheckDataCommand, DataCheck } from './dataCheck.ts';
 
 /** The scratch database may share a disk with production members, so a drill never takes the last of it. */
 const DISK_RESERVE: Bytes = 2 * GIB;

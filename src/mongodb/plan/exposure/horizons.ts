@@ -2,15 +2,17 @@
  * Computes the horizons of a replica set. mongod selects one by the client's TLS server name. It requires the same horizon
  * names on all members, DNS names, a different host in each horizon of a member, and no `host:port` twice.
  */
+
+import { hostPort } from '../../../base/address.ts';
 import { horizonHost, PUBLIC_HORIZON } from '../../../model/kinds/horizons.ts';
 import { isIpLiteral } from '../../../model/network.ts';
+import type { Horizons } from '../../../protocol/exposure.ts';
+import type { ConfigMember } from '../../../protocol/facts.ts';
 import type { Cluster } from '../cluster.ts';
-import type { ConfigMember } from '../facts.ts';
 import { FIRST_PORT } from '../limits.ts';
-import { hostPort, memberHost, stayingMembers } from '../topology.ts';
+import { memberHost, stayingMembers } from '../topology.ts';
 import type { MemberState } from '../types.ts';
 import { isCertifiedFor, isExposed, specHorizons } from './policy.ts';
-import type { Horizons } from './types.ts';
 
 export const publicEndpoint = ({ publicAddress, route }: MemberState): string | null =>
   publicAddress && route?.port ? hostPort(publicAddress, route.port) : null;

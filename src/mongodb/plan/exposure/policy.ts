@@ -1,11 +1,11 @@
 /** Admits the spec's allowlist, and records the names under which external clients reach each member. */
 import type { Millis } from '../../../base/units.ts';
 import { horizonHost, PUBLIC_HORIZON } from '../../../model/kinds/horizons.ts';
+import type { Horizons } from '../../../protocol/exposure.ts';
 import { withMember } from '../state.ts';
 import { isReplacement, stayingMembers } from '../topology.ts';
 import type { Desired, MemberState, Observed, State } from '../types.ts';
 import { closedWindow } from '../windows.ts';
-import type { Horizons } from './types.ts';
 
 export const sameList = (a: readonly string[] = [], b: readonly string[] = []): boolean =>
   a.length === b.length && a.every((item, i) => item === b[i]);

@@ -1,5 +1,6 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
 import { type Millis, SECOND } from '../../../base/units.ts';
+import type { ExposureFacts } from '../../../protocol/exposure.ts';
 import { type Cluster, findView } from '../cluster.ts';
 import type { Decision } from '../decisions.ts';
 import {
@@ -15,7 +16,7 @@ import {
 import { everyMember, pendingOf } from '../state.ts';
 import type { MemberState } from '../types.ts';
 import { deferringWindow, holdsOffer, isExposed, isPublic, lacksPublicName, sameList } from './policy.ts';
-import type { ExposureFacts, ExposureStep } from './types.ts';
+import type { ExposureStep } from './types.ts';
 
 /** The time for a route request to finish and appear in the agent's report. */
 const ROUTE_GRACE: Millis = 10 * SECOND;

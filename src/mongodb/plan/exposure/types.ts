@@ -1,13 +1,11 @@
 import type { Millis } from '../../../base/units.ts';
+import type { Horizons } from '../../../protocol/exposure.ts';
 
 export type ExposureStep =
   /** Creates the member's public route, or replaces its allowlist. */
   | { readonly kind: 'openRoute'; readonly member: string; readonly cidrs: readonly string[] }
   /** Removes the route and releases its port. */
   | { readonly kind: 'closeRoute'; readonly member: string };
-
-/** One member's `host:port` by horizon name. */
-export type Horizons = Readonly<Record<string, string>>;
 
 export interface DesiredExposure {
   /** Sorted. Absent for a private database. */
@@ -42,25 +40,4 @@ export interface RouteState {
   readonly requestedAt: Millis;
   /** Until the platform confirms the request, an earlier allowlist may be in effect. */
   readonly confirmed: boolean;
-}
-
-export interface RouteRequest {
-  readonly cidrs: readonly string[];
-  /** The member's reserved public port; null lets the platform choose. */
-  readonly port: number | null;
-  /** Ports that must not be chosen, although they may be unused now. */
-  readonly reservedPorts: readonly number[];
-}
-
-/** Reported for each member by an agent that has a public address. */
-export interface ExposureFacts {
-  /** The process itself listens on the public address, where no allowlist applies. */
-  readonly listensPublicly: boolean;
-  readonly route: null | {
-    readonly port: number;
-    readonly cidrs: readonly string[];
-    readonly mode: 'nftables' | 'proxy';
-    /** Why the route is not in effect. */
-    readonly error: string | null;
-  };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import type { ConfigMember, ReplSetConfig } from '../facts.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import { plan } from '../plan.ts';
 import { withMember } from '../state.ts';
 import { guard } from '../steps.ts';

@@ -1,7 +1,7 @@
 import type { Bytes } from '../../../base/units.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import { withJoined } from '../exposure/horizons.ts';
-import type { ConfigMember, ReplSetConfig } from '../facts.ts';
 import {
   configOf,
   isAboutToRestart,

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../../base/units.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
-import type { ConfigMember, ReplSetConfig } from '../facts.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../interpret.ts';
 import {
   act,

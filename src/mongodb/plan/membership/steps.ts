@@ -1,6 +1,6 @@
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
 import type { StepOf } from '../decisions.ts';
-import type { ReplSetConfig } from '../facts.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../interpret.ts';
 import { MAX_VOTERS } from '../limits.ts';

@@ -1,5 +1,5 @@
 import type { Bytes } from '../../../base/units.ts';
-import type { ReplSetConfig } from '../facts.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
 
 /** One replSetReconfig, based on the observed configuration: unknown fields are kept and at most one vote changes. */
 export type MembershipStep = {

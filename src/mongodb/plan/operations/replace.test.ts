@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { ServiceFacts } from '../../../protocol/facts.ts';
 import { configServerList } from '../configInputs.ts';
-import type { ServiceFacts } from '../facts.ts';
 import { views } from '../interpret.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';

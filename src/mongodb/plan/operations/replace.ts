@@ -1,6 +1,6 @@
+import type { ConfigMember } from '../../../protocol/facts.ts';
 import { goalHash } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
-import type { ConfigMember } from '../facts.ts';
 import {
   configOf,
   isHealthy,

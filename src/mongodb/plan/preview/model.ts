@@ -1,7 +1,13 @@
 /** The cluster model of a preview, and the updates from which steps build their predictions. */
 import { seriesOf } from '../../../model/index.ts';
+import type {
+  ConfigMember,
+  DatabaseFacts,
+  MemberFacts,
+  ReplSetConfig,
+  ServiceFacts,
+} from '../../../protocol/facts.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
-import type { ConfigMember, DatabaseFacts, MemberFacts, ReplSetConfig, ServiceFacts } from '../facts.ts';
 import { configOf } from '../interpret.ts';
 import { memberOf } from '../state.ts';
 import { isRouter, memberHost, serviceHostname } from '../topology.ts';

@@ -1,7 +1,7 @@
 /** Completes work in progress in the model, so that a preview can continue past it. */
 import type { Millis } from '../../../base/units.ts';
+import type { ProcessFacts } from '../../../protocol/facts.ts';
 import type { Step } from '../decisions.ts';
-import type { ProcessFacts } from '../facts.ts';
 import { type MemberView, views } from '../interpret.ts';
 import type { Placement } from '../provisioning/types.ts';
 import { pendingOf } from '../state.ts';

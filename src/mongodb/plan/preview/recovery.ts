@@ -1,5 +1,5 @@
 /** Predicts recovery, so that a preview can continue while a member is down. */
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../facts.ts';
+import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import { configOf, primaryOf, views } from '../interpret.ts';
 import { clusterFcv } from '../rollout/fcv.ts';
 import { memberOf } from '../state.ts';

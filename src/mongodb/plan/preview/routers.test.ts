@@ -1,7 +1,7 @@
 /** Plans of a sharded cluster of which a router is down. */
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
-import type { MemberFacts } from '../facts.ts';
+import type { MemberFacts } from '../../../protocol/facts.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import type { Desired, Observed } from '../types.ts';

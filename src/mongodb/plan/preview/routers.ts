@@ -1,5 +1,5 @@
 /** Routers in the preview model. */
-import type { DatabaseFacts, MemberFacts, RouterFacts } from '../facts.ts';
+import type { DatabaseFacts, MemberFacts, RouterFacts } from '../../../protocol/facts.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
 

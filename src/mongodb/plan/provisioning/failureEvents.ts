@@ -1,7 +1,8 @@
+import { backoff } from '../../../base/backoff.ts';
 import type { EventDraft } from '../events.ts';
 import { RETRY_CAP, RETRY_FIRST } from '../limits.ts';
 import type { PlannerInput } from '../planner.ts';
-import { backoff, isInfrastructure } from '../state.ts';
+import { isInfrastructure } from '../state.ts';
 
 /** Warns about the platform operations whose failure this observation has recorded. */
 export function failureEvents({ state, observed }: PlannerInput): readonly EventDraft[] {

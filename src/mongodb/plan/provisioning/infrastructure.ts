@@ -1,7 +1,7 @@
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import type { ProcessFacts } from '../../../protocol/facts.ts';
 import { goalHash } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
-import type { ProcessFacts } from '../facts.ts';
 import {
   hasUnacknowledgedConfig,
   initiated,

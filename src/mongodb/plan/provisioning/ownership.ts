@@ -1,5 +1,5 @@
+import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
-import type { OwnerMarker, ServiceFacts } from '../facts.ts';
 import { act, blocked, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { serviceHostname } from '../topology.ts';

@@ -1,7 +1,7 @@
 /** Where new members go, and whose the services are that lie there already. */
 import { expect, test } from 'vitest';
 import { desired, host, markerOf, observed, serviceOf } from '../../../../test/support/plan/fixtures.ts';
-import type { OwnerMarker, ServiceFacts } from '../facts.ts';
+import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { initialState, memberOf, withMember } from '../state.ts';

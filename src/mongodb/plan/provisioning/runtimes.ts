@@ -1,7 +1,8 @@
 /** Platforms with dedicated runtimes: their CPU and memory, and services that exist or vanish without an agent's report. */
+
+import type { ServiceFacts } from '../../../protocol/facts.ts';
 import { cacheGb } from '../configInputs.ts';
 import type { Decision, Step } from '../decisions.ts';
-import type { ServiceFacts } from '../facts.ts';
 import {
   act,
   backingOff,

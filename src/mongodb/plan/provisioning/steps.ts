@@ -1,3 +1,5 @@
+import { hostPort } from '../../../base/address.ts';
+import type { ServiceFacts } from '../../../protocol/facts.ts';
 import type { Cluster } from '../cluster.ts';
 import {
   predictConfigResult,
@@ -7,7 +9,6 @@ import {
   withoutConfigSent,
 } from '../configDelivery.ts';
 import type { StepOf } from '../decisions.ts';
-import type { ServiceFacts } from '../facts.ts';
 import { guardMemberIdle, guardNoDowngrade, type Refusal, refuse } from '../guard.ts';
 import { isJoining, views } from '../interpret.ts';
 import { FIRST_PORT } from '../limits.ts';
@@ -35,7 +36,7 @@ import {
   type StepTable,
   unchanged,
 } from '../stepDefinition.ts';
-import { hostPort, isBeforeInitiate, serviceHostname } from '../topology.ts';
+import { isBeforeInitiate, serviceHostname } from '../topology.ts';
 import type { PendingOperation, State } from '../types.ts';
 import type { Placement, ProvisioningStep } from './types.ts';
 

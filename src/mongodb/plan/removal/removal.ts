@@ -1,5 +1,5 @@
+import type { ServiceFacts } from '../../../protocol/facts.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
-import type { ServiceFacts } from '../facts.ts';
 import {
   act,
   backingOff,

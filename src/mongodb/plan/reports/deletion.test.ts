@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { ServiceFacts } from '../../../protocol/facts.ts';
 import type { Step } from '../decisions.ts';
-import type { ServiceFacts } from '../facts.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import { startStep } from '../steps.ts';

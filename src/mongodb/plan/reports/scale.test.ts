@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { ConfigMember, MemberStateName } from '../../../protocol/facts.ts';
 import type { Step } from '../decisions.ts';
-import type { ConfigMember, MemberStateName } from '../facts.ts';
 import { applyOutcome, startStep } from '../steps.ts';
 import type { Desired } from '../types.ts';
 

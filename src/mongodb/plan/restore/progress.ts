@@ -1,7 +1,7 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { pbmLeader } from '../backup/goals.ts';
-import type { PbmRequest } from '../backup/pbm.ts';
 import { type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isRouter } from '../topology.ts';

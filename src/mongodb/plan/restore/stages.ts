@@ -1,7 +1,7 @@
 /** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
 import { MINUTE, type Millis } from '../../../base/units.ts';
+import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
-import type { PbmRequest } from '../backup/pbm.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import { configRowOf, hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';

@@ -1,3 +1,4 @@
+import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { Decision } from '../decisions.ts';
 import {
   configOf,
@@ -14,7 +15,7 @@ import {
 } from '../interpret.ts';
 import { blocked, type PlannerInput, soon, wait } from '../planner.ts';
 import { groupsOf, isRouter } from '../topology.ts';
-import type { DesiredMember, MemberRole } from '../types.ts';
+import type { DesiredMember } from '../types.ts';
 
 /** Without a known configuration, assume that every member votes. Every router counts. */
 const hasVote = (view: MemberView, members: readonly MemberView[]): boolean =>

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { OperationFacts } from '../../../protocol/facts.ts';
 import type { Plan } from '../decisions.ts';
-import type { OperationFacts } from '../facts.ts';
 import { plan } from '../plan.ts';
 import { initialState } from '../state.ts';
 import type { Observed } from '../types.ts';

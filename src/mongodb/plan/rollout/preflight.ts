@@ -1,6 +1,7 @@
 /** No running member is stopped for a change until the connected hosts have its binary and that binary accepts its configuration. */
 
-import { type ConfigInputs, configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
+import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
+import { configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import { blocked, blockForFailure, type PlannerInput, soon, wait } from '../planner.ts';
 import { awaitResources } from '../provisioning/runtimes.ts';

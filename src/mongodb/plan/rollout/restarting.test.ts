@@ -10,8 +10,8 @@ import {
   sharded,
 } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import { goalHash } from '../configInputs.ts';
-import type { ReplSetConfig } from '../facts.ts';
 import {
   hasEnded,
   hasUnacknowledgedConfig,

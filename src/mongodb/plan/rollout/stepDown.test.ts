@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
-import type { MemberStateName } from '../facts.ts';
+import type { MemberStateName } from '../../../protocol/facts.ts';
 import type { Desired, Plan, StepDownRequest } from '../index.ts';
 import { plan } from '../plan.ts';
 import { disruptionsOf } from '../steps.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
-import type { MemberFacts, RouterFacts } from '../facts.ts';
+import type { MemberFacts, RouterFacts } from '../../../protocol/facts.ts';
 import { operationRefusal } from '../operations/index.ts';
 import { plan } from '../plan.ts';
 import { type DetailedPreview, detailedPreview } from '../preview/preview.ts';

@@ -1,8 +1,8 @@
 /** Shards and balancer where readings are late, answers are lost, and people do things meanwhile. */
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
+import type { RouterFacts } from '../../../protocol/facts.ts';
 import type { StepOutcome } from '../decisions.ts';
-import type { RouterFacts } from '../facts.ts';
 import { plan } from '../plan.ts';
 import { type DetailedPreview, detailedPreview, preview } from '../preview/preview.ts';
 import { initialState, withMember } from '../state.ts';

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../base/units.ts';
+import type { RouterFacts } from '../../../protocol/facts.ts';
 import type { StepOf, StepResult } from '../decisions.ts';
-import type { RouterFacts } from '../facts.ts';
 import { guardRouter } from '../guard.ts';
 import { type Model, updateDatabases } from '../preview/model.ts';
 import { ROLLOUT_STEPS } from '../rollout/steps.ts';

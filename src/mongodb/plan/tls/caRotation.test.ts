@@ -3,9 +3,11 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { DAY } from '../../../base/units.ts';
+import type { CaInfo } from '../../../protocol/trust.ts';
+import { type CaRotationPhase, trustOf } from '../../../protocol/trust.ts';
 import type { Step } from '../decisions.ts';
-import type { CaInfo, State } from '../types.ts';
-import { type CaRotationPhase, holdersOf, outdatedHolders, trustOf } from './caRotation.ts';
+import type { State } from '../types.ts';
+import { holdersOf, outdatedHolders } from './caRotation.ts';
 
 const BUNDLES: Readonly<Record<CaRotationPhase, CaInfo>> = {
   stable: { trust: trustOf(['b']), issuer: 'b', notAfter: 3650 * DAY, rotating: false },

@@ -2,10 +2,9 @@
  * Tracks a CA rotation: the new CA is added to every trust bundle, then issues all certificates, and then the old CA is
  * removed. Each phase starts when all members and agents have completed the previous one.
  */
-import type { CaInfo, State } from '../types.ts';
 
-/** `stable`: one CA. `introduced`: both are trusted and the old one issues. `switched`: the new one issues. */
-export type CaRotationPhase = 'stable' | 'introduced' | 'switched';
+import type { CaInfo } from '../../../protocol/trust.ts';
+import type { State } from '../types.ts';
 
 /** A member or agent with a certificate. Null means unknown, which never counts as up to date. */
 export interface CertificateHolder {
@@ -16,9 +15,6 @@ export interface CertificateHolder {
   /** The certificate predates the recording of issuers, so it comes from the original CA. */
   readonly untold?: true;
 }
-
-/** Identifies a CA bundle by its fingerprints. */
-export const trustOf = (fingerprints: readonly string[]): string => [...fingerprints].sort().join(' ');
 
 /** The members that use an issued certificate. One that is restarting may not have loaded its certificate yet. */
 export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly CertificateHolder[] {

@@ -4,8 +4,8 @@
  * current certificates, so the change can be redirected at any point.
  */
 import type { Millis } from '../../../base/units.ts';
+import { trustOf } from '../../../protocol/trust.ts';
 import type { AssignedCertificate, MemberState, Observed, State } from '../types.ts';
-import { trustOf } from './caRotation.ts';
 import type { CertificateOffer } from './types.ts';
 
 /** `scope` is the name of a member, replica set, router group or database. */

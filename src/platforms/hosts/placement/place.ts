@@ -1,7 +1,8 @@
+import { LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { byDomainLoad, matchesPlacement } from '../../../mongodb/plan/failureDomains.ts';
-import { FIRST_PORT, LAST_PORT } from '../../../mongodb/plan/limits.ts';
+import { FIRST_PORT } from '../../../mongodb/plan/limits.ts';
 import { taskText } from '../../../mongodb/plan/maintenanceLocks.ts';
 import { isOwned } from '../../../mongodb/plan/provisioning/ownership.ts';
 import type { Placement, PlacementError } from '../../../mongodb/plan/provisioning/types.ts';

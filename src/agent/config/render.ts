@@ -1,0 +1,114 @@
+/** The server's configuration file, from a snapshot and the paths of its service. Pure. */
+
+import { stringify } from 'yaml';
+import { requiresClientCertificates } from '../../model/clientCertificates.ts';
+import { nestConfig } from '../../model/managedKeys.ts';
+import { enforcedMechanisms } from '../../model/mechanisms.ts';
+import { mapAt } from '../../model/paths.ts';
+import type { ConfigInputs } from '../../protocol/goalConfig.ts';
+import type { ServicePaths } from '../layout.ts';
+
+type Tree = Record<string, unknown>;
+
+/**
+ * `mongod.conf` as YAML. Managed keys are ours whatever the user's configuration says (A9.5: the same table refuses them
+ * at admission); everything else of the user's is kept, and wins over our defaults for it (the cache size, RES-02).
+ */
+export function renderConfig(
+  snapshot: ConfigInputs,
+  paths: ServicePaths,
+  dataPath: string,
+  quiesceMillis: number | null = null,
+): string {
+  const user = merge(quiesce(snapshot, quiesceMillis), nestConfig(snapshot.userConfig));
+  const config =
+    snapshot.product === 'mongos'
+      ? merge(user, managedRouter(snapshot, paths))
+      : merge(merge(defaults(snapshot, user), user), managed(snapshot, paths, dataPath));
+  return stringify(config, { lineWidth: 0 });
+}
+
+/** The host's default for the quiesce period after SIGTERM; null keeps the server's 15 s. */
+function quiesce({ product }: ConfigInputs, millis: number | null): Tree {
+  const prefix = product === 'mongos' ? 'mongosShutdown' : 'shutdown';
+  return millis === null ? {} : { setParameter: { [`${prefix}TimeoutMillisForSignaledShutdown`]: millis } };
+}
+
+function defaults(snapshot: ConfigInputs, user: Tree): Tree {
+  // mongod aborts when it is given both cache sizes.
+  if ('cacheSizePct' in mapAt(user, 'storage', 'wiredTiger', 'engineConfig')) return {};
+  return { storage: { wiredTiger: { engineConfig: { cacheSizeGB: snapshot.cacheGb } } } };
+}
+
+function managed(snapshot: ConfigInputs, paths: ServicePaths, dataPath: string): Tree {
+  return {
+    ...common(snapshot, paths),
+    security: { authorization: 'enabled', keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
+    ...(snapshot.replicaSet === '' ? {} : { replication: { replSetName: snapshot.replicaSet } }),
+    ...clusterRole(snapshot.role),
+    storage: { dbPath: dataPath },
+  };
+}
+
+/** A router keeps no data, and whom it lets in is what its config servers say. */
+function managedRouter(snapshot: ConfigInputs, paths: ServicePaths): Tree {
+  return {
+    ...common(snapshot, paths),
+    security: { keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
+    sharding: { configDB: snapshot.configServers ?? '' },
+  };
+}
+
+function common(snapshot: ConfigInputs, paths: ServicePaths): Tree {
+  const authenticationMechanisms = enforcedMechanisms(snapshot.userConfig);
+  return {
+    ...(authenticationMechanisms === null ? {} : { setParameter: { authenticationMechanisms } }),
+    systemLog: { destination: 'file', path: paths.log, logAppend: true, logRotate: 'reopen' },
+    processManagement: { fork: false },
+    net: {
+      port: snapshot.port,
+      bindIp: bindAddresses(snapshot.bindIp),
+      ...(snapshot.bindIp.some((address) => address.includes(':')) ? { ipv6: true } : {}),
+      unixDomainSocket: { enabled: false },
+      tls: tls(snapshot, paths),
+    },
+  };
+}
+
+/** The agent and the localhost exception need loopback; the wildcard address includes it. */
+function bindAddresses(addresses: readonly string[]): string {
+  if (addresses.includes('*')) return '0.0.0.0';
+  if (addresses.includes('0.0.0.0'))
+    return ['0.0.0.0', ...addresses.filter((address) => address.includes(':'))].join(',');
+  return [...new Set(['127.0.0.1', ...addresses.filter((address) => address !== 'localhost')])].join(',');
+}
+
+/** Without TLS the server refuses TLS files, so only the mode is given. */
+function tls(snapshot: ConfigInputs, paths: ServicePaths): Tree {
+  if (snapshot.tlsMode === 'disabled')
+    return { mode: 'disabled', allowConnectionsWithoutCertificates: undefined };
+  return {
+    mode: snapshot.tlsMode,
+    certificateKeyFile: paths.certificate,
+    CAFile: paths.ca,
+    allowConnectionsWithoutCertificates: !requiresClientCertificates(snapshot.userConfig),
+  };
+}
+
+function clusterRole(role: ConfigInputs['role']): Tree {
+  if (role === 'replicaSet' || role === 'router') return {};
+  return { sharding: { clusterRole: role === 'shardServer' ? 'shardsvr' : 'configsvr' } };
+}
+
+const isTree = (value: unknown): value is Tree =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** The second over the first, section by section. */
+function merge(under: Tree, over: Tree): Tree {
+  const result: Tree = { ...under };
+  for (const [key, value] of Object.entries(over)) {
+    const below = result[key];
+    result[key] = isTree(below) && isTree(value) ? merge(below, value) : value;
+  }
+  return result;
+}

@@ -1,0 +1,138 @@
+/** Why a database process ended, in one sentence for people. Pure. */
+import { MESSAGE_LENGTH } from '../limits.ts';
+
+export interface Exit {
+  readonly code: number | null;
+  readonly signal: string | null;
+}
+/** Of a server that cannot open its port. */
+export const EXIT_PORT = 48;
+
+/** Options that mongod checks only when it opens the storage engine. It then exits with 100 or 14 instead of 2. */
+const BAD_OPTION = /\bInvalidOptions\b|unknown storage engine|\b_*(wt_)?config_(check|err)\w*/;
+/** Log id of the advice to run `--repair`. */
+const REPAIR_NEEDED = 50944;
+
+export interface ExitVerdict {
+  readonly message: string;
+  /** The configuration is at fault: this snapshot will never run (A9.2). */
+  readonly rejectsConfig: boolean;
+  /** Starting it again by ourselves may help. */
+  readonly retry: boolean;
+}
+
+/**
+ * Judges an exit by its code (mongod's `exit_code.h`) and the last words of log and output. `started`: this snapshot had
+ * already answered once, so its configuration is not at fault. `portHolder`: who has its port, in a sentence.
+ */
+export function judgeExit(
+  exit: Exit,
+  tail: { readonly log: string; readonly output: string },
+  started: boolean,
+  portHolder: string | null = null,
+): ExitVerdict {
+  const last = reasonOf(exit, tail);
+  const say = (text: string): string => (last === '' ? text : `${text}: ${last}`).slice(0, MESSAGE_LENGTH);
+  if (!started && (exit.code === 14 || exit.code === 100) && BAD_OPTION.test(last))
+    return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
+  if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED))
+    return {
+      message: say(
+        'its data files are damaged (replace the member, or run mongod --repair if it is the only one)',
+      ),
+      rejectsConfig: false,
+      retry: true,
+    };
+  // On a full disk, mongod cannot log the real cause and prints only this.
+  if (last.includes('Writing to log file failed'))
+    return { message: say('the disk of its log file is full or failing'), rejectsConfig: false, retry: true };
+  switch (exit.code) {
+    case 2:
+      return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
+    case EXIT_PORT:
+      return {
+        message: portHolder ?? say('it could not bind to its port'),
+        rejectsConfig: false,
+        retry: true,
+      };
+    case 62:
+      return {
+        message: say('the data files are incompatible with this MongoDB version'),
+        rejectsConfig: false,
+        retry: false,
+      };
+    case 100:
+      return { message: say('its data directory could not be used'), rejectsConfig: false, retry: true };
+    case 1:
+      return { message: say('it could not start'), rejectsConfig: !started, retry: true };
+    case 14:
+      return { message: say('it encountered a fatal error'), rejectsConfig: false, retry: true };
+    case 0:
+      return { message: 'it was shut down outside Belay', rejectsConfig: false, retry: true };
+    case null:
+      return {
+        message:
+          exit.signal === null
+            ? say('it exited with an unknown status')
+            : say(`it was terminated by ${exit.signal}`),
+        rejectsConfig: false,
+        retry: true,
+      };
+    default:
+      return { message: say(`it exited with code ${exit.code}`), rejectsConfig: false, retry: true };
+  }
+}
+
+/** The last error that names a cause. Option errors are printed before the log is opened, which then holds an earlier run. */
+function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output: string }): string {
+  const plain = tail.output.split('\n').find((line) => line.trim() !== '' && !line.startsWith('{'));
+  if (code === 2 && plain !== undefined) return plain.trim();
+  const errors = [...logLines(tail.log), ...logLines(tail.output)].filter(
+    (line) => line.s === 'E' || line.s === 'F',
+  );
+  const line = errors.findLast(namesCause) ?? errors[0];
+  return (line ? sentence(line) : (plain ?? '')).replace(/\s+/g, ' ').trim();
+}
+
+/** False for the lines that end every abort. */
+const namesCause = ({ id, msg, attr }: LogLine): boolean =>
+  attr?.['error'] !== undefined ||
+  (id !== REPAIR_NEEDED && !/aborting after|^Fatal assertion|^Writing fatal message/.test(msg));
+
+interface LogLine {
+  readonly id?: number;
+  readonly s: string;
+  readonly msg: string;
+  readonly attr?: Record<string, unknown>;
+}
+
+function logLines(text: string): readonly LogLine[] {
+  return sinceLastStart(text.split('\n')).flatMap((line) => {
+    try {
+      const parsed = JSON.parse(line) as Partial<LogLine>;
+      return typeof parsed.s === 'string' && typeof parsed.msg === 'string' ? [parsed as LogLine] : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/** An old run's errors explain nothing about this one: log id 20698 marks every start in an appended log, 4615611 too. */
+function sinceLastStart(lines: readonly string[]): readonly string[] {
+  const start = lines.findLastIndex((line) => /"id":(20698|4615611),/.test(line));
+  return start < 0 ? lines : lines.slice(start);
+}
+
+function sentence({ msg, attr = {} }: LogLine): string {
+  const detail = ['error', 'message', 'reason', 'expr']
+    .map((key) => textOf(attr[key]))
+    .find((text) => text !== '');
+  return detail === undefined ? msg : `${msg}: ${detail}`;
+}
+
+/** The text of a string, a server status or a WiredTiger message, without WiredTiger's time and thread prefix. */
+function textOf(value: unknown): string {
+  if (typeof value === 'string') return value.replace(/^\[.*\[ERROR\]: /, '');
+  const { errmsg, msg, error_str: cause } = (value ?? {}) as Record<string, unknown>;
+  return [errmsg, msg, cause].filter((part) => typeof part === 'string').join(': ');
+}

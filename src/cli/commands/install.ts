@@ -1,0 +1,63 @@
+/** `belay install`: puts MongoDB, PBM or the MCP server into this machine's cache. It needs no control plane. */
+
+import path from 'node:path';
+import { openExecutables } from '../../agent/host/executables.ts';
+import type { Installer } from '../../agent/install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
+import { installPbm, pbmInstaller } from '../../agent/install/pbm.ts';
+import { BelayError } from '../../base/error.ts';
+import { chooseBuild, resolveVersion } from '../../model/index.ts';
+import { MCP_VERSION } from '../../server/mcp/installation.ts';
+import { terminalOf } from '../display/output.ts';
+import { EXIT, Exit } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
+
+/** Prints progress on stderr and the directory of the executables on stdout. */
+export async function install(wanted: string, flags: InstallFlags, io: Io): Promise<void> {
+  const terminal = terminalOf(io, true);
+  const parsed = wanted === 'pbm' || wanted === 'mcp' ? null : resolveVersion(wanted);
+  if (parsed?.kind === 'refused')
+    throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
+  const toolInstaller = wanted === 'mcp' ? mcpInstaller : pbmInstaller;
+  const installer = (parsed === null ? toolInstaller : mongodbInstaller)(flags, io.env);
+  const interrupted = io.interrupted();
+  interrupted.addEventListener('abort', () => void installer.close());
+  try {
+    if (wanted === 'mcp') {
+      const directory = await installer.install(MCP_VERSION, terminal.err);
+      terminal.err(`mongodb-mcp-server ${MCP_VERSION} is installed`);
+      terminal.out(directory);
+      return;
+    }
+    if (parsed === null) {
+      const build = await installPbm(installer, terminal.err);
+      terminal.err(`PBM ${build.version} is installed`);
+      terminal.out(build.directory);
+      return;
+    }
+    const version = parsed.kind === 'exact' ? wanted : await bestBuild(installer, wanted);
+    const directory = await installer.install(version, terminal.err);
+    terminal.err(`MongoDB ${version} is installed`);
+    terminal.out(path.join(directory, 'bin'));
+  } catch (error) {
+    throw interrupted.aborted ? new Exit(EXIT.interrupted) : error;
+  }
+}
+
+/** The best build on offer or, when the sources have none, the best in the cache. */
+async function bestBuild(installer: Installer, series: string): Promise<string> {
+  await installer.probe();
+  const offered = chooseBuild({ series }, [{ installed: [], installable: installer.installable }]);
+  if (offered.kind === 'chosen') return offered.version;
+  const { mongod = [] } = await openExecutables(null, '', installer.directories).found();
+  const cached = chooseBuild({ series }, [{ installed: mongod, installable: [] }]);
+  if (cached.kind === 'chosen') return cached.version;
+  throw new BelayError(
+    'InstallFailed',
+    [`no source offers MongoDB ${series}`, ...installer.problems].join('; '),
+    {
+      fix: 'put micromamba on PATH, or provide a release archive with --archive or --install-mirror',
+    },
+  );
+}

@@ -1,0 +1,68 @@
+import { BelayError } from '../../base/error.ts';
+import { parseAddress } from '../../server/address.ts';
+import type { ServerOptions } from '../../server/start.ts';
+
+/** Options of the processes that serve YDB's maintenance service. */
+export interface MaintenanceListen {
+  readonly maintenanceListen?: string;
+  readonly maintenanceCompat?: boolean;
+  readonly maintenanceTopology?: string;
+  readonly maintenanceScope?: readonly string[];
+  readonly maintenanceStepDown?: boolean;
+  readonly maintenanceTenants?: boolean;
+  readonly maintenancePriority?: number;
+}
+
+/** Where and how YDB's maintenance service is served, and how urgent our own work is, as options say it. */
+export function maintenanceOf(
+  options: MaintenanceListen,
+): Pick<ServerOptions, 'maintenance' | 'maintenancePriority'> {
+  const { maintenanceListen: at, maintenanceCompat: compat = false, maintenanceTopology: topology } = options;
+  const { maintenancePriority } = options;
+  const own = maintenancePriority === undefined ? {} : { maintenancePriority };
+  const settings = {
+    ...(options.maintenanceScope === undefined ? {} : { scopes: parseScopes(options.maintenanceScope) }),
+    ...(options.maintenanceStepDown === true ? { stepDown: true } : {}),
+    ...(options.maintenanceTenants === true ? { tenants: true } : {}),
+  };
+  if (at === undefined && Object.keys(settings).length > 0)
+    throw usage(
+      '--maintenance-scope, --maintenance-step-down and --maintenance-tenants apply only to the gRPC endpoint',
+      'add --maintenance-listen HOST:PORT',
+    );
+  if (at === undefined) return own;
+  return {
+    ...own,
+    maintenance: {
+      ...parseAddress(at),
+      compat,
+      ...settings,
+      ...(topology === undefined ? {} : { topology }),
+    },
+  };
+}
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+
+type Scopes = NonNullable<NonNullable<ServerOptions['maintenance']>['scopes']>;
+
+function parseScopes(texts: readonly string[]): Scopes {
+  const seen = new Set<string | undefined>();
+  return texts.map((text) => {
+    const match = /^(?:(.+)=)?(?:topology\/([^/]+)|mongodb(?:\/([^/]+\/[^/]+))?)$/.exec(text);
+    if (match === null)
+      throw usage(
+        `--maintenance-scope ${text} is not a scope`,
+        'use mongodb, mongodb/NAMESPACE/NAME or topology/NAME, optionally after TOKEN_NAME=',
+      );
+    const [, token, topology, managed = null] = match;
+    if (seen.has(token))
+      throw usage(`--maintenance-scope is given twice for ${token ?? 'the endpoint'}`, 'remove one of them');
+    seen.add(token);
+    return {
+      ...(token === undefined ? {} : { token }),
+      ...(topology === undefined ? { managed } : { topology }),
+    };
+  });
+}

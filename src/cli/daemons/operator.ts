@@ -1,0 +1,66 @@
+/** `belay operator`. Logs go to stderr as JSON lines. */
+import { readFile } from 'node:fs/promises';
+import { parse } from 'yaml';
+import { asBelayError, BelayError } from '../../base/error.ts';
+import { isDnsLabel } from '../../model/network.ts';
+import { isMap, type Loose } from '../../model/paths.ts';
+import { runOperator } from '../../operator/operator.ts';
+import { makeLog } from '../../security/log.ts';
+import { parseAddress } from '../../server/address.ts';
+import { systemClock } from '../../server/clock.ts';
+import { untilSignal } from './signals.ts';
+
+interface OperatorFlags {
+  readonly image: string;
+  readonly imagePullPolicy: string | undefined;
+  readonly imagePullSecret: readonly string[];
+  readonly podTemplate: string | undefined;
+  readonly watchNamespace: readonly string[];
+  readonly clusterRoles: boolean;
+  readonly clusterDomain: string;
+  readonly secretsDir: string | undefined;
+  readonly kubeconfig: string | undefined;
+  readonly leaseNamespace: string | undefined;
+  readonly leaseName: string;
+  readonly listen: string;
+  readonly webhookListen: string;
+  readonly webhookCertDir: string | undefined;
+}
+
+export async function operator(flags: OperatorFlags): Promise<void> {
+  const invalid = flags.watchNamespace.find((name) => !isDnsLabel(name));
+  if (invalid !== undefined)
+    throw new BelayError('Usage', `--watch-namespace ${invalid} is not a namespace name`, {
+      retry: 'never',
+      fix: 'repeat the flag for each namespace, or omit it to watch all',
+    });
+  const options = {
+    ...flags,
+    namespaces: flags.watchNamespace,
+    listen: parseAddress(flags.listen),
+    webhookListen: parseAddress(flags.webhookListen),
+    pods: {
+      image: flags.image,
+      imagePullPolicy: flags.imagePullPolicy,
+      imagePullSecrets: flags.imagePullSecret,
+      template: flags.podTemplate === undefined ? {} : await readTemplate(flags.podTemplate),
+    },
+    log: makeLog({ level: 'info' }),
+    clock: systemClock,
+  };
+  const { stopped, release } = untilSignal();
+  await runOperator(options, stopped).finally(release);
+}
+
+async function readTemplate(file: string): Promise<Loose> {
+  try {
+    const template: unknown = parse(await readFile(file, 'utf8')) ?? {};
+    if (isMap(template) && Object.keys(template).every((key) => key === 'metadata' || key === 'spec'))
+      return template;
+    throw new Error('a pod template has only the fields metadata and spec');
+  } catch (error) {
+    throw new BelayError('Usage', `--pod-template ${file}: ${asBelayError(error).message}`, {
+      retry: 'never',
+    });
+  }
+}

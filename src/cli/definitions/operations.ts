@@ -1,0 +1,203 @@
+/** The verbs of operations (A13.1) and their options. */
+import type { Command } from 'commander';
+import { BelayError } from '../../base/error.ts';
+import type { Wish } from '../commands/operations.ts';
+import { collect, examples, flag, type MakeVerb, type Options, text, timeOption } from './options.ts';
+
+/** How long an operation is followed when nobody says: the longest is an initial sync. */
+const FOLLOW_DEFAULT = '6h';
+
+const list = (options: Options, name: string): readonly string[] => options[name] as readonly string[];
+/** Only what was given: the server knows the defaults. */
+const given = (name: string, value: string | undefined): Readonly<Record<string, string>> =>
+  value === undefined ? {} : { [name]: value };
+
+/** Adds them below the program. */
+export function operationVerbs(program: Command, verb: MakeVerb): void {
+  const operation: MakeOperation = (parent, spec, description, wish) =>
+    verb(parent, spec, description, async (c, o, [name = '', ...words]) =>
+      (await import('../commands/operations.ts')).ask(c, name, wish(o, words), {
+        wait: o['wait'] !== false,
+        plan: flag(o, 'plan'),
+        timeoutMillis: o['timeout'] as number,
+      }),
+    )
+      .option('--no-wait', 'do not wait for the operation to finish')
+      .option('--plan', 'show the steps without running them')
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
+
+  memberVerbs(program, operation);
+  authorityVerb(rotateVerbs(program, operation), verb);
+  databaseVerbs(program, operation);
+  const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
+  operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
+  operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
+  recordVerbs(program, verb);
+}
+
+/** What is done to some of the members. */
+function memberVerbs(program: Command, operation: MakeOperation): void {
+  examples(
+    operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
+      type: 'Restart',
+      members: list(o, 'member'),
+    })).option('--member <name>', 'limit the operation to this name (repeatable)', collect, []),
+    'belay restart orders',
+    'belay restart orders --member orders-1 --no-wait',
+    'belay restart orders --plan',
+  );
+  examples(
+    operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
+      type: 'Replace',
+      member,
+    })),
+    'belay replace orders orders-2',
+  );
+  examples(
+    operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
+      type: 'Move',
+      member,
+      avoidHosts: list(o, 'avoid'),
+      ...given('host', text(o, 'to')),
+    }))
+      .option('--to <host>', 'target host (default: chosen automatically)')
+      .option('--avoid <host>', 'host to exclude (repeatable)', collect, []),
+    'belay move orders orders-2 --to db4',
+    'belay move orders orders-2 --avoid db3',
+  );
+}
+
+/** What is done to a database as a whole. */
+function databaseVerbs(program: Command, operation: MakeOperation): void {
+  operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
+    type: 'RaiseFCV',
+    ...given('version', text(o, 'to')),
+  })).option('--to <version>', 'target version as X.Y (default: the running release series)');
+  examples(
+    operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
+      type: 'ForceReconfig',
+      acknowledge: acknowledged(o),
+    })).option(
+      '--acknowledge <risk>',
+      'must be LoseUnreplicatedWrites: writes that reached only the lost members are discarded. Never use while those members may still be running',
+    ),
+    'belay force-reconfig orders --acknowledge LoseUnreplicatedWrites',
+  );
+  examples(
+    operation(
+      program,
+      'override-windows <name>',
+      'temporarily allow changes outside maintenance windows',
+      (o) => ({
+        type: 'OverrideWindows',
+        ...given('reason', overrideReason(o)),
+        ...(flag(o, 'end') ? { end: true } : {}),
+        ...given('duration', text(o, 'for')),
+      }),
+    )
+      .option('--reason <text>', 'reason for the override, recorded with the requester')
+      .option('--for <duration>', 'duration of the override (default: 2h)')
+      .option('--end', 'end the current override'),
+    'belay override-windows orders --reason "CVE-2026-1234" --for 4h',
+    'belay override-windows orders --end',
+  );
+  operation(program, 'suspend <name>', 'stop all members and keep their data', () => ({ type: 'Suspend' }));
+  operation(program, 'resume <name>', 'start a suspended database', () => ({ type: 'Resume' }));
+}
+
+/** Nobody has to say why changes wait again as the spec wants it. */
+function overrideReason(options: Options): string | undefined {
+  const reason = text(options, 'reason');
+  if (reason !== undefined || flag(options, 'end')) return reason;
+  throw new BelayError('Usage', 'override-windows requires a reason', {
+    retry: 'never',
+    fix: 'pass --reason with an explanation, or --end to end the current override',
+  });
+}
+
+/** What may be lost is said before anybody can agree to it. */
+function acknowledged(options: Options): string {
+  const what = text(options, 'acknowledge');
+  if (what !== undefined) return what;
+  throw new BelayError('Usage', 'force-reconfig discards writes that reached only the lost members', {
+    retry: 'never',
+    fix: 'if those members are permanently lost and can never start again, pass --acknowledge LoseUnreplicatedWrites',
+  });
+}
+
+type MakeOperation = (
+  parent: Command,
+  spec: string,
+  description: string,
+  wish: (options: Options, words: readonly string[]) => Wish,
+) => Command;
+
+function rotateVerbs(program: Command, operation: MakeOperation): Command {
+  const rotate = program.command('rotate').description('rotate passwords or certificates');
+  examples(
+    operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
+      type: 'RotateUsers',
+      users: list(o, 'user'),
+    })).option('--user <name>', 'limit the operation to this name (repeatable)', collect, []),
+    'belay rotate users orders',
+    'belay rotate users orders --user clusterMonitor',
+  );
+  examples(
+    operation(rotate, 'tls <name>', 'rotate member certificates, one member at a time', () => ({
+      type: 'RotateTLS',
+    })),
+    'belay rotate tls orders',
+  );
+  return rotate;
+}
+
+function authorityVerb(rotate: Command, verb: MakeVerb): void {
+  examples(
+    verb(
+      rotate,
+      'ca [name]',
+      'rotate the CA of a database or of the control plane',
+      async (c, o, [database]) =>
+        (await import('../commands/authority.ts')).rotateCa(c, {
+          database,
+          clientsUpdated: flag(o, 'clientsUpdated'),
+          wait: o['wait'] !== false,
+          timeoutMillis: o['timeout'] as number,
+        }),
+    )
+      .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
+      .option('--no-wait', 'do not wait for members and agents')
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT)),
+    'belay rotate ca orders',
+    'belay rotate ca orders --clients-updated',
+    'belay rotate ca',
+  );
+}
+
+function recordVerbs(program: Command, verb: MakeVerb): void {
+  examples(
+    verb(program, 'operations [name]', 'list operations, oldest first', async (c, o, [name]) =>
+      (await import('../commands/operations.ts')).operations(c, name, {
+        watch: flag(o, 'watch'),
+        allNamespaces: flag(o, 'allNamespaces'),
+      }),
+    )
+      .option('-w, --watch', 'watch for changes')
+      .option('-A, --all-namespaces', 'list operations in all namespaces'),
+    'belay operations orders',
+    'belay describe operation orders-restart-x7k2',
+    'belay wait operation orders-restart-x7k2',
+  );
+  verb(
+    program,
+    'cancel <operation>',
+    'cancel an operation at the next safe point',
+    async (c, o, [name = '']) =>
+      (await import('../commands/operations.ts')).cancel(c, name, {
+        wait: o['wait'] !== false,
+        timeoutMillis: o['timeout'] as number,
+      }),
+  )
+    .option('--no-wait', 'do not wait for the operation to stop')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
+}

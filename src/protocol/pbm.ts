@@ -1,0 +1,225 @@
+/** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
+import type { Secret } from '../base/secret.ts';
+import type { Bytes, Millis } from '../base/units.ts';
+
+/** Versioned separately from the member's config. A change never restarts mongod. */
+export interface PbmGoal {
+  /** A lower version than the agent's is refused. */
+  readonly version: number;
+  readonly run: boolean;
+  /** Used by pbm-agent and the pbm CLI. It must exist on this replica set and on the config servers. */
+  readonly login: PbmLogin;
+  /** Used when `login` is rejected, during a password rotation. */
+  readonly nextLogin?: PbmLogin;
+  /** The CAs of all S3 storages in use, trusted in addition to the system's. */
+  readonly storageCaPem?: string;
+  /** A physical restore: neither mongod nor pbm-agent is started again after it exits. */
+  readonly physicalRestore?: boolean;
+}
+
+interface PbmLogin {
+  readonly user: string;
+  readonly db: string;
+  readonly password: Secret<string>;
+}
+
+/** `prefix` and `path` are complete: they include the database's own directory. */
+export type PbmStorage =
+  | { readonly type: 'filesystem'; readonly path: string }
+  | {
+      readonly type: 's3';
+      readonly bucket: string;
+      readonly region: string;
+      readonly prefix: string;
+      readonly endpointUrl?: string;
+      readonly forcePathStyle: boolean;
+      readonly insecureSkipTLSVerify?: boolean;
+      readonly caPem?: string;
+      /** Absent: the identity of the host. */
+      readonly credentials?: {
+        readonly accessKeyId: Secret<string>;
+        readonly secretAccessKey: Secret<string>;
+      };
+      readonly serverSideEncryption?: { readonly algorithm: string; readonly kmsKeyId?: string };
+    };
+
+/** Work that the agent journals and then runs in the background, one job at a time per member. */
+export type PbmJob =
+  | {
+      /** Replaces PBM's config. If the storage changes, or with `resync`, it ends when the resync has ended. */
+      readonly kind: 'configure';
+      readonly storage: PbmStorage;
+      readonly pitr: {
+        readonly enabled: boolean;
+        readonly oplogSpanMin?: number;
+        readonly compression?: string;
+      };
+      readonly resync?: boolean;
+    }
+  /** Turning it off ends when oplog slicing has stopped. */
+  | { readonly kind: 'setPitr'; readonly enabled: boolean }
+  /** Adds or replaces a profile and reads its backups. */
+  | { readonly kind: 'addProfile'; readonly name: string; readonly storage: PbmStorage }
+  | { readonly kind: 'removeProfile'; readonly name: string }
+  | { readonly kind: 'resync'; readonly profile?: string }
+  | {
+      readonly kind: 'backup';
+      readonly type: 'logical' | 'physical';
+      readonly profile?: string;
+      readonly compression?: string;
+    }
+  /** Succeeds if PBM does not know the backup. */
+  | { readonly kind: 'deleteBackup'; readonly name: string }
+  /** Deletes oplog chunks on the main storage, all of them without `olderThan`. */
+  | { readonly kind: 'deletePitr'; readonly olderThan?: Millis }
+  | {
+      readonly kind: 'restore';
+      readonly backup: string;
+      /** Rounded down to the second. Writes made in that second are not restored. */
+      readonly time?: Millis;
+      readonly namespaces?: readonly string[];
+      /** Target replica set name to source replica set name. */
+      readonly remap?: Readonly<Record<string, string>>;
+      /** Required for a physical backup: the main storage, where PBM records progress while mongod is down. */
+      readonly physical?: PbmStorage;
+    };
+
+/** Member commands. Each is done as soon as the agent has it on disk; the result appears in `PbmFacts`. */
+export type PbmCommand =
+  | { readonly kind: 'pbmGoal'; readonly goal: PbmGoal }
+  /** For a member of the replica set, or of the config servers. A known `requestId` is never run again. */
+  | { readonly kind: 'pbmStart'; readonly requestId: string; readonly job: PbmJob }
+  /** Cancels a queued job or a running backup. An unknown `requestId` is recorded as cancelled, so it cannot start later. */
+  | { readonly kind: 'pbmCancel'; readonly requestId: string };
+
+export interface PbmRequest {
+  readonly id: string;
+  /** All but `running` are final. Only a restore can be `unknown`: it was or may have been started, and PBM went silent. */
+  readonly state: 'running' | 'succeeded' | 'failed' | 'cancelled' | 'unknown';
+  readonly startedAt: Millis;
+  readonly finishedAt?: Millis;
+  /** PBM's name for the backup or restore. A failed restore without a name never reached PBM. */
+  readonly name?: string;
+  /** What the job waits for, PBM's stage, or the error. */
+  readonly message: string;
+  /** The result of a backup job. */
+  readonly backup?: PbmBackup;
+}
+
+export interface PbmBackup {
+  readonly name: string;
+  readonly type: string;
+  /** A backup without a recent heartbeat is `failed`. */
+  readonly state: 'running' | 'succeeded' | 'failed' | 'cancelled';
+  readonly error?: string;
+  /** Absent on the main storage. */
+  readonly profile?: string;
+  readonly sizeBytes: Bytes;
+  readonly startedAt: Millis;
+  readonly finishedAt: Millis;
+  readonly restoreTo: Millis;
+  readonly mongodbVersion: string;
+  readonly fcv: string;
+  readonly replicaSets: readonly { readonly name: string; readonly configServer: boolean }[];
+}
+
+/** Oplog without a gap on every replica set. A time is restorable if `start <= base.restoreTo < time <= end`. */
+export interface PbmRange {
+  readonly start: Millis;
+  readonly end: Millis;
+}
+
+/** The contents of PBM's control collections. */
+export interface PbmInventory {
+  /** `storageLocation` of the main storage; null before the first config. */
+  readonly storage: string | null;
+  readonly profiles: readonly string[];
+  /** `host` is `host:port`. Includes removed members, which are not `ok`. */
+  readonly nodes: readonly {
+    readonly replicaSet: string;
+    readonly host: string;
+    readonly ok: boolean;
+    readonly error?: string;
+  }[];
+  /** Holders of PBM's locks, except oplog slicing. `stale`: the heartbeat is over 30 s old, and the lock blocks nothing. */
+  readonly operations: readonly {
+    readonly type: string;
+    readonly replicaSet: string;
+    readonly stale: boolean;
+  }[];
+  /** Newest first, whatever their replica set names. */
+  readonly backups: readonly PbmBackup[];
+  readonly pitr: {
+    readonly enabled: boolean;
+    readonly running: boolean;
+    readonly error?: string;
+    readonly ranges: readonly PbmRange[];
+  };
+}
+
+/** `MemberFacts.pbm`, absent until the member has a goal. Messages are redacted. */
+export interface PbmFacts {
+  /** The goal on the agent's disk. */
+  readonly goalVersion: number;
+  /** The last goal that took effect: pbm-agent listened for commands with it, or was stopped. */
+  readonly acknowledged: number;
+  readonly agent: 'stopped' | 'installing' | 'starting' | 'running' | 'failed';
+  /** Installation progress, or why pbm-agent is not running. The agent keeps retrying. */
+  readonly message: string;
+  readonly version: string | null;
+  /** This member's latest requests, oldest first. */
+  readonly requests: readonly PbmRequest[];
+  /** Reported by the primary of the replica set or of the config servers. Null elsewhere, and when it cannot be read. */
+  readonly inventory: PbmInventory | null;
+}
+
+/** Direct access to a storage from a host. Needs neither a database nor PBM. All are idempotent. */
+export type StorageCommand = { readonly storage: PbmStorage } & (
+  | /** Writes, reads, lists and deletes a small file. */ { readonly kind: 'check' }
+  /** Finds PBM directories at or below the prefix. */
+  | { readonly kind: 'list' }
+  /** Checks that all files of a backup exist and, with `time`, the oplog from the backup to that time. */
+  | { readonly kind: 'verify'; readonly backup: string; readonly time?: Millis }
+  /** Deletes one backup's files, also those of an unfinished one. */
+  | { readonly kind: 'deleteBackup'; readonly backup: string }
+  /** Deletes the backups, oplog chunks and markers directly at the prefix, and no other files. */
+  | { readonly kind: 'purge' }
+);
+
+export interface StoredBackups {
+  /** Relative to the storage; empty for the storage itself. */
+  readonly prefix: string;
+  readonly backups: readonly PbmBackup[];
+  readonly ranges: readonly PbmRange[];
+}
+
+export type StorageResult =
+  | {
+      readonly ok: true;
+      /** For `list`, and for `verify` with the one backup. */
+      readonly found: readonly StoredBackups[];
+      /** For `verify`: the `db.collection` names in a logical backup. */
+      readonly namespaces?: readonly string[];
+      /** Their UUIDs in hex; empty for a view or a time series collection. */
+      readonly uuids?: Readonly<Record<string, string>>;
+    }
+  | {
+      readonly ok: false;
+      /** `StorageUnavailable` may pass on a retry. */
+      readonly code: 'StorageUnavailable' | 'StorageAccessDenied' | 'BackupIncomplete' | 'OplogMissing';
+      readonly message: string;
+    };
+
+/** Identifies a storage without its credentials. */
+export function storageLocation(
+  storage:
+    | { readonly path: string }
+    | { readonly endpointUrl?: string; readonly bucket: string; readonly prefix?: string },
+): string {
+  if ('path' in storage) return storage.path;
+  const { endpointUrl, bucket, prefix } = storage;
+  return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : 's3:/', bucket, prefix].filter(Boolean).join('/');
+}
+
+export const isPbmCommand = (command: { readonly kind: string }): command is PbmCommand =>
+  command.kind.startsWith('pbm');
