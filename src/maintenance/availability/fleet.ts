@@ -173,6 +173,7 @@ export class Fleet {
       nodes: nodes.map((n) => ({
         ...n,
         state: 'up',
+        stopped: false,
         startedAt: null,
         disks: n.disks.map((disk) => ({ ...disk, ok: true })),
       })),

@@ -16,6 +16,8 @@ export interface NodeSpec {
   readonly kind: 'storage' | 'dynamic' | 'member' | 'router';
   /** For a member: `up` is PRIMARY, SECONDARY or ARBITER within the lag limit; anything else is down. */
   readonly state: NodeState;
+  /** Its agent reports that the process is not running. A member that is only unhealthy may still vote. */
+  readonly stopped?: boolean;
   readonly startedAt: Millis | null;
   readonly disks: readonly DiskSpec[];
   /** Database of a dynamic node. */
@@ -96,6 +98,8 @@ export interface SetMemberSpec {
   readonly data: boolean;
   /** A delayed member holds a copy, but acknowledges too late to count for a write concern. */
   readonly delayed?: boolean;
+  /** The replica set configuration omits the member. */
+  readonly excluded?: boolean;
 }
 
 /** A MongoDB replica set. */

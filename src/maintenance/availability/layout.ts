@@ -274,7 +274,7 @@ function emptySet(
     voters: voters.length,
     majority: Math.floor(voters.length / 2) + 1,
     dataVoters: voters.filter((m) => m.data).length,
-    dataMembers: spec.members.filter((m) => m.data).length,
+    dataMembers: spec.members.filter((m) => m.data && m.excluded !== true).length,
     upVoters: 0,
     upDataVoters: 0,
     upAcknowledging: 0,

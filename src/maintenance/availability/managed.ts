@@ -65,6 +65,7 @@ function nodeOf(
     ...(member.host === undefined ? {} : { address: member.host }),
     kind: member.role === 'router' ? 'router' : 'member',
     state: hostUp(hostName) && member.voteSent !== true ? stateOf(member) : 'unknown',
+    ...(hostUp(hostName) && state === 'DOWN' ? { stopped: true } : {}),
     startedAt: startedAt === undefined ? null : Date.parse(startedAt),
     disks: [],
     cluster,
@@ -109,6 +110,7 @@ function setsOf(database: ManagedDatabase, members: readonly MemberStatus[]): re
         votes: m.voteSent !== true && (m.votes ?? unlisted(m)) === 0 ? 0 : 1,
         priority: m.priority ?? 1,
         data: m.state !== 'ARBITER',
+        ...(m.voteSent !== true && m.votes === undefined && unlisted(m) === 0 ? { excluded: true } : {}),
       })),
       ...(role === 'shard' && config !== undefined ? { configSet: keyOf(config) } : {}),
     };

@@ -371,3 +371,13 @@ test('ROL-06 C1.3 however work ends, members settle: completed, dropped or expir
   expect(roll(() => {}, 10 * MINUTE)).toEqual(['refused', 'granted']);
   expect(roll((desk) => desk.drop('eve-r-1'), 1_000)).toEqual(['granted', 'granted']);
 });
+
+test('a stopped member is granted whatever the health of its peers; an unhealthy or unknown one is not', () => {
+  for (const letters of ['d', 'dd', 'ddd', 'd??', 'ddu', 'dduuu']) {
+    const spec = set('a', letters);
+    const nodes = spec.nodes.map((node, i) => ({ ...node, stopped: i === 0 }));
+    expect(asked({ ...spec, nodes }, ['h0', 'h0'])).toEqual(['granted', 'Locked']);
+    expect(asked(spec, ['h0'])).not.toEqual(['granted']);
+  }
+  expect(asked(set('a', '?du'), ['h0'])).toEqual(['WouldLoseMajority']);
+});

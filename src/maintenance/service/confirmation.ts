@@ -72,6 +72,7 @@ function confirmed(node: NodeSpec, fresh: FreshHealth | undefined): NodeSpec {
   return {
     ...node,
     state: node.state === 'up' ? observed : node.state,
+    stopped: fresh?.stopped === true,
     ...(fresh?.primary ? { role: 'PRIMARY' } : {}),
   };
 }

@@ -11,7 +11,7 @@ function shapeOf(part: FleetSpec): string {
   const known = shapes.get(part);
   if (known !== undefined) return known;
   const nodes = part.nodes.map(
-    ({ state: _s, startedAt: _a, role: _r, version: _v, note: _n, backup: _b, ...rest }) => rest,
+    ({ state: _s, stopped: _p, startedAt: _a, role: _r, version: _v, note: _n, backup: _b, ...rest }) => rest,
   );
   const shape = JSON.stringify({ ...part, nodes });
   shapes.set(part, shape);

@@ -7,6 +7,7 @@ import { plannedMember } from './state.ts';
 export interface FreshHealth {
   readonly healthy: boolean;
   readonly primary: boolean;
+  readonly stopped?: boolean;
 }
 
 /** Health by member name. `facts` has one entry for each of `members`; a member with null is left out of the result. */
@@ -26,6 +27,13 @@ export function freshHealth(
   return new Map(
     all
       .filter((v) => v.facts !== null)
-      .map((v) => [v.member.name, { healthy: isHealthy(v, all), primary: stateOf(v) === 'PRIMARY' }]),
+      .map((v) => [
+        v.member.name,
+        {
+          healthy: isHealthy(v, all),
+          primary: stateOf(v) === 'PRIMARY',
+          ...(v.database === null && v.facts?.process.kind !== 'running' ? { stopped: true } : {}),
+        },
+      ]),
   );
 }

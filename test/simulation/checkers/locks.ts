@@ -41,6 +41,8 @@ interface SetNow {
   /** Service by the address it has in the set's configuration; voters only. */
   readonly voters: ReadonlyMap<string, string | null>;
   readonly healthy: ReadonlySet<string>;
+  /** Members whose process has ended, in fact or by the status. */
+  readonly stopped: ReadonlySet<string>;
   readonly needed: number;
 }
 
@@ -141,7 +143,9 @@ function exceeds(lock: Lock, others: readonly Lock[], set: SetNow, known: Known)
     else if (isTaken(service, others)) taken.push(host);
     else if (isOut(host, set, known)) out.push(host);
   }
-  if (own === 0) return null;
+  // Locking a stopped member takes nothing from its replica set.
+  if ([...set.voters].every(([host, service]) => !isTaken(service, [lock]) || set.stopped.has(host)))
+    return null;
   const left = set.voters.size - own - taken.length - out.length;
   const who = [...taken.map((h) => `${h} (granted)`), ...out.map((h) => `${h} (down)`)].join(', ');
   if (left < set.needed)
@@ -235,7 +239,15 @@ function setNow(world: World, part: Part): SetNow | null {
     ]),
   );
   const voters = new Map(quorum.voters.map((host) => [host, services.get(host) ?? null]));
-  return { part, voters, healthy: new Set(quorum.healthy), needed: quorum.needed };
+  const stopped = new Set([
+    ...membersOf(world, part).flatMap(({ record, mongod }) =>
+      mongod ? [] : `${record.address}:${record.port}`,
+    ),
+    ...objectsOf(world, 'MongoDB')
+      .flatMap((object) => statusOf(object)?.members ?? [])
+      .flatMap(({ host, port, state }) => (state === 'DOWN' ? `${host}:${port}` : [])),
+  ]);
+  return { part, voters, stopped, healthy: new Set(quorum.healthy), needed: quorum.needed };
 }
 
 /** Somebody else could lead. */

@@ -29,6 +29,7 @@ export function checkMember(pass: Pass, n: number): Refusal | null {
   const set = pass.fleet.setOf(n);
   const member = pass.fleet.memberOf(n);
   if (set === undefined || member === undefined || pass.mode === 'force') return null;
+  if (member.excluded === true || pass.fleet.told(n)?.stopped === true) return null;
   const rest = without(pass, set, n, member);
   if (set.spec.interruption && cannotSpare(set, member)) {
     // The spec accepts the outage; the last copy of several is still not given away.
