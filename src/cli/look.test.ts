@@ -121,7 +121,7 @@ test('C7.1 describe shows an override of maintenance windows, who asked for it, 
   expect([none.code, none.err]).toEqual([2, expect.stringContaining('pass --reason')]);
 });
 
-test('A6.2 describe shows what sets a member apart: hidden, delay, tags', async () => {
+test('describe shows what sets a member apart: hidden, delay, tags', async () => {
   await applied(
     `${ORDERS_YAML}  memberConfig: [{ tags: { dc: east, rack: a } }, {}, { hidden: true, secondaryDelaySecs: 5400 }]\n`,
   );

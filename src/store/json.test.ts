@@ -10,7 +10,7 @@ const isFixed = (value: unknown): boolean =>
   value === null ||
   (Object.isFrozen(value) && Object.values(value).every(isFixed));
 
-test('A2.1 a value is stored as its JSON text would give it back, and nobody can change it any more', () => {
+test('a value is stored as its JSON text would give it back, and nobody can change it any more', () => {
   fc.assert(
     fc.property(anything, (value) => {
       const stored = plainJson(value, 'it', 1_000_000);
@@ -24,7 +24,7 @@ test('A2.1 a value is stored as its JSON text would give it back, and nobody can
   expect(JSON.stringify(plainJson(odd, 'it', 1_000))).toBe(JSON.stringify(odd));
 });
 
-test('A2.1 a value is refused exactly when its text has more bytes than are allowed', () => {
+test('a value is refused exactly when its text has more bytes than are allowed', () => {
   const text = fc.string({ unit: 'binary', maxLength: 40 });
   fc.assert(
     fc.property(

@@ -71,7 +71,7 @@ async function cluster(...shards: readonly string[]): Promise<Noting> {
 const database = (config: Noting, db: string, primary: string): Promise<Document> =>
   createDatabase(config, db, primary);
 
-test('A6.6 one shard drains at a time', async () => {
+test('one shard drains at a time', async () => {
   const config = await cluster('a', 'b', 'c');
   expect(await removeShard(config, 'a')).toMatchObject({ state: 'started', shard: 'a' });
   await expect(removeShard(config, 'b')).rejects.toMatchObject({ code: 117 });
@@ -81,7 +81,7 @@ test('A6.6 one shard drains at a time', async () => {
   await expect(removeShard(config, 'c')).rejects.toMatchObject({ code: 20 });
 });
 
-test('A6.6 a shard is not gone before its databases have moved, however empty they are', async () => {
+test('a shard is not gone before its databases have moved, however empty they are', async () => {
   const config = await cluster('a', 'b');
   await database(config, 'app', 'a');
   expect(await removeShard(config, 'a')).toMatchObject({ state: 'started', dbsToMove: ['app'] });
@@ -90,7 +90,7 @@ test('A6.6 a shard is not gone before its databases have moved, however empty th
   expect(await removeShard(config, 'a')).toMatchObject({ state: 'completed' });
 });
 
-test('A6.6 a shard that comes back under its old name is reached where it is now', async () => {
+test('a shard that comes back under its old name is reached where it is now', async () => {
   const config = await cluster('a', 'b');
   expect(config.client('a').name).toBe('a');
   await removeShard(config, 'a');

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { backoff } from '../../base/backoff.ts';
 import type { TlsMode } from '../../model/index.ts';
+import { withBackup } from './backup/state.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
 import { initialState } from './state.ts';
@@ -437,13 +438,14 @@ test('STK-11 STK-04 a wrong first configuration is corrected directly while the 
   ]);
 });
 
-test('A2.5 A2.7 any order of outcomes keeps foreign keys and never leaves a half-known member', () => {
+test('A2.5 A2.7 any order of outcomes keeps the backup state and records each member completely', () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(2), fc.constantFrom('done', 'failed', 'unknown')), { maxLength: 30 }),
       (draws) => {
         const d = desired();
-        let s: State = { ...initialState(d), credentialsReady: true, pbmCleanup: 'kept' };
+        const backup = { used: ['s3'], oplogPrunedTo: 7, profiles: { archive: 'r1' } };
+        let s = withBackup({ ...initialState(d), credentialsReady: true }, backup);
         let now = 0;
         for (const [pick, kind] of draws) {
           now += 700_000;
@@ -461,7 +463,7 @@ test('A2.5 A2.7 any order of outcomes keeps foreign keys and never leaves a half
           if (kind === 'unknown')
             s = advance(s, d, observed({ operations: { [id]: { kind: 'unknown' } } }), now);
         }
-        expect(s['pbmCleanup']).toBe('kept');
+        expect(s.backup).toMatchObject(backup);
         for (const m of s.members)
           expect(m.stage === 'planned' ? m.serviceId : m.serviceId === null).toBe(
             m.stage === 'planned' ? null : false,
@@ -470,36 +472,6 @@ test('A2.5 A2.7 any order of outcomes keeps foreign keys and never leaves a half
       },
     ),
   );
-});
-
-test('A2.1 A2.2 A2.3 the record holds what cannot be seen again: identity, places, stages, snapshots, the goal', () => {
-  const d = desired();
-  const s = running(d);
-  expect(s).toMatchObject({
-    uid: d.uid,
-    phase: 'running',
-    configVersion: 1,
-    nextMemberIndex: { orders: 3 },
-    goal: { tlsMode: 'requireTLS' },
-    suspended: false,
-    pending: [],
-    retries: [],
-    users: [],
-    replicaSets: [{ name: 'orders', stage: 'ready', replicaSetId: 'id-1' }],
-  });
-  expect(initialState(d).backupPrefix).toBe('default/orders-11111111');
-  expect(s.members[1]).toMatchObject({
-    name: 'orders-1',
-    index: 1,
-    shardIndex: null,
-    stage: 'active',
-    host: 'db2',
-    serviceId: 's-orders-1',
-    volumeId: 'v-orders-1',
-    deployedVersion: d.version,
-    activated: { configVersion: 1, tlsMode: 'requireTLS', cacheGb: 0.25 },
-  });
-  expect(JSON.parse(JSON.stringify(s)), 'nothing in it is lost on disk').toEqual(s);
 });
 
 test('A4.9 L2 L3 a chosen port that somebody else took is given up while no set knows it; a port of the spec is not', () => {

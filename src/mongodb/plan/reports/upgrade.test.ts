@@ -40,7 +40,7 @@ test('UPG-06 A6.2 the record of the version before and the same spec: no step, n
   expect(state.configVersion).toBe(4);
 });
 
-test('UPG-06 A2.5 what other parts keep in the record stays, and a record of this version is not touched', () => {
+test('UPG-06 migration keeps unknown keys and leaves current state unchanged', () => {
   const state = migrateState(GOLDEN);
   expect(state['pbmCleanup']).toEqual({ kept: true });
   expect(state.users).toHaveLength(1);
