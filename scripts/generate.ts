@@ -9,6 +9,7 @@ import type { ApiDeps } from '../src/server/deps.ts';
 import { apiRoutes } from '../src/server/rest/api.ts';
 import { openApiDocument } from '../src/server/rest/openapi.ts';
 import { chartFiles } from './chart.ts';
+import { cliReference } from './cliReference.ts';
 import { MODULES } from './layers.ts';
 
 const BEGIN = '<!-- generated: modules -->';
@@ -55,6 +56,7 @@ const json = (value: unknown): string =>
 const UNUSED = { version } as ApiDeps;
 
 const FILES: Readonly<Record<string, () => string>> = {
+  'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
   'docs/reference/belay.schema.json': () => json(documentJsonSchema()),
   'docs/reference/openapi.json': () =>
