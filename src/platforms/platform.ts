@@ -4,12 +4,13 @@
  * A member's `host` is the name that its agent connects under: a machine shared by several members, or a pod or cloud
  * service created with the member. The agent need not exist before `createMember` or after `deleteRuntime`.
  */
+
 import { BelayError } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
+import type { Capabilities } from '../model/platforms.ts';
 import type {
-  Capabilities,
   Desired,
   MemberSpec,
   Observed,

@@ -1,6 +1,5 @@
 /** Converts an admitted document to `Desired`, and lists the spec fields that are not supported. */
 
-import type { Problem } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
 import { withClientCertificates } from '../../model/clientCertificates.ts';
 import {
@@ -8,16 +7,14 @@ import {
   type MongoDBSpec,
   memberSettings,
   nestConfig,
-  PLATFORMS,
   parseBytes,
   parseCpuMillis,
   parseDuration,
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../model/index.ts';
-import { unsupportedOnZerops } from '../../model/kinds/zerops.ts';
 import { withMechanisms } from '../../model/mechanisms.ts';
-import { booleanAt, isMap, type Loose, textAt } from '../../model/paths.ts';
+import { isMap, type Loose } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
 import { desiredBackup, keepsBackups } from './backup/desired.ts';
 import { desiredExposure } from './exposure/desired.ts';
@@ -200,27 +197,4 @@ function cpus(text: string | undefined): number | null {
   if (text === undefined) return null;
   const parsed = parseCpuMillis(text);
   return parsed.ok ? parsed.value / 1000 : null;
-}
-
-/**
- * Fields that admission rejects because they would otherwise be ignored. Tolerates an invalid spec, and skips its
- * malformed values.
- */
-export function unsupportedFeatures(spec: Loose): readonly Problem[] {
-  const problems: Problem[] = [];
-  const isOn = (part: string): boolean => isMap(spec[part]) && booleanAt(spec, part, 'enabled') !== false;
-  const platform = PLATFORMS.find((known) => known === textAt(spec, 'platform'));
-  if (platform === 'kubernetes' && spec['kubernetes'] === undefined)
-    problems.push({
-      path: 'spec.platform',
-      message: 'the operator creates databases on Kubernetes; apply a mongodb.com/v1 MongoDB with kubectl',
-    });
-  if (platform === 'zerops') problems.push(...unsupportedOnZerops(spec));
-  if (isOn('exposure') && spec['platform'] === 'kubernetes')
-    problems.push({
-      path: 'spec.exposure',
-      message:
-        'public routes are not supported on platform kubernetes; create Services and set spec.connectivity.replicaSetHorizons',
-    });
-  return problems;
 }

@@ -13,7 +13,7 @@ export {
   nextTlsMode,
 } from './configInputs.ts';
 export type * from './decisions.ts';
-export { type DesiredSource, desiredFrom, unsupportedFeatures } from './desired.ts';
+export { type DesiredSource, desiredFrom } from './desired.ts';
 export { type EventDraft, eventsFor } from './events.ts';
 export { type FreshHealth, freshHealth } from './freshHealth.ts';
 export type { Refusal } from './guard.ts';

@@ -1,5 +1,7 @@
 /** Warnings about fields of a MongoDB spec that are accepted but have no effect, or only part of it. */
+
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import { capabilitiesOf } from '../../model/platforms.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../model/specRevision.ts';
 import { stable } from './configInputs.ts';
 
@@ -31,15 +33,17 @@ export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): re
   ];
 }
 
+const usesHostDisk = (spec: MongoDBSpec): boolean => capabilitiesOf(spec).volumesOnHostDisk === true;
+
 export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { tls, authentication } = spec.security;
   return [
     ...when(
-      spec.platform === 'hosts' && !spec.persistent,
+      usesHostDisk(spec) && !spec.persistent,
       'spec.persistent',
       'has no effect on hosts: data is always stored on a persistent volume',
     ),
-    ...when(spec.platform === 'hosts' && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
+    ...when(usesHostDisk(spec) && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
     ...when(
       spec.placement.spread === 'none',
       'spec.placement.spread',
@@ -74,19 +78,15 @@ function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { shard, configSrv, storage } = spec;
   const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
   return [
+    ...when(usesHostDisk(spec) && shard.storage.class !== undefined, 'spec.shard.storage.class', NO_CLASSES),
     ...when(
-      spec.platform === 'hosts' && shard.storage.class !== undefined,
-      'spec.shard.storage.class',
-      NO_CLASSES,
-    ),
-    ...when(
-      spec.platform === 'hosts' && configSrv.storage.class !== undefined,
+      usesHostDisk(spec) && configSrv.storage.class !== undefined,
       'spec.configSrv.storage.class',
       NO_CLASSES,
     ),
     ...(spec.shardOverrides ?? []).flatMap((override, i) =>
       when(
-        spec.platform === 'hosts' && override.storage.class !== undefined,
+        usesHostDisk(spec) && override.storage.class !== undefined,
         `spec.shardOverrides[${i}].storage.class`,
         NO_CLASSES,
       ),

@@ -1,4 +1,5 @@
 /** Status warnings about member placement and unfinished cleanup of replaced members. */
+import { capabilitiesOf } from '../../model/platforms.ts';
 import { domainWarnings, labelWarnings } from './failureDomains.ts';
 import { foreignVolume, REMOVE_BY_HAND } from './provisioning/ownership.ts';
 import { groupsOf, isReplacement } from './topology.ts';
@@ -24,7 +25,7 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
 export function placementWarnings(input: WarningInput): string[] {
   // The Kubernetes scheduler spreads pods, and the control plane does not see their nodes.
-  if (input.desired.kubernetes !== undefined) return [];
+  if (capabilitiesOf(input.desired).externalRuntimes) return [];
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
   const hosts = members.flatMap((m) => (m.host === null ? [] : [m.host]));
   const labels = labelWarnings(input.state, input.desired, input.observed);

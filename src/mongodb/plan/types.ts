@@ -5,6 +5,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
+import type { Capabilities } from '../../model/platforms.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
@@ -559,17 +560,4 @@ export interface ObservedHost {
   readonly maintenance?: Omit<InMaintenance, 'member'>;
   /** The disk of the agent's data directory, if known. */
   readonly disk?: { readonly totalBytes: Bytes; readonly freeBytes: Bytes };
-}
-
-/** Platform features that planners depend on. */
-export interface Capabilities {
-  readonly diskGrowth: boolean;
-  /** Each runtime has its own CPU, memory and agent, and is listed even while that agent is down. */
-  readonly dedicatedRuntimes?: boolean;
-  /** Public TCP routes with allowlists. */
-  readonly publicRoutes?: boolean;
-  /** Each member has only one possible host, so it is placed without waiting for the others. */
-  readonly fixedPlacement?: boolean;
-  /** Volumes are directories, limited by their host's disk. */
-  readonly volumesOnHostDisk?: boolean;
 }

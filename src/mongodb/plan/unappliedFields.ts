@@ -2,6 +2,7 @@
 
 import { requiresClientCertificates } from '../../model/clientCertificates.ts';
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
+import { capabilitiesOf } from '../../model/platforms.ts';
 import { goalHash } from './configInputs.ts';
 import { type MemberView, runsAssignedConfig } from './interpret.ts';
 import { pendingOplogSize, resizeObstacle } from './rollout/oplog.ts';
@@ -35,7 +36,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
       `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run belay restart ${desired.name}`,
     );
   if (
-    desired.platform === 'hosts' &&
+    !capabilitiesOf(desired).schedulesMembers &&
     (cpus !== null || memoryBytes !== null) &&
     facts?.enforced?.resourceLimits === false
   )

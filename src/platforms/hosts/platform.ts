@@ -1,7 +1,8 @@
 import type { Millis } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
-import type { Capabilities, ObservedHost } from '../../mongodb/plan/index.ts';
+import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
+import type { ObservedHost } from '../../mongodb/plan/index.ts';
 import { AgentPlatform, type AgentPlatformDeps } from '../agentPlatform.ts';
 import type { HostQuery, Listing, Platform, PublicRoutes, ServiceQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';
@@ -18,7 +19,7 @@ interface HostsListing extends Listing {
 
 /** Machines that run an agent and are shared by databases. */
 export class HostsPlatform extends AgentPlatform implements Platform<HostsListing> {
-  readonly capabilities: Capabilities = { diskGrowth: true, volumesOnHostDisk: true, publicRoutes: true };
+  readonly capabilities: Capabilities = CAPABILITIES.hosts;
   readonly place = placeAll;
   readonly routes: PublicRoutes = {
     open: ({ id: serviceId, host, clusterUid }, request, { stepId: id, fence }) => {

@@ -1,6 +1,7 @@
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { KubernetesSpec } from '../../model/kinds/kubernetes.ts';
-import type { Capabilities, MemberSpec, Placement } from '../../mongodb/plan/index.ts';
+import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
+import type { MemberSpec, Placement } from '../../mongodb/plan/index.ts';
 import { AgentPlatform } from '../agentPlatform.ts';
 import type { Attempt, HostQuery, Listing, Platform, ServiceQuery, Started } from '../platform.ts';
 import { type Pod, placeInPods } from './placement.ts';
@@ -15,7 +16,7 @@ export const podHosts = (spec: KubernetesSpec | undefined): readonly string[] =>
 
 /** Pods that an operator creates. It also expands their claims; the control plane talks only to their agents. */
 export class KubernetesPlatform extends AgentPlatform implements Platform<PodListing> {
-  readonly capabilities: Capabilities = { diskGrowth: false, fixedPlacement: true };
+  readonly capabilities: Capabilities = CAPABILITIES.kubernetes;
   readonly place = placeInPods;
 
   /** A router's directory holds no data, and is lost with its pod. */

@@ -1,4 +1,5 @@
 /** Each member is a runtime service with its own agent, and a Local Storage service, in one Zerops project. */
+
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { err, ok } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
@@ -6,8 +7,8 @@ import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
 import { OBSERVATION_LIMIT, within } from '../../base/within.ts';
 import type { Precondition } from '../../channel/agents.ts';
 import type { Fence } from '../../engine/store.ts';
+import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
 import {
-  type Capabilities,
   type MemberSpec,
   type Observed,
   type ObservedHost,
@@ -56,7 +57,7 @@ export interface ZeropsDeps extends AgentPlatformDeps, DeployDeps {
 }
 
 export class ZeropsPlatform implements Platform {
-  readonly capabilities: Capabilities = { diskGrowth: true, publicRoutes: true, dedicatedRuntimes: true };
+  readonly capabilities: Capabilities = CAPABILITIES.zerops;
   readonly project: Project;
   readonly #deps: ZeropsDeps;
   readonly #abort = new AbortController();

@@ -14,13 +14,14 @@ import {
   type Warning,
 } from '../../model/index.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { unsupportedFeatures } from '../../model/platforms.ts';
 import {
   BACKUP_FINALIZER,
   CLUSTER_FINALIZER,
   DRILL_FINALIZER,
   USER_FINALIZER,
 } from '../../mongodb/effects/names.ts';
-import { fieldChangeWarnings, fieldWarnings, unsupportedFeatures } from '../../mongodb/plan/index.ts';
+import { fieldChangeWarnings, fieldWarnings } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { secretProblems } from './secretDocuments.ts';
 import { revise } from './specRevision.ts';

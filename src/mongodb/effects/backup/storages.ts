@@ -8,6 +8,7 @@ import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
 import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
+import { CAPABILITIES } from '../../../model/platforms.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
@@ -141,8 +142,8 @@ export class Storages {
 }
 
 /** A backup in a container's own filesystem would be lost with the container. */
-export function usableOn(platform: string, storage: PbmStorage): PbmStorage {
-  if (platform !== 'zerops' || storage.type === 's3') return storage;
+export function usableOn(platform: keyof typeof CAPABILITIES, storage: PbmStorage): PbmStorage {
+  if (CAPABILITIES[platform].sharedFilesystem || storage.type === 's3') return storage;
   throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
     retry: 'never',
   });

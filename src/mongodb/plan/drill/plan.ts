@@ -18,6 +18,7 @@ import {
   seriesOf,
 } from '../../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../../model/kinds/drill.ts';
+import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
@@ -112,7 +113,7 @@ export function planDrill(input: DrillInput): DrillAction {
 
 function begin(input: DrillInput): DrillAction {
   const { spec, source, ahead, uid, now } = input;
-  if (source?.spec.platform === 'kubernetes')
+  if (source !== null && capabilitiesOf(source.spec).externalRuntimes)
     return fail(
       input,
       'restore drills are not supported on Kubernetes; create a MongoDB with spec.dataSource instead',
@@ -148,10 +149,10 @@ function create(input: DrillInput, name: string): DrillAction {
     backup: status.backup,
   });
   if (!chosen.ok) return fail(input, chosen.error);
-  if (source?.spec.platform === 'zerops')
+  if (source !== null && capabilitiesOf(source.spec).schedulesMembers)
     return spec.hosts === undefined
       ? { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, null) }
-      : fail(input, 'spec.hosts is not supported on Zerops, which chooses the machines');
+      : fail(input, 'spec.hosts is not supported on this platform, which chooses the machines');
   const allowed = spec.hosts ?? hostsOf(source);
   const needed = DISK_FACTOR * (chosen.value.status.sizeBytes ?? 0) + DISK_RESERVE;
   const hosts = input.hosts

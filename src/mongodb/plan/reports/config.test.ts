@@ -3,8 +3,9 @@ import { expect, test } from 'vitest';
 import { desired, placed } from '../../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../../base/units.ts';
 import { type MongoDBSpec, validate } from '../../../model/index.ts';
+import { unsupportedFeatures } from '../../../model/platforms.ts';
 import { cacheGb, configInputs } from '../configInputs.ts';
-import { desiredFrom, unsupportedFeatures } from '../desired.ts';
+import { desiredFrom } from '../desired.ts';
 
 const document = (spec: Readonly<Record<string, unknown>>) => ({
   apiVersion: 'belay.dev/v1',
