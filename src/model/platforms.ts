@@ -25,11 +25,18 @@ export interface Capabilities {
 
 export const CAPABILITIES: Readonly<Record<MongoDBSpec['platform'], Capabilities>> = {
   hosts: { diskGrowth: true, volumesOnHostDisk: true, publicRoutes: true, sharedFilesystem: true },
-  kubernetes: { diskGrowth: false, fixedPlacement: true, schedulesMembers: true, externalRuntimes: true, sharedFilesystem: true },
+  kubernetes: {
+    diskGrowth: false,
+    fixedPlacement: true,
+    schedulesMembers: true,
+    externalRuntimes: true,
+    sharedFilesystem: true,
+  },
   zerops: { diskGrowth: true, publicRoutes: true, dedicatedRuntimes: true, schedulesMembers: true },
 };
 
-export const capabilitiesOf = ({ platform }: Pick<MongoDBSpec, 'platform'>): Capabilities => CAPABILITIES[platform];
+export const capabilitiesOf = ({ platform }: Pick<MongoDBSpec, 'platform'>): Capabilities =>
+  CAPABILITIES[platform];
 
 /**
  * Fields that admission rejects because they would otherwise be ignored. Tolerates an invalid spec, and skips its

@@ -1,6 +1,7 @@
 /** The life of a three-member replica set on one host. Each test builds on the one before. */
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { migrateState } from '../../src/mongodb/plan/migrateState.ts';
 import { systemClock } from '../../src/server/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { mongosh, noMongosh, noPymongo, python } from '../support/clients.ts';
@@ -110,6 +111,41 @@ test('A14.2 delete --keep-volumes and apply keep the data, the credentials and t
   expect(stack.mongods()).toEqual([]);
   await db.change({});
   expect(await kept()).toEqual(before);
+});
+
+test('A2.1 A2.2 A2.3 the stored state matches the replica set and the resources on the host', async () => {
+  const uid = (await stack.object('mongodb', 'orders'))?.metadata.uid ?? '';
+  const config = await db.replicaSetConfig();
+  await killChild(stack.server.process);
+  const store = await openStore(path.join(stack.dir, 'server', 'belay.db'), { clock: systemClock });
+  const state = migrateState((await store.loadState(uid))?.value);
+  await store.close();
+  stack.server = await stack.startServer('server');
+
+  expect(state).toMatchObject({
+    uid,
+    backupPrefix: `default/orders-${uid.slice(0, 8)}`,
+    nextMemberIndex: { orders: 3 },
+    replicaSets: [{ name: 'orders', stage: 'ready', replicaSetId: await replicaSetId() }],
+  });
+  expect(state.members.map((m) => [m.index, `${m.address}:${m.port}`])).toEqual(
+    config.members.map((m) => [m['_id'], m['host']]),
+  );
+  expect(state.members.map((m) => m.serviceId).sort()).toEqual(
+    storedOn(stack, 'local', 'services').toSorted(),
+  );
+  expect(state.members.map((m) => m.volumeId).sort()).toEqual(storedOn(stack, 'local', 'volumes').toSorted());
+  const { parsed } = await db.command({ getCmdLineOpts: 1 });
+  for (const member of state.members)
+    expect(member).toMatchObject({
+      stage: 'active',
+      deployedVersion: MONGODB_8,
+      activated: {
+        tlsMode: parsed.net.tls.mode,
+        cacheGb: parsed.storage.wiredTiger.engineConfig.cacheSizeGB,
+      },
+    });
+  await stack.untilReady('orders');
 });
 
 test('A14.1 A14.3 delete leaves no process, file or secret', async () => {

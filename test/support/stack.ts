@@ -78,6 +78,8 @@ export class Stack {
       BELAY_INSTALL_SOURCES: 'none',
       // Builds in the developer's own cache must not be visible to tests.
       XDG_CACHE_HOME: path.join(this.dir, 'cache'),
+      // Compiling the source again for every installation would cost seconds per test.
+      NODE_COMPILE_CACHE: path.join(ROOT, 'node_modules/.cache/compile'),
       ...options.env,
     } as Record<string, string>;
   }
