@@ -8,7 +8,7 @@ import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Secrets } from '../../security/types.ts';
-import { withBackupSteps, withoutBackupSteps } from '../plan/backup/plan.ts';
+import { withoutBackupSteps } from '../plan/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
 import { drillSummary } from '../plan/drill/summary.ts';
 import {
@@ -99,11 +99,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
       seen({ ...cluster, state });
       return state;
     },
-    plan: ({ state, desired }, observation, now) =>
-      withBackupSteps(
-        { observed: observation, desired, state, now, all: views(state, observation) },
-        plan(observation, desired, state, now),
-      ),
+    plan: ({ state, desired }, observation, now) => plan(observation, desired, state, now),
     target: targetOf,
     intentMatching: INTENT_MATCHING,
     start: startStep,

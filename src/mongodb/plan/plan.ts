@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import { planBackupCleanup } from './backup/cleanup.ts';
+import { planBackups } from './backup/plan.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
 import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
 import type { Decision, Plan } from './decisions.ts';
@@ -38,8 +39,13 @@ import type { Desired, Observed, State } from './types.ts';
 import { planPasswordRotation } from './users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './users/users.ts';
 
+/** Runs last, whatever the barriers. It adds steps beside the others' action, or makes that action wait. */
+interface ConcurrentPlanner {
+  readonly concurrent: (input: PlannerInput, others: Plan) => Plan;
+}
+
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
-const PLANNERS: readonly (readonly [string, Planner])[] = [
+const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['pending', planPending],
   ['backup cleanup', planBackupCleanup],
   ['routes', planRoutes],
@@ -78,15 +84,25 @@ const PLANNERS: readonly (readonly [string, Planner])[] = [
   ['rollout', planRollout],
   ['health', planHealth],
   ['exposure', planExposureObstacles],
+  ['backups', { concurrent: planBackups }],
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */
 export function plan(observed: Observed, desired: Desired, state: State, now: Millis): Plan {
   const input: PlannerInput = { observed, desired, state, now, all: views(state, observed) };
+  return PLANNERS.reduce(
+    (others, [, planner]) => ('concurrent' in planner ? planner.concurrent(input, others) : others),
+    planSequential(input),
+  );
+}
+
+/** The plan without concurrent work, whose results a preview cannot predict. */
+export function planSequential(input: PlannerInput): Plan {
+  const { observed, desired } = input;
   if (desired.paused && desired.deleting === null) return collect([pausedBlock(desired)]);
   const decisions: Decision[] = [];
   for (const [, planner] of PLANNERS) {
-    const verdict = planner(input);
+    const verdict = 'concurrent' in planner ? null : planner(input);
     if (verdict === null) continue;
     decisions.push(...verdict.decisions);
     if (verdict.barrier) break;

@@ -6,6 +6,7 @@ import type { GuardInput, Refusal } from './guard.ts';
 import type { Model } from './preview/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
+  Desired,
   InfrastructureAction,
   MemberStage,
   OperationWork,
@@ -19,6 +20,8 @@ export interface StepDefinition<S> {
   readonly target: (step: S) => string;
   /** Checked on a fresh observation just before the effect. Null allows the step. */
   readonly guard: (step: S, input: GuardInput) => Refusal | null;
+  /** The work that must not overlap with the step. */
+  readonly conflicts: Conflicts<S>;
   /** The members that need a maintenance lock before the step runs. */
   readonly disruptions: (step: S, cluster: Cluster) => readonly Disruption[];
   /** Stored before the effect. This is the only update if the outcome is unknown or the control plane crashes. */
@@ -39,6 +42,22 @@ export interface StepDefinition<S> {
   /** After an unknown outcome the step is sent under a new id, so the agent does not deduplicate it. */
   readonly neverResumed?: true;
 }
+
+interface Conflicts<S> {
+  /** The PBM work that the step would break. A step that disrupts a running member always conflicts with backups. */
+  readonly pbm: 'none' | 'backups' | 'allJobs';
+  /** True for a repair that must not wait for a backup. */
+  readonly interruptsBackup: (step: S) => boolean;
+  /** The members that are still disrupted after the effect has returned. Their locks stay held. */
+  readonly locksHeld: (state: State, desired: Desired) => readonly string[];
+}
+
+export const NO_CONFLICTS: Conflicts<unknown> = {
+  pbm: 'none',
+  interruptsBackup: () => false,
+  locksHeld: () => [],
+};
+export const CONFLICTS_WITH_BACKUPS: Conflicts<unknown> = { ...NO_CONFLICTS, pbm: 'backups' };
 
 /** A step whose effect only starts an operation on the platform. */
 interface InfrastructureDefinition<S> extends StepDefinition<S> {

@@ -9,9 +9,9 @@ import { type Refusal, refuse } from './guard.ts';
 import { MEMBERSHIP_STEPS } from './membership/steps.ts';
 import type { Model } from './preview/model.ts';
 import { PROVISIONING_STEPS } from './provisioning/steps.ts';
-import { REMOVAL_STEPS, suspendingMembers } from './removal/steps.ts';
-import { RESTORE_STEPS, restoringMembers } from './restore/steps.ts';
-import { ROLLOUT_STEPS, restartingMembers } from './rollout/steps.ts';
+import { REMOVAL_STEPS } from './removal/steps.ts';
+import { RESTORE_STEPS } from './restore/steps.ts';
+import { ROLLOUT_STEPS } from './rollout/steps.ts';
 import { SHARDING_STEPS } from './sharding/steps.ts';
 import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './state.ts';
 import type { Disruption, StepDefinition, StepTable } from './stepDefinition.ts';
@@ -63,12 +63,11 @@ export const disruptionsOf = (
   desired: Desired,
 ): readonly Disruption[] => definitionOf(step).disruptions(step, { state, observed, desired });
 
+const LOCK_HOLDERS = [...new Set(Object.values(STEPS).map(({ conflicts }) => conflicts.locksHeld))];
+
 /** Members with a disruption in progress; their locks stay held. */
-export const underWay = (state: State, desired: Desired): readonly string[] => [
-  ...restartingMembers(state),
-  ...restoringMembers(state),
-  ...suspendingMembers(state, desired),
-];
+export const underWay = (state: State, desired: Desired): readonly string[] =>
+  LOCK_HOLDERS.flatMap((locksHeld) => locksHeld(state, desired));
 
 export const startStep = (state: State, step: Step, stepId: string, now: Millis): State =>
   definitionOf(step).onIntent(state, step, { stepId, now });

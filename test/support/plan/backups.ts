@@ -3,7 +3,6 @@ import { DAY, MINUTE } from '../../../src/base/units.ts';
 import { timeText } from '../../../src/mongodb/plan/backup/catalog.ts';
 import { configTask } from '../../../src/mongodb/plan/backup/config.ts';
 import { goalSteps } from '../../../src/mongodb/plan/backup/goals.ts';
-import { withBackupSteps } from '../../../src/mongodb/plan/backup/plan.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/backup/retention.ts';
 import { withBackup } from '../../../src/mongodb/plan/backup/state.ts';
 import type {
@@ -112,7 +111,7 @@ export class BackupFixture {
 
   plan(): Plan {
     const scene = this.scene();
-    return withBackupSteps(scene, plan(scene.observed, scene.desired, scene.state, scene.now));
+    return plan(scene.observed, scene.desired, scene.state, scene.now);
   }
 
   steps(): readonly Step[] {

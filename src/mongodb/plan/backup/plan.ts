@@ -10,24 +10,24 @@ import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './co
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
 import {
+  conflictsWithJobs,
   databaseObstacle,
   holdForBackup,
   holdForJob,
   otherWork,
   queueReason,
-  rotatesCertificate,
 } from './queue.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 
-export function withBackupSteps(input: PlannerInput, others: Plan): Plan {
+export function planBackups(input: PlannerInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
   if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
   const busy = otherWork(input, others);
   const steps = backupSteps(input, busy).filter(
-    (step) => !(step.kind === 'pbmJob' && !step.resend && rotatesCertificate(others)),
+    (step) => !(step.kind === 'pbmJob' && !step.resend && conflictsWithJobs(others)),
   );
   const running = activeBackup(input, steps);
   const plan = running === null ? holdForJob(input, others) : holdForBackup(input, others, running);

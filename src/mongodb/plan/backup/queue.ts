@@ -8,7 +8,7 @@ import { hasEnded } from '../interpret.ts';
 import { busyText } from '../operations/busy.ts';
 import { type PlannerInput, soon } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
-import { disruptionsOf } from '../steps.ts';
+import { definitionOf, disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle } from './goals.ts';
@@ -17,21 +17,11 @@ import type { BackupRequest, Obstacle } from './types.ts';
 
 const YIELD_LIMIT: Millis = HOUR;
 
-/** These take no member down, but change something that a running backup depends on. */
-const CONFLICTING: ReadonlySet<Step['kind']> = new Set([
-  'setFcv',
-  'addShard',
-  'stopBalancer',
-  'startBalancer',
-  'switchBalancer',
-  'rotateUsers',
-  'rotateCertificate',
-] as const);
-
 function conflicts({ state, observed, desired, all }: PlannerInput, step: Step): boolean {
-  if (step.kind === 'reconfig' && step.forcedBy !== undefined) return false;
+  const { pbm, interruptsBackup } = definitionOf(step).conflicts;
+  if (interruptsBackup(step)) return false;
   return (
-    CONFLICTING.has(step.kind) ||
+    pbm !== 'none' ||
     disruptionsOf(step, state, observed, desired).some(({ member }) =>
       all.some((view) => view.member.name === member && !hasEnded(view)),
     )
@@ -49,16 +39,15 @@ export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): 
   };
 }
 
-/** A new CA or client certificate restarts pbm-agent, which would lose its job. */
-export const rotatesCertificate = ({ act }: Plan): boolean =>
-  act?.steps.some(({ kind }) => kind === 'rotateCertificate') === true;
+export const conflictsWithJobs = ({ act }: Plan): boolean =>
+  act?.steps.some((step) => definitionOf(step).conflicts.pbm === 'allJobs') === true;
 
-/** Jobs other than backups are retried, so a certificate waits no longer than this for one. */
+/** Jobs other than backups are retried, so a step waits no longer than this for one. */
 const JOB_GRACE: Millis = 120_000;
 
 export function holdForJob(input: PlannerInput, plan: Plan): Plan {
   const { job } = backupState(input.state);
-  if (job === null || !rotatesCertificate(plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
+  if (job === null || !conflictsWithJobs(plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
     return plan;
   const detail = `waiting for a PBM job to finish; next: ${plan.act?.detail}`;
   return {

@@ -8,6 +8,7 @@ import {
   alwaysAllowed,
   clusterTarget,
   memberTarget,
+  NO_CONFLICTS,
   NO_STATE_UPDATES,
   noImpact,
   notDisruptive,
@@ -25,6 +26,7 @@ import type { BackupStep } from './types.ts';
 const COMMON = {
   ...NO_STATE_UPDATES,
   guard: alwaysAllowed,
+  conflicts: NO_CONFLICTS,
   disruptions: notDisruptive,
   predict: unchanged<Model>,
   describe: noImpact,

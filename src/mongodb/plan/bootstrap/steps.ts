@@ -12,6 +12,7 @@ import {
 } from '../preview/model.ts';
 import { pendingOf, withReplicaSet } from '../state.ts';
 import {
+  NO_CONFLICTS,
   NO_IMPACT,
   NO_STATE_UPDATES,
   notDisruptive,
@@ -24,6 +25,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
   initiate: {
     target: replicaSetTarget,
     guard: guardInitiate,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: (state, { replicaSet, via }) => {
@@ -46,6 +48,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
   createFirstUser: {
     target: replicaSetTarget,
     guard: guardPrimary,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),

@@ -5,6 +5,7 @@ import { memberOf, pendingOf, withMember, withoutRetry } from '../state.ts';
 import {
   type Attempt,
   memberTarget,
+  NO_CONFLICTS,
   NO_IMPACT,
   notDisruptive,
   type OperationResult,
@@ -19,6 +20,7 @@ import type { ExposureStep } from './types.ts';
 const ROUTE_STEP = {
   target: memberTarget,
   guard: guardRoute,
+  conflicts: NO_CONFLICTS,
   disruptions: notDisruptive,
   ...PENDING_OPERATION,
   onIntent: withRouteRequested,

@@ -14,7 +14,14 @@ import {
 } from '../preview/model.ts';
 import { healthyPeer } from '../preview/recovery.ts';
 import { withReplicaSet } from '../state.ts';
-import { NO_IMPACT, replicaSetTarget, type StepTable, strongLock, withWork } from '../stepDefinition.ts';
+import {
+  NO_CONFLICTS,
+  NO_IMPACT,
+  replicaSetTarget,
+  type StepTable,
+  strongLock,
+  withWork,
+} from '../stepDefinition.ts';
 import { memberHost } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { healthyMajorities } from './membership.ts';
@@ -30,6 +37,7 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
       step.forcedBy === undefined
         ? (guardPrimary(step, input) ?? guardReconfig(step, input))
         : guardForced(step, input),
+    conflicts: { ...NO_CONFLICTS, interruptsBackup: ({ forcedBy }) => forcedBy !== undefined },
     disruptions: (step, cluster) =>
       removedVoters(step, cluster).map((v) => strongLock(v.member.name, 'removal from the replica set')),
     onIntent: (state, step, { now }) =>

@@ -1,9 +1,11 @@
 /** `belay plan`: runs the production planner against a model in which every step succeeds, until it converges. */
+
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { BlockReason, Plan, Step, WaitReason } from '../decisions.ts';
+import { views } from '../interpret.ts';
 import { RETRY_CAP } from '../limits.ts';
-import { plan } from '../plan.ts';
+import { planSequential } from '../plan.ts';
 import type { Disruption } from '../stepDefinition.ts';
 import { definitionOf, guard, predictStep, targetOf } from '../steps.ts';
 import type { Desired, Observed, State } from '../types.ts';
@@ -76,7 +78,7 @@ export function detailedPreview(
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const previous = model.state;
     model = { ...model, state: advance(previous, model.desired, model.observed, at) };
-    const next = plan(model.observed, model.desired, model.state, at);
+    const next = planSequential({ ...model, now: at, all: views(model.state, model.observed) });
     const number = steps.length + 1;
     if (next.act !== null) {
       const before = model;

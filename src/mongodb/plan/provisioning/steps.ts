@@ -26,6 +26,7 @@ import {
   alwaysAllowed,
   clusterTarget,
   memberTarget,
+  NO_CONFLICTS,
   NO_IMPACT,
   NO_STATE_UPDATES,
   nextStage,
@@ -44,6 +45,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   ensureCredentials: {
     target: clusterTarget,
     guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state) => ({ ...state, credentialsReady: true }),
@@ -53,6 +55,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   import: {
     target: memberTarget,
     guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onIntent: withImportSent,
@@ -66,6 +69,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   adopt: {
     target: memberTarget,
     guard: guardAdopt,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: withAdopted,
@@ -75,6 +79,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   deploy: {
     target: memberTarget,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardNoDowngrade(step, input),
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onCompletion: (state, { member, version }) =>
@@ -85,6 +90,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   publish: {
     target: memberTarget,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardPublish(step, input),
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     onIntent: withConfigSent,
     onCancel: withoutConfigSent,
@@ -100,6 +106,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   resize: {
     target: memberTarget,
     guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onIntent: (state, step, attempt) => {
@@ -122,6 +129,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   growVolume: {
     target: memberTarget,
     guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onCompletion: (state, { member, volumeBytes = null }) => withMember(state, member, { volumeBytes }),

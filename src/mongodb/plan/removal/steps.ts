@@ -9,6 +9,7 @@ import {
   clusterTarget,
   type Disruption,
   memberTarget,
+  NO_CONFLICTS,
   NO_STATE_UPDATES,
   nextStage,
   noImpact,
@@ -31,6 +32,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     target: clusterTarget,
     guard: (_, { desired }) =>
       desired.deleting === null ? null : refuse('Stale', 'deletion has been requested'),
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, _, { generation = 0 }) => withWork(state, 'Suspension', () => ({ told: generation })),
@@ -44,6 +46,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   deleteRuntime: {
     target: memberTarget,
     guard: guardDeleteRuntime,
+    conflicts: { ...NO_CONFLICTS, locksHeld: suspendingMembers },
     disruptions: runtimeLocks,
     ...PENDING_OPERATION,
     onIntent: (state, step, attempt) => PENDING_OPERATION.onIntent(withLostPort(state, step), step, attempt),
@@ -55,6 +58,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   deleteVolume: {
     target: memberTarget,
     guard: guardDeleteVolume,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onCompletion: (state, { member }) => {
@@ -72,6 +76,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   deleteSecrets: {
     target: clusterTarget,
     guard: guardRuntimesDeleted,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state) => ({ ...state, secretsDeleted: true }),
@@ -81,6 +86,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   forget: {
     target: clusterTarget,
     guard: guardRuntimesDeleted,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     predict: (model) => ({ ...model, deleted: true }),
@@ -143,7 +149,7 @@ const servingMembers = (state: State): readonly string[] =>
   state.members.filter((m) => m.stage !== 'removing' && m.activated !== null).map((m) => m.name);
 
 /** Members that a suspension in progress has yet to stop. */
-export function suspendingMembers(state: State, desired: Desired): readonly string[] {
+function suspendingMembers(state: State, desired: Desired): readonly string[] {
   const stopping = state.pending.some((p) => p.action === 'deleteRuntime');
   return stopping && desired.suspend && desired.deleting === null ? servingMembers(state) : [];
 }

@@ -7,6 +7,7 @@ import { withoutRetry } from '../state.ts';
 import {
   alwaysAllowed,
   clusterTarget,
+  NO_CONFLICTS,
   NO_STATE_UPDATES,
   noImpact,
   notDisruptive,
@@ -25,7 +26,7 @@ const LOCK_DURATION: Millis = 30 * DAY;
 /** Ahead of waiting maintenance tasks, some of which may never be granted. Granted tasks are still waited for. */
 const LOCK_PRIORITY = -100;
 
-export const restoringMembers = (state: State): readonly string[] =>
+const restoringMembers = (state: State): readonly string[] =>
   exclusiveRestore(state) === null ? [] : state.members.map(({ name }) => name);
 
 export const newRestore = (request: StepOf<'beginRestore'>['request'], now: Millis): ActiveRestore => ({
@@ -54,6 +55,7 @@ const TASK: StepDefinition<StageStep> = {
       ? null
       : refuse('Stale', `${step.via} can no longer run this step`);
   },
+  conflicts: NO_CONFLICTS,
   // beginRestore has acquired the locks.
   disruptions: notDisruptive,
   ...NO_STATE_UPDATES,
@@ -77,6 +79,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   queueClone: {
     target: clusterTarget,
     guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state) => withRestore(state, { initialRestore: 'queued' }),
@@ -89,6 +92,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
       const obstacle = restoreObstacle({ ...input, all: views(input.state, input.observed) });
       return obstacle === null ? null : refuse('OperationPending', obstacle);
     },
+    conflicts: { ...NO_CONFLICTS, locksHeld: restoringMembers },
     disruptions: ({ request }, { state }) =>
       state.members.map(({ name }) => ({
         member: name,

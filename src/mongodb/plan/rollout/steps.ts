@@ -32,9 +32,11 @@ import {
 } from '../preview/model.ts';
 import { memberOf, pendingOf, withMember, withoutRetry, withReplicaSet } from '../state.ts';
 import {
+  CONFLICTS_WITH_BACKUPS,
   type Description,
   type Disruption,
   memberTarget,
+  NO_CONFLICTS,
   NO_STATE_UPDATES,
   nextStage,
   noImpact,
@@ -59,6 +61,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   reload: {
     target: memberTarget,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardRestart(step, input),
+    conflicts: { ...NO_CONFLICTS, locksHeld: restartingMembers },
     disruptions: (step) => [strongLock(step.member, `restart with configuration ${step.configVersion}`)],
     // The stage is set before the effect so that a crash cannot let a second member restart.
     onIntent: (state, step) => withConfigSent(withMember(state, step.member, { stage: 'reloading' }), step),
@@ -80,6 +83,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     target: memberTarget,
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardRestart(step, input) ?? guardNoDowngrade(step, input),
+    conflicts: { ...NO_CONFLICTS, locksHeld: restartingMembers },
     disruptions: (step) => [strongLock(step.member, `restart with ${step.version}`)],
     ...PENDING_OPERATION,
     // A finished deployment does not prove that the process runs the new binary.
@@ -95,6 +99,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   stepDown: {
     target: replicaSetTarget,
     guard: guardStepDown,
+    conflicts: NO_CONFLICTS,
     disruptions: (step, cluster) =>
       isShrinkingToOneVoter(cluster, step.replicaSet) ? [] : [stepDownLock(step.member, cluster.observed)],
     ...NO_STATE_UPDATES,
@@ -109,6 +114,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   setFcv: {
     target: replicaSetTarget,
     guard: (step, input) => guardFcv(step, input) ?? guardPrimaryOrRouter(step, input),
+    conflicts: CONFLICTS_WITH_BACKUPS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, step, _, { now }) =>
@@ -120,6 +126,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   resizeOplog: {
     target: memberTarget,
     guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     // Unknown until the reply arrives, so that reverting the spec after a lost reply resizes again.
@@ -131,13 +138,14 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
 };
 
 /** Members that Belay has restarted and that have not recovered yet. */
-export const restartingMembers = (state: State): readonly string[] =>
-  state.members
+function restartingMembers(state: State): readonly string[] {
+  return state.members
     .filter(
       (m) =>
         m.stage === 'reloading' || m.stage === 'upgrading' || pendingOf(state, m.name)?.action === 'upgrade',
     )
     .map((m) => m.name);
+}
 
 function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
   const { desired, state } = cluster;

@@ -6,6 +6,7 @@ import { type Model, updateDatabases } from '../preview/model.ts';
 import { ROLLOUT_STEPS } from '../rollout/steps.ts';
 import { withReplicaSet } from '../state.ts';
 import {
+  CONFLICTS_WITH_BACKUPS,
   type Description,
   NO_IMPACT,
   NO_STATE_UPDATES,
@@ -33,6 +34,7 @@ export const SHARDING_STEPS: StepTable<ShardingStep> = {
   addShard: {
     target: replicaSetTarget,
     guard: guardRouter,
+    conflicts: CONFLICTS_WITH_BACKUPS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { registered: true }),
@@ -44,6 +46,7 @@ export const SHARDING_STEPS: StepTable<ShardingStep> = {
   },
   stopBalancer: {
     ...BALANCER,
+    conflicts: CONFLICTS_WITH_BACKUPS,
     // Keep the balancer running until the next step has its lock.
     disruptions: ({ before }, cluster) =>
       before === undefined
@@ -58,6 +61,7 @@ export const SHARDING_STEPS: StepTable<ShardingStep> = {
   },
   startBalancer: {
     ...BALANCER,
+    conflicts: CONFLICTS_WITH_BACKUPS,
     disruptions: notDisruptive,
     onIntent: (state) =>
       state.balancer === null
@@ -72,6 +76,7 @@ export const SHARDING_STEPS: StepTable<ShardingStep> = {
   },
   switchBalancer: {
     ...BALANCER,
+    conflicts: CONFLICTS_WITH_BACKUPS,
     disruptions: notDisruptive,
     onSuccess: (state, { enabled }, _, { now }) => ({
       ...withWork(state, 'SwitchBalancer', () => ({ told: true })),

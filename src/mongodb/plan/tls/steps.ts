@@ -17,7 +17,14 @@ import {
 } from '../guard.ts';
 import { unhealthyPeers } from '../rollout/availability.ts';
 import { withMember } from '../state.ts';
-import { memberTarget, noImpact, notDisruptive, type StepTable, unchanged } from '../stepDefinition.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
 import { hasExpired } from './certificates.ts';
 import { certificateTarget } from './supplied.ts';
 import type { TlsStep } from './types.ts';
@@ -27,6 +34,8 @@ export const TLS_STEPS: StepTable<TlsStep> = {
     target: memberTarget,
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
+    // A new CA or client certificate restarts pbm-agent, which would lose its job.
+    conflicts: { ...NO_CONFLICTS, pbm: 'allJobs' },
     disruptions: notDisruptive,
     onIntent: (state, step) =>
       withVersionUsed(step.harmless ? state : withMember(state, step.member, { stage: 'reloading' }), step),

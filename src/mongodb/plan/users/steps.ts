@@ -5,8 +5,10 @@ import { withUsersCreated } from '../preview/model.ts';
 import { withMember, withoutRetry, withReplicaSet } from '../state.ts';
 import {
   alwaysAllowed,
+  CONFLICTS_WITH_BACKUPS,
   clusterTarget,
   memberTarget,
+  NO_CONFLICTS,
   NO_IMPACT,
   NO_STATE_UPDATES,
   noImpact,
@@ -25,6 +27,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   reconcileSystemUsers: {
     target: replicaSetTarget,
     guard: guardPrimary,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, step, { usersHash = null }) =>
@@ -39,6 +42,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   applyUser: {
     target: (step) => step.user.uid,
     guard: guardPrimaryOrRouter,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
@@ -56,6 +60,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   dropUser: {
     target: (step) => `${step.db}.${step.username}`,
     guard: guardPrimaryOrRouter,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: withGrantUnconfirmed,
@@ -69,6 +74,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   stageLogins: {
     target: clusterTarget,
     guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ staged: true })),
@@ -78,6 +84,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   giveLogins: {
     target: memberTarget,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardNoRestart(step, input),
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: withVersionUsed,
@@ -89,6 +96,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   rotateUsers: {
     target: replicaSetTarget,
     guard: guardPrimary,
+    conflicts: CONFLICTS_WITH_BACKUPS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: (state) => withWork(state, 'RotateUsers', () => ({ begun: true })),
@@ -100,6 +108,7 @@ export const USER_STEPS: StepTable<UserStep> = {
   keepLogins: {
     target: clusterTarget,
     guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ kept: true })),
