@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { type DeepReadonly, timestampText } from '../fields.ts';
 import { commonStatus } from '../meta.ts';
+import { LOSES_DATA } from '../remedy.ts';
 import { drillSummarySchema } from './drill.ts';
 
 /** Where a member stands in its life (A4.2, A6.3, A6.4, A8.1). */
@@ -147,6 +148,25 @@ const backupSummarySchema = z.strictObject({
     .describe('The active schedules.'),
 });
 
+const remedySchema = z.strictObject({
+  reason: z.string().describe('Reason of the block or wait that the remedy addresses.'),
+  action: z
+    .string()
+    .describe(`What to do: ${Object.keys(LOSES_DATA).join(', ')}. More actions may be added.`),
+  description: z.string().describe('The remedy and when to use it, for people.'),
+  command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
+  losesData: z.boolean().describe('Whether the remedy can discard acknowledged writes.'),
+  member: z.string().optional().describe('Member to act on.'),
+  host: z.string().optional().describe('Host to act on.'),
+  field: z.string().optional().describe('Field of the spec to change.'),
+  version: z.string().optional().describe('MongoDB version to install.'),
+  backup: z.string().optional().describe('Backup to restore or cancel.'),
+  time: timestampText().optional().describe('Point in time to restore to.'),
+  restore: z.string().optional().describe('Restore to act on.'),
+  operation: z.string().optional().describe('Operation to cancel.'),
+  keepBackups: z.boolean().optional().describe('Whether the deletion keeps the backups.'),
+});
+
 /** Status of a MongoDB (A7.4). */
 export const mongodbStatusSchema = z.strictObject({
   ...commonStatus,
@@ -214,6 +234,10 @@ export const mongodbStatusSchema = z.strictObject({
     )
     .optional()
     .describe('Waits with a time limit. Past the limit, the Blocked condition has the reason Stalled.'),
+  remedies: z
+    .array(remedySchema)
+    .optional()
+    .describe('What to do about a blocked or damaged database, safest first. Absent if nothing is needed.'),
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),

@@ -1,6 +1,7 @@
 /** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
 
 import type { Millis } from '../../base/units.ts';
+import type { Remedy } from '../../model/remedy.ts';
 import type { BackupPlan, BackupStep } from './backup/types.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
 import type { ExposureStep } from './exposure/types.ts';
@@ -129,6 +130,12 @@ export type BlockReason =
   | 'Refused'
   | 'VersionStep';
 
+/** A remedy, or a request to `advice/recovery.ts` to choose the remedies for damage. */
+export type Advice =
+  | Remedy
+  | { readonly recover: 'member' | 'replicaSet'; readonly name: string }
+  | { readonly recover: 'data' };
+
 export type Decision =
   | {
       readonly kind: 'act';
@@ -148,15 +155,21 @@ export type Decision =
       readonly by: BlockReason;
       readonly needs: 'person' | 'spec' | 'capacity';
       readonly detail: string;
-      readonly fix: string;
+      /** Alternatives, least destructive first. */
+      readonly advice: readonly [Advice, ...Advice[]];
     }
   | { readonly kind: 'converged' };
+
+export type Block = Extract<Decision, { kind: 'blocked' }>;
+
+/** `fix` is the text of the remedies. */
+export type ExplainedBlock = Block & { readonly remedies: readonly Remedy[]; readonly fix: string };
 
 /** The decisions of one reconcile: at most one action, and all waits and blocks. */
 export interface Plan {
   readonly act: Extract<Decision, { kind: 'act' }> | null;
   readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
-  readonly blocks: readonly Extract<Decision, { kind: 'blocked' }>[];
+  readonly blocks: readonly ExplainedBlock[];
   readonly converged: boolean;
   readonly backup?: BackupPlan;
   /** The database itself has converged; `act` only changes MongoDBUsers. */

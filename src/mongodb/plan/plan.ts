@@ -1,6 +1,8 @@
 /** Decides the next safe steps from the observation, the spec and the persisted state. No clock, no I/O. */
 
 import type { Millis } from '../../base/units.ts';
+import { editSpec } from '../../model/remedy.ts';
+import { explain } from './advice/explain.ts';
 import { planBackupCleanup } from './backup/cleanup.ts';
 import { planBackups } from './backup/plan.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
@@ -99,7 +101,7 @@ export function plan(observed: Observed, desired: Desired, state: State, now: Mi
 /** The plan without concurrent work, whose results a preview cannot predict. */
 export function planSequential(input: PlannerInput): Plan {
   const { observed, desired } = input;
-  if (desired.paused && desired.deleting === null) return collect([pausedBlock(desired)]);
+  if (desired.paused && desired.deleting === null) return collect(input, [pausedBlock(desired)]);
   const decisions: Decision[] = [];
   for (const [, planner] of PLANNERS) {
     const verdict = 'concurrent' in planner ? null : planner(input);
@@ -108,7 +110,10 @@ export function planSequential(input: PlannerInput): Plan {
     if (verdict.barrier) break;
   }
   return {
-    ...collect(decisions.map((decision) => asMaintenance(observed, decision))),
+    ...collect(
+      input,
+      decisions.map((decision) => asMaintenance(observed, decision)),
+    ),
     ...userWork(input, decisions),
   };
 }
@@ -118,14 +123,14 @@ const pausedBlock = (desired: Desired): Decision =>
     'Paused',
     'person',
     'spec.paused is true: reconciliation is paused',
-    `set spec.paused of ${desired.name} to false and run belay apply`,
+    editSpec(`set spec.paused of ${desired.name} to false`, 'spec.paused'),
   );
 
 /** Keeps the first action and removes duplicate waits and blocks. */
-function collect(decisions: readonly Decision[]): Plan {
+function collect(input: PlannerInput, decisions: readonly Decision[]): Plan {
   const acts = decisions.filter((d) => d.kind === 'act');
   const waits = unique(decisions.filter((d) => d.kind === 'wait'));
-  const blocks = unique(decisions.filter((d) => d.kind === 'blocked'));
+  const blocks = unique(decisions.filter((d) => d.kind === 'blocked')).map((block) => explain(input, block));
   return {
     act: acts[0] ?? null,
     waits,

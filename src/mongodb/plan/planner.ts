@@ -1,9 +1,10 @@
 /** Planner input and output. */
 import type { Millis } from '../../base/units.ts';
-import type { BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
+import { editSpec, manual, type Remedy } from '../../model/remedy.ts';
+import type { Advice, Block, BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
 import { REQUEUE_PENDING, RETRY_CAP } from './limits.ts';
-import { retryOf } from './state.ts';
+import { memberOf, retryOf } from './state.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
@@ -39,16 +40,16 @@ export const wait = (on: WaitReason, until: Millis, detail: string, member?: str
 
 export const blocked = (
   by: BlockReason,
-  needs: 'person' | 'spec' | 'capacity',
+  needs: Block['needs'],
   detail: string,
-  fix: string,
-): Extract<Decision, { kind: 'blocked' }> => ({
-  kind: 'blocked',
-  by,
-  needs,
-  detail,
-  fix,
-});
+  ...advice: Block['advice']
+): Block => ({ kind: 'blocked', by, needs, detail, advice });
+
+/** Advice for a damaged member. It yields no remedy while none is safe, so it follows another one. */
+export const recover = (member: string): Advice => ({ recover: 'member', name: member });
+
+/** Advice for a database whose data is lost or incomplete. */
+export const recoverData = (): Advice => ({ recover: 'data' });
 
 /** The requeue time of a wait that an event will probably end sooner. */
 export const soon = (input: PlannerInput): Millis => input.now + REQUEUE_PENDING;
@@ -80,58 +81,19 @@ const refusedFor = (retry: RetryState): Decision =>
     'Refused',
     'person',
     `${retry.action} of ${retry.member} was refused: ${failureText(retry)}`,
-    'correct the spec or the reported cause; Belay retries after any change, or within ten minutes',
+    manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
   );
 
-/** Failures that need intervention. Retries continue. */
-const BLOCKING_FAILURES: Readonly<
-  Record<
-    string,
-    { readonly by: BlockReason; readonly needs: 'person' | 'spec' | 'capacity'; readonly fix: string }
-  >
-> = {
-  PortTaken: { by: 'PortTaken', needs: 'spec', fix: 'free the port, or choose another with spec.port' },
-  NoExecutables: {
-    by: 'NoExecutables',
-    needs: 'person',
-    fix: "install the version on the host, or point the agent's --bin-dir at it",
-  },
-  InstallFailed: {
-    by: 'NoExecutables',
-    needs: 'person',
-    fix: 'repair the install source, run belay install on the host, or change spec.version; the installation is retried',
-  },
-  OwnershipConflict: {
-    by: 'OwnershipConflict',
-    needs: 'person',
-    fix: 'move the conflicting service or volume elsewhere, or choose another cluster name',
-  },
-  ForeignData: {
-    by: 'ForeignData',
-    needs: 'person',
-    fix: 'move that data directory elsewhere, or give the member an empty volume',
-  },
-  VolumeNotFound: {
-    by: 'VolumeLost',
-    needs: 'person',
-    fix: 'restore the volume on its host, or replace the member',
-  },
-  DataIsNewer: {
-    by: 'VersionStep',
-    needs: 'spec',
-    fix: 'set spec.version to the release series that last opened the data files',
-  },
-  DiskFull: {
-    by: 'DiskFull',
-    needs: 'capacity',
-    fix: 'free or add disk space on the host; no data was lost',
-  },
-};
+/** The advice for a member whose disk is full. */
+export function freeDisk({ state }: PlannerInput, member: string): Remedy {
+  const host = memberOf(state, member)?.host ?? null;
+  const description = `free or add disk space on ${host === null ? 'the host' : `host ${host}`}; no data was lost`;
+  return host === null ? manual(description) : { action: 'FreeDisk', host, description };
+}
 
-const LOST_CLAIM_FIX =
-  'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary. To start without the data, delete the MongoDB resource and all its claims, then apply it again';
-
-export const fixOf = (code: 'DiskFull'): string => BLOCKING_FAILURES[code]?.fix ?? '';
+const LOST_CLAIM = manual(
+  'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary',
+);
 
 /** The block for a failing action that retries alone will not fix. */
 export function blockForRetry(input: PlannerInput, action: string, target: string): Decision | null {
@@ -139,19 +101,75 @@ export function blockForRetry(input: PlannerInput, action: string, target: strin
   return retry === null ? null : blockForFailure(input, retry.code, target, retry.message);
 }
 
-/** The same for an observed failure. */
+/** The same for an observed failure. Retries continue. */
 export function blockForFailure(
   input: PlannerInput,
   code: string,
   target: string,
   detail: string,
 ): Decision | null {
-  const help = BLOCKING_FAILURES[code];
-  if (help === undefined) return null;
-  if (help.by === 'VolumeLost' && input.desired.kubernetes !== undefined)
-    return blocked(help.by, help.needs, detail, LOST_CLAIM_FIX);
-  const verb = help.by === 'VolumeLost' ? `: belay replace ${input.desired.name} ${target}` : '';
-  return blocked(help.by, help.needs, detail, `${help.fix}${verb}`);
+  const { version } = input.desired;
+  switch (code) {
+    case 'PortTaken':
+      return blocked(
+        code,
+        'spec',
+        detail,
+        manual('free the port'),
+        editSpec('choose another with spec.port', 'spec.port'),
+      );
+    case 'NoExecutables':
+      return blocked(
+        code,
+        'person',
+        detail,
+        { action: 'InstallVersion', version, description: 'install the version on the host' },
+        manual("point the agent's --bin-dir at it"),
+      );
+    case 'InstallFailed':
+      return blocked(
+        'NoExecutables',
+        'person',
+        detail,
+        manual('repair the install source; the installation is retried'),
+        { action: 'InstallVersion', version, description: 'install it on the host' },
+        editSpec('change spec.version', 'spec.version'),
+      );
+    case 'OwnershipConflict':
+      return blocked(
+        code,
+        'person',
+        detail,
+        manual('move the conflicting service or volume elsewhere, or choose another cluster name'),
+      );
+    case 'ForeignData':
+      return blocked(
+        code,
+        'person',
+        detail,
+        manual('move that data directory elsewhere, or give the member an empty volume'),
+        recover(target),
+      );
+    case 'VolumeNotFound':
+      return blocked(
+        'VolumeLost',
+        'person',
+        detail,
+        input.observed.capabilities.externalRuntimes ? LOST_CLAIM : manual('restore the volume on its host'),
+        recover(target),
+      );
+    case 'DataIsNewer':
+      return blocked(
+        'VersionStep',
+        'spec',
+        detail,
+        editSpec('set spec.version to the release series that last opened the data files', 'spec.version'),
+      );
+    case 'DiskFull':
+      return blocked(code, 'capacity', detail, freeDisk(input, target));
+    default:
+      return null;
+  }
 }
 
 /** Merges independent actions, so that replica sets start in parallel. */

@@ -4,15 +4,19 @@
  */
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import type { Plan, WaitReason } from './decisions.ts';
-import { views } from './interpret.ts';
+import { editSpec, manual } from '../../model/remedy.ts';
+import { runningBackup } from './backup/state.ts';
+import type { Advice, Plan, WaitReason } from './decisions.ts';
+import { isHealthy } from './interpret.ts';
 import { holderOf } from './maintenanceLocks.ts';
 import { operationWait } from './operations/index.ts';
-import { type PlannerInput, withoutElapsedTime } from './planner.ts';
+import { type PlannerInput, recover, withoutElapsedTime } from './planner.ts';
+import { memberOf } from './state.ts';
+import type { OperationRequest } from './types.ts';
 
 interface Bound {
   readonly limit: Millis;
-  readonly advice: string;
+  readonly advice: Adviser;
   /** The wait can be a consequence of other work, and is timed only when nothing else explains it. */
   readonly indirect?: true;
 }
@@ -20,40 +24,99 @@ interface Bound {
 /** `retried`: ends in another attempt, and failed attempts in KeepsFailing. `scheduled`: ends with a window, a lock or a timer. */
 type Policy = Bound | 'retried' | 'scheduled';
 
-const CHECK_AGENTS = 'check with belay get hosts that the agents are connected, and read their logs';
-const CHECK_MEMBER = "read the member's mongod.log; if it cannot recover, use belay replace";
-const CHECK_PODS = 'check the pods with kubectl describe pod, kubectl logs and belay logs';
-/** Advice that does not apply to pods. */
-const ABOUT_HOSTS = /belay replace|hosts/;
-const direct = (limit: Millis, advice: string): Bound => ({ limit, advice });
-const indirect = (limit: Millis, advice: string): Bound => ({ limit, advice, indirect: true });
+type Adviser = (input: PlannerInput, wait: Wait) => readonly Advice[];
+
+const check =
+  (text: string): Adviser =>
+  () => [manual(text)];
+const CHECK_AGENTS = check('check that the agents are connected, and read their logs');
+
+const START_AGENT: Adviser = (input, wait) => {
+  const { name, host = null } = memberOf(input.state, wait.member ?? '') ?? {};
+  if (name === undefined || host === null) return CHECK_AGENTS(input, wait);
+  return [
+    { action: 'StartAgent', host, member: name, description: `start the agent of ${name} on host ${host}` },
+    recover(name),
+  ];
+};
+
+/** Concerns the member that the wait names, or else every unhealthy one. */
+const CHECK_MEMBER: Adviser = ({ all }, wait) => {
+  const members = all.filter((v) =>
+    wait.member === undefined ? !isHealthy(v, all) : v.member.name === wait.member,
+  );
+  if (members.length === 0) return [manual("read the members' logs, or revert the last change")];
+  return members.flatMap(({ member: { name } }): readonly Advice[] => [
+    { action: 'ReadLogs', member: name, description: `look for the cause in the log of ${name}` },
+    recover(name),
+  ]);
+};
+
+const CANCEL_OPERATION: Adviser = (input) => {
+  const operation = (input.state.operation ?? openRequest(input))?.name;
+  return [
+    manual('remove the cause'),
+    ...(operation === undefined
+      ? []
+      : [{ action: 'CancelOperation', operation, description: 'cancel the operation' } as const]),
+  ];
+};
+
+const CANCEL_BACKUP: Adviser = ({ state }) => {
+  const backup = runningBackup(state);
+  return [
+    manual('check the progress of the backup'),
+    ...(backup === null ? [] : [{ action: 'CancelBackup', backup, description: 'cancel it' } as const]),
+  ];
+};
+
+const direct = (limit: Millis, advice: Adviser): Bound => ({ limit, advice });
+const indirect = (limit: Millis, advice: Adviser): Bound => ({ limit, advice, indirect: true });
 
 const POLICIES: Readonly<Record<WaitReason, Policy>> = {
-  AgentNotConnected: direct(5 * MINUTE, "start the host's agent; if the host is lost, use belay replace"),
-  NoHostAvailable: direct(5 * MINUTE, 'start the agent on one of the hosts, or change spec.placement'),
+  AgentNotConnected: direct(5 * MINUTE, START_AGENT),
+  NoHostAvailable: direct(5 * MINUTE, ({ observed }, { member }) =>
+    observed.capabilities.fixedPlacement && member !== undefined
+      ? [
+          {
+            action: 'StartAgent',
+            host: member,
+            member,
+            description: `find out why the agent of ${member} does not run`,
+          },
+        ]
+      : [manual('start the agent on one of the hosts'), editSpec('change spec.placement', 'spec.placement')],
+  ),
   SnapshotNotAcknowledged: direct(5 * MINUTE, CHECK_AGENTS),
   ObservationStale: direct(5 * MINUTE, CHECK_AGENTS),
   OperationRunning: direct(30 * MINUTE, CHECK_AGENTS),
   ProcessStarting: direct(15 * MINUTE, CHECK_MEMBER),
   InitialSync: direct(
     HOUR,
-    "look in the member's mongod.log for a long index build, an unreachable sync source or an oplog that is too small",
+    check(
+      "look in the member's mongod.log for a long index build, an unreachable sync source or an oplog that is too small",
+    ),
   ),
-  BalancerFinishing: direct(HOUR, 'inspect the chunk migration with sh.status() and db.currentOp()'),
+  BalancerFinishing: direct(HOUR, check('inspect the chunk migration with sh.status() and db.currentOp()')),
   WaitingForPrimary: indirect(
     5 * MINUTE,
-    'check that a majority of the voting members run and reach each other at their advertised addresses',
+    check(
+      'check that a majority of the voting members run and reach each other at their advertised addresses',
+    ),
   ),
-  WaitingForRouter: indirect(5 * MINUTE, 'check that a router runs and reaches the config server primary'),
+  WaitingForRouter: indirect(
+    5 * MINUTE,
+    check('check that a router runs and reaches the config server primary'),
+  ),
   WaitingForMembers: indirect(15 * MINUTE, CHECK_MEMBER),
-  DisruptionInProgress: indirect(15 * MINUTE, "read the member's mongod.log, or revert the last change"),
-  WouldLoseMajority: indirect(15 * MINUTE, 'repair the unhealthy members, or use belay replace'),
+  DisruptionInProgress: indirect(15 * MINUTE, CHECK_MEMBER),
+  WouldLoseMajority: indirect(15 * MINUTE, CHECK_MEMBER),
   NoElectableSecondary: indirect(
     15 * MINUTE,
-    'check the replication lag, votes and priority of the secondaries',
+    check('check the replication lag, votes and priority of the secondaries'),
   ),
-  OperationInProgress: indirect(15 * MINUTE, 'see belay operations; remove the cause, or use belay cancel'),
-  BackupRunning: direct(24 * HOUR, 'check the progress of the backup, or cancel it'),
+  OperationInProgress: indirect(15 * MINUTE, CANCEL_OPERATION),
+  BackupRunning: direct(24 * HOUR, CANCEL_BACKUP),
   RestoreQueued: 'scheduled',
   RestoreInProgress: 'scheduled',
   Backoff: 'retried',
@@ -64,7 +127,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   MaintenanceGrant: 'scheduled',
 };
 
-interface StallInput extends Omit<PlannerInput, 'all'> {
+export interface StallInput extends PlannerInput {
   readonly plan: Plan;
   readonly before: MongoDBStatus | null;
 }
@@ -81,15 +144,20 @@ export function waitsStatus(input: StallInput): Pick<MongoDBStatus, 'waits'> {
   return waits.length === 0 ? {} : { waits };
 }
 
-/** Describes the waits that are past their limit; null if there is none. */
-export function stallMessage(input: StallInput): string | null {
-  const messages = timedWaits(input)
+/** The waits that are past their limit. */
+export const stalledWaits = (
+  input: StallInput,
+): readonly { readonly detail: string; readonly advice: readonly Advice[] }[] =>
+  timedWaits(input)
     .filter(({ since, limit }) => input.now - since >= limit)
-    .map(
-      ({ limit, detail, advice }) =>
-        `no progress for over ${formatDuration(limit)}: ${withoutElapsedTime(detail)}; ${advice}`,
-    );
-  return messages.length === 0 ? null : messages.join(' · ');
+    .map((wait) => ({
+      detail: `no progress for over ${formatDuration(wait.limit)}: ${withoutElapsedTime(wait.detail)}`,
+      advice: wait.advice(input, wait),
+    }));
+
+export function adviceOnWait(input: PlannerInput, wait: Wait): readonly Advice[] {
+  const policy = POLICIES[wait.on];
+  return typeof policy === 'string' ? [] : policy.advice(input, wait);
 }
 
 function timedWaits(input: StallInput): readonly TimedWait[] {
@@ -99,16 +167,17 @@ function timedWaits(input: StallInput): readonly TimedWait[] {
     const policy = POLICIES[wait.on];
     if (typeof policy === 'string' || holderOf(observed, wait.member ?? '') !== null) return [];
     if (policy.indirect && isExplained(input, wait)) return [];
-    const advice = input.desired.kubernetes && ABOUT_HOSTS.test(policy.advice) ? CHECK_PODS : policy.advice;
-    return [{ ...wait, ...policy, advice, since: sinceOf(input, wait) }];
+    return [{ ...wait, ...policy, since: sinceOf(input, wait) }];
   });
 }
 
+const openRequest = ({ observed, state }: PlannerInput): OperationRequest | undefined =>
+  observed.requests.find(({ uid }) => !state.ended.some((ended) => ended.uid === uid));
+
 /** An operation that is open although the planners have nothing to do. */
 function idleOperation(input: StallInput): readonly Wait[] {
-  const { observed, state, desired } = input;
-  const request = observed.requests.find(({ uid }) => !state.ended.some((ended) => ended.uid === uid));
-  if (request === undefined || desired.suspend) return [];
+  const request = openRequest(input);
+  if (request === undefined || input.desired.suspend) return [];
   const why = operationWait(input, request) ?? 'it has not finished';
   return [{ on: 'OperationInProgress', detail: `operation ${request.name}: ${why}` }];
 }
@@ -131,8 +200,8 @@ function sinceOf(input: StallInput, { on, member }: Wait): Millis {
   return Math.min(now, Date.parse(known.since));
 }
 
-function syncAdvanced({ state, observed, before }: StallInput, name: string | undefined): boolean {
-  return views(state, observed).some(({ member, database }) => {
+function syncAdvanced({ all, before }: StallInput, name: string | undefined): boolean {
+  return all.some(({ member, database }) => {
     const reported = before?.members.find((m) => m.name === member.name)?.progressPercent ?? 0;
     return (name ?? member.name) === member.name && (database?.initialSyncPercent ?? 0) > reported;
   });

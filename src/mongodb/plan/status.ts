@@ -3,7 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
-import { isBackupAction } from './backup/state.ts';
+import { blockedCondition, remediesStatus } from './advice/status.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from './exposure/status.ts';
@@ -18,19 +18,18 @@ import {
   stateOf,
   views,
 } from './interpret.ts';
-import { ELECTION_GRACE, HEARTBEAT_GRACE, RETRY_KEEPS_FAILING } from './limits.ts';
+import { ELECTION_GRACE, HEARTBEAT_GRACE } from './limits.ts';
 import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { operationSummaries } from './operations/summary.ts';
-import { failureText, withoutElapsedTime } from './planner.ts';
+import { withoutElapsedTime } from './planner.ts';
 import { holdOf } from './restore/planner.ts';
 import { awaitsClone } from './restore/state.ts';
 import { restorePhase } from './restore/status.ts';
 import { isPlannedOutage } from './resume.ts';
 import { workingRouter } from './sharding/routers.ts';
 import { overcommitWarnings, spaceOf } from './space.ts';
-import { stallMessage, waitsStatus } from './stalls.ts';
-import { isUserAction } from './state.ts';
+import { waitsStatus } from './stalls.ts';
 import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';
 import { certificateCondition } from './tls/certificateStatus.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from './topology.ts';
@@ -108,7 +107,8 @@ export function status(input: StatusInput): MongoDBStatus {
     ...(uri === null ? {} : { connectionString: uri }),
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
-    ...waitsStatus(input),
+    ...waitsStatus({ ...input, all }),
+    ...remediesStatus({ ...input, all }, phase),
     ...dataAccessStatus(input),
     ...backupSummary({ ...input, all }, plan),
   };
@@ -320,7 +320,7 @@ function conditions(input: StatusInput, phase: Phase, all: readonly MemberView[]
   const drafts = [
     ready(input, phase, all),
     progressing(input, phase),
-    blockedCondition(input),
+    blockedCondition({ ...input, all }),
     systemUsers(input),
     certificateCondition(input, all),
     { type: 'DiskSpace', ...spaceOf(all, input.observed) },
@@ -376,29 +376,6 @@ function stuckMembers({ plan, state, observed }: StatusInput): ReadonlySet<strin
     ({ facts }) => facts !== null && (facts.configError !== null || facts.process.kind === 'exited'),
   );
   return new Set(stuck.map((v) => v.member.name));
-}
-
-function blockedCondition(input: StatusInput): Draft {
-  const block = input.plan.blocks[0];
-  if (block) {
-    const all = input.plan.blocks.map((b) => `${b.detail}; ${b.fix}`).join(' · ');
-    return { type: 'Blocked', status: 'True', reason: block.by, message: all };
-  }
-  const failing = input.state.retries.find(
-    (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action) && !isBackupAction(r.action),
-  );
-  if (failing) {
-    const message = `${failing.action} of ${failing.member} keeps failing (${failing.failures} times): ${failureText(failing)}`;
-    return { type: 'Blocked', status: 'True', reason: 'KeepsFailing', message };
-  }
-  const stall = stallMessage(input);
-  if (stall !== null) return { type: 'Blocked', status: 'True', reason: 'Stalled', message: stall };
-  return {
-    type: 'Blocked',
-    status: 'False',
-    reason: 'NothingInTheWay',
-    message: 'reconciliation is not blocked',
-  };
 }
 
 function systemUsers(input: StatusInput): Draft {

@@ -149,7 +149,17 @@ test('A6.2 RES-01 members of a sharded cluster get the limits, cache and configu
 test('A7.4 a cluster that is blocked has not failed while something is still being done for it', () => {
   const want = desired();
   const making = initialState(want);
-  const blocks = [{ kind: 'blocked', by: 'PortTaken', needs: 'spec', detail: '', fix: '' } as const];
+  const blocks = [
+    {
+      kind: 'blocked',
+      by: 'PortTaken',
+      needs: 'spec',
+      detail: '',
+      advice: [{ recover: 'data' }],
+      remedies: [],
+      fix: '',
+    } as const,
+  ];
   const decided = { act: null, waits: [], blocks, converged: false };
   const phaseOf = (state: State) =>
     status({ observed: observed(), desired: want, state, plan: decided, now: 0, warnings: [], before: null })

@@ -54,6 +54,6 @@ export function cleanupWarnings({ state, observed }: WarningInput): readonly str
         `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: belay delete host ${m.host}`,
       ];
     const strange = m.serviceId === null ? foreignVolume({ state, observed }, m) : null;
-    return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND}`];
+    return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND.description}`];
   });
 }

@@ -1,6 +1,7 @@
 import { err, ok } from '../../base/result.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { seriesOf } from '../../model/index.ts';
+import { editSpec } from '../../model/remedy.ts';
 import type { Observed, ObservedHost, Placement } from '../../mongodb/plan/index.ts';
 import { isRouter } from '../../mongodb/plan/topology.ts';
 import { firstVersion } from '../../mongodb/plan/versions.ts';
@@ -28,7 +29,7 @@ export const placeInPods: Observed['place'] = ({ observed, desired, state, now }
       const detail = `the pods do not have ${product} ${version} and cannot install it (available: ${offered.sort().join(', ') || 'none'})`;
       const fix =
         'change spec.version, use an image with that version, or set BELAY_INSTALL_MIRROR in the pods';
-      return err(blocked('NoExecutables', 'person', detail, fix));
+      return err(blocked('NoExecutables', 'person', detail, editSpec(fix, 'spec.version')));
     }
     placed.set(member.name, { host, address: hostname, port, portFixed: true });
   }

@@ -8,6 +8,7 @@ import { OBSERVATION_LIMIT, within } from '../../base/within.ts';
 import type { Precondition } from '../../channel/agents.ts';
 import type { Fence } from '../../engine/store.ts';
 import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
+import { manual } from '../../model/remedy.ts';
 import {
   type MemberSpec,
   type Observed,
@@ -85,7 +86,14 @@ export class ZeropsPlatform implements Platform {
 
   readonly place: Observed['place'] = ({ desired }, members) => {
     if (members.some(({ replacement }) => replacement?.because === 'Moving' || replacement?.host))
-      return err(blocked('NoHosts', 'spec', 'Zerops chooses the machine of a member', 'use belay replace'));
+      return err(
+        blocked(
+          'NoHosts',
+          'spec',
+          'Zerops chooses the machine of a member',
+          manual('replace the member instead of moving it'),
+        ),
+      );
     return ok(
       new Map(
         members.map((member) => {

@@ -1,4 +1,6 @@
 /** Deletes a database's backups before its members. */
+
+import { manual, type Remedy } from '../../../model/remedy.ts';
 import type { Decision } from '../decisions.ts';
 import {
   act,
@@ -15,7 +17,11 @@ import { backupsOf } from './catalog.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
 import { backupState } from './state.ts';
 
-const KEEP = 'or delete the database again with --keep-backups';
+const KEEP: Remedy = {
+  action: 'DeleteDatabase',
+  keepBackups: true,
+  description: 'delete the database and keep its backups',
+};
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */
 export const planBackupCleanup: Planner = (input) => {
@@ -51,7 +57,8 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
       'BackupCleanup',
       'person',
       `${needed.neededBy} needs backup ${needed.name}`,
-      `wait for it to finish, ${KEEP}`,
+      manual('wait for it to finish'),
+      KEEP,
     );
   if (backingOff(input, 'purgeBackups', storage) === null)
     return act('Deleting', [{ kind: 'purgeBackups', storage }], `delete the backups and oplog on ${storage}`);
@@ -60,6 +67,7 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
     'BackupCleanup',
     'person',
     `the backups on ${storage} could not be deleted: ${failure}`,
-    `repair the storage, ${KEEP}`,
+    manual('repair the storage'),
+    KEEP,
   );
 }

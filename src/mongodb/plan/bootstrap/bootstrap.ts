@@ -1,4 +1,5 @@
 import { formatCount } from '../../../base/units.ts';
+import { manual } from '../../../model/remedy.ts';
 import type { Decision } from '../decisions.ts';
 import { initiated, type MemberView, primaryOf, replicaSetIds, runsAssignedConfig } from '../interpret.ts';
 import {
@@ -8,6 +9,7 @@ import {
   mergeActions,
   type Planner,
   type PlannerInput,
+  recoverData,
   soon,
   verdict,
   wait,
@@ -32,7 +34,7 @@ export const planIdentity: Planner = (input) => {
             'SplitIdentity',
             'person',
             detail,
-            'stop that member and move its data directory elsewhere',
+            manual('stop that member and move its data directory elsewhere'),
           ),
         ],
         true,
@@ -45,7 +47,7 @@ export const planIdentity: Planner = (input) => {
     if (lost) {
       const detail = `${set.name} was already initiated, but every member has an empty data directory`;
       return verdict(
-        [blocked('ForeignData', 'person', detail, 'restore the volumes, or delete and recreate the cluster')],
+        [blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData())],
         true,
       );
     }
@@ -89,7 +91,7 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
       'ForeignData',
       'person',
       detail,
-      'move the existing data elsewhere; Belay initiates only empty members',
+      manual('move the existing data elsewhere; Belay initiates only empty members'),
     );
   }
   const held = backingOff(input, 'initiate', set.name);

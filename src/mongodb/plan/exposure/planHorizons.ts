@@ -1,3 +1,4 @@
+import { editSpec } from '../../../model/remedy.ts';
 import { stable } from '../configInputs.ts';
 import type { Step } from '../decisions.ts';
 import { configOf, isConfigStale, primaryOf } from '../interpret.ts';
@@ -19,7 +20,17 @@ export const planHorizons: Planner = (input) => {
   if (conflict !== null) {
     const fix =
       "use different DNS names for a host's address, its public address and each of spec.connectivity.replicaSetHorizons";
-    return verdict([blocked('ExposureUnavailable', 'spec', conflict, fix)], false);
+    return verdict(
+      [
+        blocked(
+          'ExposureUnavailable',
+          'spec',
+          conflict,
+          editSpec(fix, 'spec.connectivity.replicaSetHorizons'),
+        ),
+      ],
+      false,
+    );
   }
   if (!healthyMajorities(state, all, config.members, members))
     return verdict(

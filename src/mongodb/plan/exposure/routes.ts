@@ -1,5 +1,6 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
 import type { ExposureFacts } from '../../../protocol/exposure.ts';
 import { type Cluster, findView } from '../cluster.ts';
 import type { Decision } from '../decisions.ts';
@@ -118,13 +119,16 @@ export function routeBlocks(cluster: Cluster): readonly Block[] {
   if (!isExposed(state)) return [];
   if (!observed.capabilities.publicRoutes) {
     const detail = `platform ${desired.platform} does not support public routes`;
-    return [blocked('ExposureUnavailable', 'spec', detail, 'remove spec.exposure')];
+    return [
+      blocked('ExposureUnavailable', 'spec', detail, editSpec('remove spec.exposure', 'spec.exposure')),
+    ];
   }
   return state.members.flatMap((member) => memberBlock(cluster, member) ?? []);
 }
 
 function memberBlock(cluster: Cluster, member: MemberState): Block | null {
-  const block = (detail: string, fix: string): Block => blocked('ExposureUnavailable', 'person', detail, fix);
+  const block = (detail: string, remedy: Remedy): Block =>
+    blocked('ExposureUnavailable', 'person', detail, remedy);
   const { desired, state, observed } = cluster;
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
@@ -133,19 +137,19 @@ function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   if (facts?.listensPublicly)
     return block(
       `${member.name} still listens on the public address of host ${member.host}, which bypasses the allowlist`,
-      `restart it to apply the agent's --bind-ip: belay restart ${desired.name}`,
+      { action: 'RestartMembers', description: "restart it to apply the agent's --bind-ip" },
     );
   if (facts?.route?.error)
     return block(
       `the public route of ${member.name} has failed: ${facts.route.error}`,
-      `correct this on host ${member.host}; the agent retries automatically`,
+      manual(`correct this on host ${member.host}; the agent retries automatically`),
     );
   if (!isPublic(state, member) || !host?.connected || host.publicAddresses !== undefined) return null;
   return block(
     `host ${host.name} has no public address`,
     desired.platform === 'hosts'
-      ? 'start its agent with --public-ip, move the member, or remove spec.exposure'
-      : 'assign one on the platform, or remove spec.exposure',
+      ? manual('start its agent with --public-ip, move the member, or remove spec.exposure')
+      : manual('assign one on the platform, or remove spec.exposure'),
   );
 }
 
@@ -174,7 +178,7 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
       'InvalidCertificate',
       'person',
       detail,
-      'supply one; the TLSCertificate condition gives the cause',
+      manual('supply one; the TLSCertificate condition gives the cause'),
     );
   }
   return holdsOffer(observed, member)

@@ -2,6 +2,7 @@
 import { PUBLIC_HORIZON } from '../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition } from '../../../model/meta.ts';
+import { blockText } from '../advice/explain.ts';
 import { configOf, primaryOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { clientsUseTls, memberHost, stayingMembers } from '../topology.ts';
@@ -111,7 +112,7 @@ function withRoutes(input: Input): Draft {
   const [block] = routeBlocks(input);
   if (block !== undefined) {
     const partly = state.members.some((m) => mayBeOpen(input, m) || exposureFacts(input, m)?.listensPublicly);
-    return exposed(partly ? 'Unknown' : 'False', block.by, `${block.detail}; ${block.fix}`);
+    return exposed(partly ? 'Unknown' : 'False', block.by, blockText(input, block));
   }
   const members = publicMembers(state);
   const pending = members.filter(

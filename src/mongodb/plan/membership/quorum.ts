@@ -1,4 +1,5 @@
 import { formatDuration } from '../../../base/units.ts';
+import { manual } from '../../../model/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../interpret.ts';
@@ -68,7 +69,8 @@ export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): 
     'QuorumLost',
     'person',
     `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
-    `recover one of the members; if they are permanently lost, remove them and discard their unreplicated writes: belay force-reconfig ${input.desired.name} --acknowledge LoseUnreplicatedWrites`,
+    manual('recover one of the members'),
+    { recover: 'replicaSet', name: set },
   );
 }
 

@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
+import { blockText } from '../advice/explain.ts';
 import { isHealthy, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { exclusiveRestore } from '../restore/state.ts';
@@ -350,7 +351,7 @@ function rotationObstacle(input: PlannerInput): string | null {
     const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
     if (role === 'router' || (need !== 'reload' && need !== 'upgrade') || !isHealthy(view, members)) continue;
     const never = restartBlock(input, view, members);
-    if (never !== null) return `${never.detail}; ${never.fix}`;
+    if (never !== null) return blockText(input, never);
   }
   return null;
 }

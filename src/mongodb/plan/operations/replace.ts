@@ -1,4 +1,5 @@
 import type { ConfigMember } from '../../../protocol/facts.ts';
+import { blockText } from '../advice/explain.ts';
 import { goalHash } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import {
@@ -98,7 +99,7 @@ function refusal(input: PlannerInput, intent: Intent): string | null {
   if (config && row && voters >= MAX_VOTERS && isOnlyElectable(config, row))
     return `${member.name} is the only electable member among ${voters} voting members; give another member a priority above 0 first`;
   const nowhere = placement(input, substitute);
-  return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
+  return nowhere?.kind === 'blocked' ? blockText(input, nowhere) : null;
 }
 
 /** The other members must be active, and have a healthy majority without the old one. */
@@ -310,7 +311,7 @@ function placementFailure(input: PlannerInput, substitute: MemberState): string 
   // A member that resumes after a suspension keeps its host.
   if (substitute.host !== null) return null;
   const nowhere = placement(input, substitute);
-  return nowhere?.kind === 'blocked' ? `${nowhere.detail}; ${nowhere.fix}` : null;
+  return nowhere?.kind === 'blocked' ? blockText(input, nowhere) : null;
 }
 
 /** Marks the new member for removal. Valid only before it has taken over. */

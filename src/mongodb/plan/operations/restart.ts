@@ -1,3 +1,4 @@
+import { blockText } from '../advice/explain.ts';
 import { restartToken } from '../configInputs.ts';
 import type { PlannerInput } from '../planner.ts';
 import { restartBlock } from '../rollout/availability.ts';
@@ -14,7 +15,7 @@ export const RESTART: OperationRule = {
     const unknown = wanted(request).filter((name) => !input.state.members.some((m) => m.name === name));
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
     const never = indispensable(input, wanted(request));
-    return never === null ? null : `${never.by}: ${never.detail}; ${never.fix}`;
+    return never === null ? null : `${never.by}: ${blockText(input, never)}`;
   },
   waitFor: () => null,
   begin: ({ state }, request) => {

@@ -1,4 +1,6 @@
 /** The last part of replacing a config server: the routers restart with the new list of config servers. */
+
+import { blockText } from '../advice/explain.ts';
 import type { Decision } from '../decisions.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isUnderWay, needsConfig, planRollout } from '../rollout/rollout.ts';
@@ -23,13 +25,13 @@ export function restartObstacle(input: PlannerInput): string | null {
   if (failed !== undefined) return `${failed.member.name} is down`;
   return (
     planRollout(input)
-      ?.decisions.map(obstacleOf)
+      ?.decisions.map((decision) => obstacleOf(input, decision))
       .find((text) => text !== null) ?? null
   );
 }
 
-function obstacleOf(decision: Decision): string | null {
-  if (decision.kind === 'blocked') return `${decision.detail}; ${decision.fix}`;
+function obstacleOf(input: PlannerInput, decision: Decision): string | null {
+  if (decision.kind === 'blocked') return blockText(input, decision);
   if (decision.kind !== 'wait') return null;
   const { on, detail } = decision;
   return on === 'MaintenanceWindow' || on === 'AgentNotConnected' || on === 'WouldLoseMajority'

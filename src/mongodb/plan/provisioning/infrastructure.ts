@@ -1,4 +1,5 @@
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import { editSpec, manual } from '../../../model/remedy.ts';
 import type { ProcessFacts } from '../../../protocol/facts.ts';
 import { goalHash } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
@@ -16,9 +17,10 @@ import {
   blocked,
   blockForFailure,
   blockForRetry,
-  fixOf,
+  freeDisk,
   type Planner,
   type PlannerInput,
+  recover,
   soon,
   verdict,
   wait,
@@ -177,7 +179,7 @@ export function olderThanData(input: PlannerInput, { name, newestRun }: MemberSt
     'VersionStep',
     'spec',
     `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
-    `set spec.version to a ${newestRun} release`,
+    editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
   );
 }
 
@@ -280,7 +282,9 @@ function starting(input: PlannerInput, { member, facts }: MemberView): Decision 
       'SnapshotRejected',
       'spec',
       `${name} rejected its configuration: ${configError}`,
-      'correct the reported option or revert the last change, then run belay apply; this member is updated first, and the others only after it starts',
+      editSpec(
+        'correct the reported option or revert the last change; this member is updated first, and the others only after it starts',
+      ),
     );
   if (process.kind === 'exited') return exited(input, member, process);
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
@@ -316,7 +320,7 @@ function exited(
       'PortTaken',
       'person',
       `${name} on host ${host} cannot start: ${process.message}`,
-      'stop the process that uses the port; the member then starts automatically within 30 s',
+      manual('stop the process that uses the port; the member then starts automatically within 30 s'),
     );
   // With a code, the process never ran and the message is the agent's.
   const refused = `${name} on host ${host} was not started: ${process.message}`;
@@ -324,10 +328,16 @@ function exited(
   if (help !== null) return help;
   const detail = `${name} stopped: ${process.message}`;
   if (process.failures >= STARTS_BEFORE_BLOCKED || process.nextStartAt === null) {
-    const fix = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
+    const description = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
     return /no space|disk/i.test(process.message)
-      ? blocked('DiskFull', 'person', detail, fixOf('DiskFull'))
-      : blocked('ProcessFailing', 'person', detail, fix);
+      ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
+      : blocked(
+          'ProcessFailing',
+          'person',
+          detail,
+          { action: 'ReadLogs', member: name, description },
+          recover(name),
+        );
   }
   return wait(
     'ProcessStarting',

@@ -1,3 +1,4 @@
+import { manual } from '../../../model/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { act, blocked, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
@@ -43,7 +44,9 @@ export function conflict(
         'OwnershipUnreadable',
         'person',
         `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
-        'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
+        manual(
+          'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
+        ),
       );
     }
     if (
@@ -58,8 +61,10 @@ export function conflict(
         'person',
         `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
         member.process === undefined
-          ? 'move it elsewhere or choose another name; Belay does not adopt resources by name'
-          : `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+          ? manual('move it elsewhere or choose another name; Belay does not adopt resources by name')
+          : manual(
+              `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+            ),
       );
     }
   }
@@ -85,8 +90,9 @@ export function foreignVolume(
   return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
 }
 
-export const REMOVE_BY_HAND =
-  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service";
+export const REMOVE_BY_HAND = manual(
+  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service",
+);
 
 function adoption(input: PlannerInput, member: MemberState, services: readonly ServiceFacts[]): Step | null {
   const ours = services.filter((s) => isOwned(input, member, s.owner));

@@ -1,4 +1,5 @@
 import type { Bytes, Millis } from '../../../base/units.ts';
+import type { Remedy } from '../../../model/remedy.ts';
 
 export type ProvisioningStep =
   | { readonly kind: 'ensureCredentials'; readonly members: readonly string[] }
@@ -46,5 +47,5 @@ export type PlacementError =
       readonly by: 'NoHosts' | 'NoExecutables' | 'PortTaken';
       readonly needs: 'person' | 'spec' | 'capacity';
       readonly detail: string;
-      readonly fix: string;
+      readonly advice: readonly [Remedy, ...Remedy[]];
     };

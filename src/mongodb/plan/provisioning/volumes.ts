@@ -1,4 +1,5 @@
 import { formatBytes } from '../../../base/units.ts';
+import { editSpec } from '../../../model/remedy.ts';
 import type { Decision, Step } from '../decisions.ts';
 import {
   act,
@@ -88,7 +89,10 @@ function tooSmall(input: PlannerInput, members: readonly MemberState[]): Decisio
     'DiskFull',
     'capacity',
     `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
-    "expand the hosts' disks, or revert spec.storage.size to the current volume size",
+    editSpec(
+      "expand the hosts' disks, or revert spec.storage.size to the current volume size",
+      'spec.storage.size',
+    ),
   );
 }
 

@@ -1,4 +1,6 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
+
+import { manual } from '../../../model/remedy.ts';
 import { planPbmGoals } from '../backup/goals.ts';
 import { runningBackup } from '../backup/state.ts';
 import { viewsOfSet } from '../cluster.ts';
@@ -11,6 +13,7 @@ import {
   blocked,
   type Planner,
   type PlannerInput,
+  recoverData,
   soon,
   verdict,
   wait,
@@ -27,10 +30,7 @@ export const planActiveRestore: Planner = (input) => {
   const restore = input.state.restore?.active;
   if (restore === undefined) {
     const hold = holdOf(input);
-    const fix =
-      hold?.reason === 'RestoreOutcomeUnknown'
-        ? UNKNOWN_OUTCOME_FIX
-        : 'create a new Restore, or delete this database';
+    const fix = hold?.reason === 'RestoreOutcomeUnknown' ? manual(UNKNOWN_OUTCOME_FIX) : recoverData();
     return hold === undefined
       ? null
       : verdict([blocked(hold.reason, 'person', hold.message, fix), ...pbmGoals(input)], false);

@@ -1,3 +1,4 @@
+import { editSpec } from '../../../model/remedy.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { Decision } from '../decisions.ts';
 import {
@@ -116,7 +117,12 @@ function interruption(input: PlannerInput, view: MemberView, members: readonly M
             `${name} is one of ${voters} voting members, and no primary can be elected without it`,
             'add a voting member',
           ];
-  return blocked('WouldInterrupt', 'spec', what, `set spec.maintenance.interruption: Allowed, or ${remedy}`);
+  return blocked(
+    'WouldInterrupt',
+    'spec',
+    what,
+    editSpec(`set spec.maintenance.interruption: Allowed, or ${remedy}`, 'spec.maintenance.interruption'),
+  );
 }
 
 /** Waits for an electable secondary, or blocks if the spec provides for none. */
@@ -137,7 +143,7 @@ function noSuccessor(input: PlannerInput, view: MemberView, members: readonly Me
     'WouldInterrupt',
     'spec',
     `${view.member.name} is the only electable member, so there would be no primary while it restarts`,
-    'give another member a vote and a priority above 0 in spec.memberConfig',
+    editSpec('give another member a vote and a priority above 0 in spec.memberConfig', 'spec.memberConfig'),
   );
 }
 

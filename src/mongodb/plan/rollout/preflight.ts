@@ -1,5 +1,6 @@
 /** No running member is stopped for a change until the connected hosts have its binary and that binary accepts its configuration. */
 
+import { editSpec, manual } from '../../../model/remedy.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 import { configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
@@ -59,12 +60,19 @@ export function preflightHold(input: PlannerInput): Decision | null {
         'SnapshotRejected',
         'spec',
         `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
-        'correct that option in additionalMongodConfig, or revert the change; the members keep running',
+        editSpec(
+          'correct that option in additionalMongodConfig, or revert the change; the members keep running',
+        ),
       );
     const detail = `host ${host}: ${facts.message}`;
     return (
       blockForFailure(input, facts.code, member, detail) ??
-      blocked('Refused', 'person', detail, 'repair the host, or revert the change; the check is retried')
+      blocked(
+        'Refused',
+        'person',
+        detail,
+        manual('repair the host, or revert the change; the check is retried'),
+      )
     );
   }
   const pending = checks.find(({ facts }) => facts.kind !== 'succeeded');

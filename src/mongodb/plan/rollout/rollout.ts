@@ -1,5 +1,6 @@
 import { formatDuration } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
+import { editSpec } from '../../../model/remedy.ts';
 import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import {
@@ -512,8 +513,11 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
       'spec',
       detail,
       step === 'down'
-        ? `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`
-        : 'revert spec.version, then upgrade one major version at a time',
+        ? editSpec(
+            `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`,
+            'spec.version',
+          )
+        : editSpec('revert spec.version, then upgrade one major version at a time', 'spec.version'),
     );
   }
   if (primary === null && fcv === null)
@@ -535,6 +539,6 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
     'FcvTooOld',
     'person',
     `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
-    `raise it first: belay raise-fcv ${desired.name}`,
+    { action: 'RaiseFCV', description: 'raise it first' },
   );
 }

@@ -1,3 +1,4 @@
+import { manual } from '../../../model/remedy.ts';
 import type { Decision } from '../decisions.ts';
 import { guardNoRestart } from '../guard.ts';
 import { hasUnacknowledgedConfig } from '../interpret.ts';
@@ -22,7 +23,7 @@ function rejection(input: PlannerInput, { name, process }: MemberState): Decisio
   if (process !== undefined && problem?.reason === 'SecretMissing')
     return wait('ObservationStale', soon(input), problem.message, name);
   const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
-  return problem === undefined ? null : blocked('InvalidCertificate', 'person', problem.message, fix);
+  return problem === undefined ? null : blocked('InvalidCertificate', 'person', problem.message, manual(fix));
 }
 
 /** Withholds the config of a member that has no certificate to start with. */

@@ -1,3 +1,4 @@
+import { manual } from '../../../model/remedy.ts';
 import { noPrimary } from '../bootstrap/bootstrap.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { primaryOf, runsAssignedConfig } from '../interpret.ts';
@@ -106,7 +107,9 @@ function change(input: PlannerInput, set: ReplicaSetState, users: readonly strin
       'CredentialRepairRequired',
       'person',
       retry.message,
-      `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
+      manual(
+        `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
+      ),
     );
   if (primary === null) return noPrimary(input, set, members);
   const step: Step = { kind: 'rotateUsers', replicaSet: set.name, via: primary.member.name, users };

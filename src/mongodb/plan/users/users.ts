@@ -1,4 +1,5 @@
 import { formatCount } from '../../../base/units.ts';
+import { editSpec, manual } from '../../../model/remedy.ts';
 import { noPrimary } from '../bootstrap/bootstrap.ts';
 import { stable } from '../configInputs.ts';
 import type { Decision, Plan, Step } from '../decisions.ts';
@@ -65,11 +66,18 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState): Decision | null
       'CredentialRepairRequired',
       'person',
       retry.message,
-      `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
+      manual(
+        `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
+      ),
     );
   }
   if (retry?.code === 'RoleRejected' && !isDue(retry, input.now))
-    return blocked('Refused', 'spec', retry.message, 'correct the role in spec.security.roles');
+    return blocked(
+      'Refused',
+      'spec',
+      retry.message,
+      editSpec('correct the role in spec.security.roles', 'spec.security.roles'),
+    );
   if (retry !== null && !isDue(retry, input.now))
     return wait('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
   const step: Step = { kind: 'reconcileSystemUsers', replicaSet: set.name, via: primary.member.name };

@@ -1,5 +1,6 @@
 /** Which hosts can provide the binaries of a new member. */
 import { distributionOf, seriesOf } from '../../../model/index.ts';
+import { editSpec, manual } from '../../../model/remedy.ts';
 import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
 import { blocked, wait } from './errors.ts';
 import type { Machine, PlacementInput } from './machine.ts';
@@ -42,7 +43,9 @@ export function noBinaries(
     'NoExecutables',
     'person',
     `no connected host has ${product} ${needed.join(' and ')} (found: ${list(installed)}) or can install it (installable: ${list(installable)})`,
-    `change spec.version, run belay install ${needed[0]} on a host, or start the agent with --bin-dir DIR that contains VERSION/bin/${product}`,
+    editSpec('change spec.version', 'spec.version'),
+    { action: 'InstallVersion', version: needed[0] ?? version, description: 'install it on a host' },
+    manual(`start the agent with --bin-dir DIR that contains VERSION/bin/${product}`),
   );
 }
 

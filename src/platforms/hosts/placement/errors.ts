@@ -15,6 +15,11 @@ export function wait(on: Wait['on'], now: Millis, detail: string, member?: strin
   };
 }
 
-export function blocked(by: Blocked['by'], needs: Blocked['needs'], detail: string, fix: string): Blocked {
-  return { kind: 'blocked', by, needs, detail, fix };
+export function blocked(
+  by: Blocked['by'],
+  needs: Blocked['needs'],
+  detail: string,
+  ...advice: Blocked['advice']
+): Blocked {
+  return { kind: 'blocked', by, needs, detail, advice };
 }

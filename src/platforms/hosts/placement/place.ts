@@ -1,6 +1,7 @@
 import { LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
 import { byDomainLoad, matchesPlacement } from '../../../mongodb/plan/failureDomains.ts';
 import { FIRST_PORT } from '../../../mongodb/plan/limits.ts';
 import { taskText } from '../../../mongodb/plan/maintenanceLocks.ts';
@@ -105,13 +106,19 @@ function chooseHost(
   const hosts = machinesOf(input.observed);
   const replacement = member.replacement ?? null;
   if (hosts.length === 0) {
-    const fix = 'start an agent: belay agent --server URL --join-token TOKEN, or belay up for this machine';
-    return err(blocked('NoHosts', 'capacity', 'no host has joined', fix));
+    return err(
+      blocked(
+        'NoHosts',
+        'capacity',
+        'no host has joined',
+        ADD_HOST,
+        manual('use this machine with belay up'),
+      ),
+    );
   }
   const eligible = hosts.filter((h) => isEligible(input, h, own, replacement));
   if (eligible.length === 0) {
-    const [detail, fix] = explainNoHost(input, own, replacement);
-    return err(blocked('NoHosts', 'spec', detail, fix));
+    return err(blocked('NoHosts', 'spec', ...explainNoHost(input, own, replacement)));
   }
   const peers = own.filter((u) => u.name !== replacement?.of);
   const apart = spreadHosts(input, eligible, peers, member);
@@ -204,43 +211,46 @@ function isEligible(
 const localHost = (input: PlacementInput, own: Used): string | null =>
   machinesOf(input.observed).find((h) => isLocal(h) && own.some((u) => u.host === h.name))?.name ?? null;
 
-/** The message and fix when no host is eligible. */
+const ADD_HOST: Remedy = { action: 'AddHost', description: 'add a host' };
+
+/** The message and remedies when no host is eligible. */
 function explainNoHost(
   input: PlacementInput,
   own: Used,
   replacement: Replacement | null,
-): readonly [string, string] {
-  const join = 'specify hosts that have joined: belay get hosts';
+): readonly [string, Remedy, ...Remedy[]] {
+  const join = editSpec('specify hosts that have joined: belay get hosts', 'spec.placement.hosts');
   const labels = Object.entries(input.desired.hostLabels ?? {}).map((label) => label.join('='));
   const wanted = [...(input.desired.hosts ?? []), ...labels].join(', ') || 'any';
   const hosts = machinesOf(input.observed);
   const unschedulable = hosts.filter((h) => !h.schedulable && matchesPlacement(input.desired, h));
   if (replacement === null && unschedulable.length > 0) {
     const who = unschedulable.map((h) => h.name).join(', ');
-    const fix = `set spec.unschedulable of ${who} to false, or add a host: belay host token NAME`;
-    return [`scheduling is disabled on ${who}`, fix];
+    const fix = `set spec.unschedulable of ${who} to false`;
+    return [`scheduling is disabled on ${who}`, manual(fix), ADD_HOST];
   }
   if (replacement === null)
     return [
       `no host matches spec.placement (${wanted})`,
-      labels.length === 0 ? join : 'set these metadata.labels on a Host, or change the selector',
+      labels.length === 0 ? join : manual('set these metadata.labels on a Host, or change the selector'),
     ];
   const localOn = localHost(input, own);
   if (localOn !== null)
     return [
       `the members on ${localOn} advertise localhost, which other hosts cannot reach`,
-      'recreate the database on hosts with a routable address: belay agent --address NAME',
+      manual('recreate the database on hosts with a routable address: belay agent --address NAME'),
     ];
   const target = machinesOf(input.observed).find((h) => h.name === replacement.host);
   if (replacement.host !== null && target === undefined)
     return [`host ${replacement.host} does not exist`, join];
   if (target !== undefined && !target.schedulable)
-    return [`host ${target.name} is unschedulable`, 'set spec.unschedulable of the host to false'];
+    return [`host ${target.name} is unschedulable`, manual('set spec.unschedulable of the host to false')];
   const avoided =
     replacement.avoidHosts.length === 0 ? '' : `, excluding ${replacement.avoidHosts.join(', ')}`;
   return [
     `no eligible host (spec.placement: ${wanted}${avoided})`,
-    'add a host, or list more hosts in spec.placement.hosts',
+    ADD_HOST,
+    editSpec('list more hosts in spec.placement.hosts', 'spec.placement.hosts'),
   ];
 }
 
@@ -300,13 +310,15 @@ function choosePort(
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
     const free = firstFree(from, taken, own);
-    const fix = `lower spec.firstPort of host ${host.name}, or add hosts`;
+    const fix = manual(`lower spec.firstPort of host ${host.name}, or add hosts`);
     return free === null ? err(noPortLeft(host, from, fix)) : ok(free);
   }
   // Reuses the ports of removed members.
   const port = firstFree(input.desired.port, new Map(), own);
   if (port === null)
-    return err(noPortLeft(host, input.desired.port, 'lower or remove spec.port, or add hosts'));
+    return err(
+      noPortLeft(host, input.desired.port, editSpec('lower or remove spec.port, or add hosts', 'spec.port')),
+    );
   const by = taken.get(port);
   if (by === undefined) return ok(port);
   const free = firstFree(input.desired.port, taken, own);
@@ -317,12 +329,12 @@ function choosePort(
       'PortTaken',
       'spec',
       `port ${port} on host ${host.name} is in use by ${holder}`,
-      `set spec.port to a free port${example}, or remove it`,
+      editSpec(`set spec.port to a free port${example}, or remove it`, 'spec.port'),
     ),
   );
 }
 
-const noPortLeft = (host: Machine, from: number, fix: string): PlacementError =>
+const noPortLeft = (host: Machine, from: number, fix: Remedy): PlacementError =>
   blocked('PortTaken', 'spec', `no free port from ${from} to ${LAST_PORT} on host ${host.name}`, fix);
 
 function firstFree(

@@ -1,6 +1,7 @@
 /** spec.placement.spread and spreadLabel. */
 import { err, ok, type Result } from '../../../base/result.ts';
 import { formatCount } from '../../../base/units.ts';
+import { editSpec } from '../../../model/remedy.ts';
 import { domainOf } from '../../../mongodb/plan/failureDomains.ts';
 import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
 import { componentOf, isRouter, wantedMember } from '../../../mongodb/plan/topology.ts';
@@ -40,7 +41,8 @@ export function spreadHosts(
         'NoHosts',
         'capacity',
         `${member.name} cannot be placed with required spreading: ${cause}`,
-        `add a host${where}, or set spec.placement.spread to preferred`,
+        { action: 'AddHost', description: `add a host${where}` },
+        editSpec('set spec.placement.spread to preferred', 'spec.placement.spread'),
       ),
     );
   const taken = machinesOf(input.observed).filter(({ name }) => peers.some(({ host }) => host === name));

@@ -1,0 +1,13 @@
+/** Formats the commands that Belay suggests, so that they can be pasted into a POSIX shell. */
+
+const quoted = (word: string): string =>
+  /^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
+export const commandLine = (...words: readonly string[]): string => words.map(quoted).join(' ');
+
+/**
+ * A `belay` command. `namespace` is null for hosts, tasks and other objects that have none. It is printed even when it
+ * is `default`, because BELAY_NAMESPACE may select another one in the reader's shell.
+ */
+export const belay = (namespace: string | null, ...words: readonly string[]): string =>
+  commandLine('belay', ...words, ...(namespace === null ? [] : ['-n', namespace]));

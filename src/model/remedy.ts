@@ -1,0 +1,143 @@
+/** What a person or a program can do about a database that is blocked, stalled or degraded. */
+import { belay, commandLine } from '../base/commandLine.ts';
+
+type Action =
+  /** Work outside Belay that only the description specifies. */
+  | { readonly action: 'Manual' }
+  | { readonly action: 'EditSpec'; readonly field?: string }
+  | { readonly action: 'StartAgent'; readonly host: string; readonly member?: string }
+  | { readonly action: 'FreeDisk'; readonly host: string }
+  | { readonly action: 'AddHost' }
+  | { readonly action: 'InstallVersion'; readonly version: string }
+  | { readonly action: 'ReadLogs'; readonly member: string }
+  | { readonly action: 'RestartMembers'; readonly member?: string }
+  | { readonly action: 'ReplaceMember'; readonly member: string }
+  | { readonly action: 'ResyncMember'; readonly member: string }
+  | { readonly action: 'DeclareHostLost'; readonly host: string }
+  | { readonly action: 'ForceReconfig' }
+  | { readonly action: 'RestoreBackup'; readonly backup: string; readonly time?: string }
+  | { readonly action: 'UndoRestore'; readonly restore: string }
+  | { readonly action: 'CancelOperation'; readonly operation: string }
+  | { readonly action: 'CancelBackup'; readonly backup: string }
+  | { readonly action: 'RaiseFCV' }
+  | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
+
+/** The description is an imperative clause that starts with its condition, if any, and contains no command. */
+export type Remedy = Action & { readonly description: string };
+
+/** Whether each action can discard writes that the database has acknowledged. */
+export const LOSES_DATA: Readonly<Record<Remedy['action'], boolean>> = {
+  Manual: false,
+  EditSpec: false,
+  StartAgent: false,
+  FreeDisk: false,
+  AddHost: false,
+  InstallVersion: false,
+  ReadLogs: false,
+  RestartMembers: false,
+  ReplaceMember: false,
+  ResyncMember: false,
+  DeclareHostLost: true,
+  ForceReconfig: true,
+  RestoreBackup: true,
+  UndoRestore: true,
+  CancelOperation: false,
+  CancelBackup: false,
+  RaiseFCV: false,
+  DeleteDatabase: true,
+};
+
+export const manual = (description: string): Remedy => ({ action: 'Manual', description });
+
+export const editSpec = (description: string, field?: string): Remedy => ({
+  action: 'EditSpec',
+  description,
+  ...(field === undefined ? {} : { field }),
+});
+
+/** The database that a remedy applies to. */
+export interface RemedyScope {
+  readonly namespace: string;
+  readonly name: string;
+  /** The namespace of its Kubernetes resource and pods, if the operator manages it. */
+  readonly kubernetesNamespace?: string;
+}
+
+/** Null if the remedy is not a command. */
+export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null =>
+  kubectlCommand(remedy, scope) ?? belayCommand(remedy, scope);
+
+/** The remedies as one clause, for messages. */
+export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
+  remedies
+    .map((remedy) => {
+      const command = remedyCommand(remedy, scope);
+      return command === null ? remedy.description : `${remedy.description}: ${command}`;
+    })
+    .join('; or ');
+
+const option = (flag: string, value: string | undefined): readonly string[] =>
+  value === undefined ? [] : [flag, value];
+
+function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
+  switch (remedy.action) {
+    case 'Manual':
+    case 'EditSpec':
+    case 'StartAgent':
+    case 'FreeDisk':
+      return null;
+    case 'AddHost':
+      return belay(null, 'host', 'token', 'NAME');
+    case 'InstallVersion':
+      return belay(null, 'install', remedy.version);
+    case 'ReadLogs':
+      return belay(namespace, 'logs', name, remedy.member);
+    case 'RestartMembers':
+      return belay(namespace, 'restart', name, ...option('--member', remedy.member));
+    case 'ReplaceMember':
+      return belay(namespace, 'replace', name, remedy.member);
+    case 'ResyncMember':
+      return belay(namespace, 'resync', name, remedy.member);
+    case 'DeclareHostLost':
+      return belay(null, 'host', 'lost', remedy.host);
+    case 'ForceReconfig':
+      return belay(namespace, 'force-reconfig', name, '--acknowledge', 'LoseUnreplicatedWrites');
+    case 'RestoreBackup':
+      return belay(
+        namespace,
+        'restore',
+        'create',
+        name,
+        '--backup',
+        remedy.backup,
+        ...option('--time', remedy.time),
+      );
+    case 'UndoRestore':
+      return belay(namespace, 'restore', 'undo', remedy.restore);
+    case 'CancelOperation':
+      return belay(namespace, 'cancel', remedy.operation);
+    case 'CancelBackup':
+      return belay(namespace, 'backup', 'cancel', remedy.backup);
+    case 'RaiseFCV':
+      return belay(namespace, 'raise-fcv', name);
+    case 'DeleteDatabase':
+      return belay(namespace, 'delete', 'mongodb', name, ...(remedy.keepBackups ? ['--keep-backups'] : []));
+  }
+}
+
+/** Members have the names of their pods. Null if Kubernetes has no equivalent of the `belay` command. */
+function kubectlCommand(remedy: Remedy, { name, kubernetesNamespace }: RemedyScope): string | null {
+  if (kubernetesNamespace === undefined) return null;
+  const kubectl = (...words: readonly string[]): string =>
+    commandLine('kubectl', ...words, '-n', kubernetesNamespace);
+  switch (remedy.action) {
+    case 'EditSpec':
+      return kubectl('edit', 'mongodb', name);
+    case 'StartAgent':
+      return remedy.member === undefined ? null : kubectl('describe', 'pod', remedy.member);
+    case 'ReplaceMember':
+      return kubectl('delete', `pvc/data-${remedy.member}`, `pod/${remedy.member}`);
+    default:
+      return null;
+  }
+}
