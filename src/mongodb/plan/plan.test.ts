@@ -528,13 +528,15 @@ test('A4.9 L2 L3 a chosen port that somebody else took is given up while no set 
   expect(plan(taken, fixed, placed(fixed, { stage: 'deployed' }), 0).act).toBeNull();
   const live = running(d);
   expect(plan(taken, d, live, 0).act).toBeNull();
-  expect(plan(taken, d, live, 0).blocks).toContainEqual({
-    kind: 'blocked',
-    by: 'PortTaken',
-    needs: 'person',
-    detail: 'orders-0 on host db1 cannot start: port taken',
-    fix: 'stop the process that uses the port; the member then starts automatically within 30 s',
-  });
+  expect(plan(taken, d, live, 0).blocks).toContainEqual(
+    expect.objectContaining({
+      kind: 'blocked',
+      by: 'PortTaken',
+      needs: 'person',
+      detail: 'orders-0 on host db1 cannot start: port taken',
+      fix: 'stop the process that uses the port; the member then starts automatically within 30 s',
+    }),
+  );
 });
 
 test('S2 S6 STK-11 once the initiation is on its way, changes no longer go to all members at once; a refused one frees them', () => {

@@ -491,7 +491,7 @@ test('A13.3 S6 a member whose data folder is lost waits for it under its name fo
     retries: set.state.retries.map((r) => ({ ...r, nextTryAt: 500_000 })),
   };
   const decided = plan(set.reading(), set.desired, set.state, set.now);
-  expect(decided.blocks[0]?.fix).toMatch(/belay replace orders orders-1$/);
+  expect(decided.blocks[0]?.fix).toMatch(/belay replace orders orders-1 -n default$/);
   set.requests = [request as OperationRequest];
   run(set);
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded' }]);

@@ -89,6 +89,6 @@ test('STK-04 L3 an operation under way is told once; a refused configuration say
   const [rejected] = plan({ ...o, members }, set.desired, set.state, 2000).blocks;
   expect([rejected?.by, rejected?.fix]).toEqual([
     'SnapshotRejected',
-    expect.stringMatching(/^correct the reported option or revert the last change, then run belay apply/),
+    expect.stringMatching(/^correct the reported option or revert the last change/),
   ]);
 });

@@ -52,7 +52,9 @@ test('STK-04 a configuration that cannot work is taken back: only the member tha
   play.crashing.add(2);
   for (let i = 0; i < 10; i++) expect(play.pass()).toBe('blocked ProcessFailing');
   const [block] = plan(play.reading(), play.desired, play.state, play.now).blocks;
-  expect(block?.fix).toMatch(/services\/s-orders-2\/mongod\.log in the agent's data directory on host db3$/);
+  expect(block?.fix).toMatch(
+    /services\/s-orders-2\/mongod\.log in the agent's data directory on host db3: belay logs/,
+  );
   play.desired = desired();
   expect(play.pass()).toBe('reload orders-2');
   play.crashing.clear();
@@ -120,7 +122,7 @@ test('STK-05 S6 a running member that ends without its data is said to have lost
       [
         'VolumeLost',
         'orders-2 on host db3 was not started: volume v-orders-2 is missing or has no readable owner marker',
-        'restore the volume on its host, or replace the member: belay replace orders orders-2',
+        'restore the volume on its host; or if orders-2 cannot recover, replace it: belay replace orders orders-2 -n default',
       ],
     ],
   ]);
