@@ -43,6 +43,7 @@ import type { Inventory, ServiceRecord } from './host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from './host/space.ts';
 import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
+import { MemberData } from './memberData.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
@@ -75,8 +76,11 @@ export class Member {
   readonly #clients: ClientPool;
   readonly #firstElection: FirstElection;
   readonly #pbm: MemberPbm;
+  readonly #data: MemberData;
   readonly #commands = new CommandQueue();
   #snapshot: MemberGoalConfig | null = null;
+  /** The last config before a switch of data directories, whose keyfile the process accepts. */
+  #outgoing: MemberGoalConfig | null = null;
   #certificate: MemberFacts['certificate'] = null;
   #volume: VolumeFacts | null = null;
   #foreign: string | null = null;
@@ -91,6 +95,7 @@ export class Member {
   constructor(options: MemberOptions) {
     this.#options = options;
     const { serviceId, paths, clock, log } = options;
+    this.#data = new MemberData(options);
     this.#clients = new ClientPool(clock);
     this.#firstElection = new FirstElection(clock, log);
     this.#supervisor = new Supervisor({
@@ -101,7 +106,10 @@ export class Member {
       changed: () => this.#processChanged(),
       redact: (message) => this.#redact(message),
       portHolder: () => this.#portHolder(),
-      beforeRestart: () => this.redirectSecondaries(),
+      beforeRestart: () =>
+        this.#outgoing !== null && this.#ownsPort(this.#outgoing)
+          ? this.#data.shutDown(this.#outgoing)
+          : this.redirectSecondaries(),
     });
     this.#pbm = new MemberPbm({
       directory: `${paths.folder}/pbm`,
@@ -144,6 +152,7 @@ export class Member {
     this.look();
     const { volumeId = '' } = this.#record ?? {};
     this.#newestRun = this.#options.inventory.volume(volumeId)?.newestRun ?? null;
+    this.#data.refresh();
     this.#pbm.open();
     this.#supervisor.adopt();
     this.#processChanged();
@@ -170,6 +179,7 @@ export class Member {
       newestRun: this.#newestRun,
       ...this.#assigned,
       ...this.#pbm.facts,
+      data: this.#data.facts,
       ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
   }
@@ -217,9 +227,20 @@ export class Member {
     checkSnapshot(snapshot, { serviceId, owner, current: this.#snapshot, leaving: this.#supervisor.leaving });
     const text = JSON.stringify(revealSnapshot(snapshot));
     const fresh = readText(paths.snapshot) !== text;
-    if (fresh) atomicWrite(paths.snapshot, text, PRIVATE);
+    try {
+      if (fresh) atomicWrite(paths.snapshot, text, PRIVATE);
+    } catch (failure) {
+      // On a full disk, discarding the data makes room for the next attempt.
+      if (snapshot.data?.discard && this.#data.mustSwitch(snapshot)) this.#follow(snapshot, true);
+      throw failure;
+    }
+    this.#follow(snapshot, fresh);
+  }
+
+  #follow(snapshot: MemberGoalConfig, fresh: boolean): void {
     // A resumed member is a new service on its old volume, so this is its first snapshot.
     if (this.#snapshot?.run !== 'running') this.#firstElection.expect();
+    if (this.#data.mustSwitch(snapshot)) this.#outgoing ??= this.#snapshot;
     this.#keep(snapshot);
     if (fresh) this.#foreign = null;
     // Certificates that were taken before are not those that are here now, also when the same step asks again.
@@ -292,7 +313,7 @@ export class Member {
         'ForeignData',
         `the data directory belongs to ${member} of another cluster (${clusterUid})`,
       );
-    const held = volume.replicaSetId !== null || volume.newestRun !== undefined;
+    const held = volume.replicaSetId !== null || volume.newestRun !== undefined || volume.inUse?.existing;
     return held && isEmpty(inventory.dataPath(volumeId))
       ? new BelayError('VolumeNotFound', `the data directory of volume ${volumeId} is missing or empty`)
       : null;
@@ -304,6 +325,7 @@ export class Member {
       environment: record.environment,
       prepare: async () => {
         const executable = await this.#options.executables.find(snapshot.product, version);
+        await this.#prepareData(snapshot);
         if (this.#pbm.ownsMongod)
           throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
         const problem = this.#volumeProblem(record);
@@ -312,6 +334,18 @@ export class Member {
         return executable;
       },
     };
+  }
+
+  async #prepareData(snapshot: MemberGoalConfig): Promise<void> {
+    if (!this.#data.mustSwitch(snapshot)) return this.#data.prepare(snapshot);
+    this.#outgoing = null;
+    await this.#pbm.reset();
+    await this.#data.prepare(snapshot);
+    this.#identified = null;
+    this.#newestRun = null;
+    this.#countedAt = null;
+    this.#firstElection.expect();
+    this.look();
   }
 
   /** All of it comes from the snapshot, which is safe on disk: after a power cut it is written again before a start. */
@@ -463,6 +497,8 @@ export class Member {
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
     if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
+    if (command.kind === 'discardData')
+      return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
     return this.#commands.run(options.stepId, command.kind, () =>
       this.#runNow(command, options).finally(() => this.#observer.poke()),
     );
@@ -474,7 +510,7 @@ export class Member {
   ): Promise<CommandOutcome> {
     const snapshot = this.#snapshot;
     const { pid } = this.#supervisor;
-    if (!snapshot || pid === null) {
+    if (!snapshot || pid === null || this.#data.mustSwitch(snapshot)) {
       return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
     }
     const context = { snapshot, clients: this.#clients, ownsPort: () => this.#ownsPort(snapshot) };

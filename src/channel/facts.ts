@@ -99,6 +99,12 @@ const member = object({
     restartToken: text.nullable(),
   }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
+  data: object({
+    epoch: number,
+    directory: number,
+    generation: number,
+    setAside: list(number),
+  }).exactOptional(),
   exposure: object({
     listensPublicly: flag,
     route: object({

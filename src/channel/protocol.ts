@@ -143,6 +143,15 @@ const snapshotInputs = object({
   hash: text,
   restartToken: text.nullable().default(null),
   certificatesOnline: flag.default(false),
+  data: object({
+    epoch: z.int(),
+    directory: z.int(),
+    replaces: z.int(),
+    discard: flag.exactOptional(),
+    existing: flag.exactOptional(),
+    fcv: text.exactOptional(),
+    generation: z.int(),
+  }).exactOptional(),
 });
 const snapshot = snapshotInputs.extend({
   port,
@@ -207,6 +216,8 @@ const command = union<MemberCommand>('kind', {
     drop: list(object({ user: text, db: text })),
   }),
   clearPbmConfig: object({}),
+  reopenReplicaSet: object({ hosts: list(text), epoch: z.int() }),
+  discardData: object({ epoch: z.int(), directories: list(z.int()) }),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),
   stepDown: object({ as: login, forSeconds: number, catchUpSeconds: number }),

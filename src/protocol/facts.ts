@@ -5,6 +5,7 @@
 
 import type { Bytes, Millis } from '../base/units.ts';
 import type { TlsMode } from '../model/index.ts';
+import type { DataFacts } from './dataDirectory.ts';
 import type { ExposureFacts, Horizons } from './exposure.ts';
 import type { PbmFacts } from './pbm.ts';
 
@@ -180,6 +181,8 @@ export interface MemberFacts {
     readonly restartToken: string | null;
   };
   readonly pbm?: PbmFacts;
+  /** Absent for older agents, which cannot switch data directories. */
+  readonly data?: DataFacts;
   readonly exposure?: ExposureFacts;
 }
 

@@ -7,6 +7,7 @@ import type { Secret } from '../base/secret.ts';
 import type { Bytes } from '../base/units.ts';
 import type { TlsMode } from '../model/index.ts';
 import type { CheckDataCommand } from './dataCheck.ts';
+import type { DataGoal, DiscardDataCommand } from './dataDirectory.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { PbmCommand } from './pbm.ts';
 
@@ -56,6 +57,7 @@ export interface MemberGoalConfig {
   readonly restartToken: string | null;
   /** Changed certificates are loaded with `rotateCertificates` instead of a restart. */
   readonly certificatesOnline: boolean;
+  readonly data?: DataGoal;
 }
 
 /** A database user that Belay manages. Its password is sent only within the command. */
@@ -107,6 +109,8 @@ export type DatabaseCommand =
       readonly drop: readonly { readonly user: string; readonly db: string }[];
     }
   | { readonly kind: 'clearPbmConfig' }
+  /** Removes the members other than `hosts`, and raises the term and the config version to `epoch`. */
+  | { readonly kind: 'reopenReplicaSet'; readonly hosts: readonly string[]; readonly epoch: number }
   /** Reports as `conflict` why restoring only these collections would damage others. Changes nothing. */
   | {
       readonly kind: 'checkSelection';
@@ -157,7 +161,7 @@ export type DatabaseCommand =
       readonly catchUpSeconds: number;
     };
 
-export type MemberCommand = DatabaseCommand | PbmCommand;
+export type MemberCommand = DatabaseCommand | PbmCommand | DiscardDataCommand;
 
 /** `unknown` means sent without a reply; observe before retrying. */
 export type CommandOutcome =

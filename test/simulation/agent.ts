@@ -29,6 +29,7 @@ import type {
 } from '../../src/mongodb/plan/index.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { noServer, runCommand } from './commands.ts';
+import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
 import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
 import { type Fate, simulatedHost } from './operations.ts';
@@ -232,8 +233,10 @@ export class Agent {
     const { configVersion } = snapshot;
     if (snapshot.run === 'stopped') return { kind: 'stopped', configVersion };
     const foreign = member.foreign ?? this.#foreignVolume(record);
-    if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
+    if (foreign !== null && !mustSwitch(this.#machine, record.id))
+      return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
     const prepare = async (): Promise<string> => {
+      switchDirectory(this.#machine, record, snapshot.data);
       const { data } = this.#volumeOf(member) as Volume;
       member.startup = { snapshot, record, data, startMillis: this.#outside.startMillis() };
       return snapshot.product;
@@ -400,6 +403,7 @@ export class Agent {
       database: run === null ? null : (database ?? silent),
       certificate: run?.certificate ?? null,
       volume: null,
+      data: dataFacts(this.#machine, serviceId),
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
     };
@@ -484,8 +488,15 @@ export class Agent {
     const cancel = timeline.after(timeoutMillis, () =>
       finish({ kind: 'unknown', message: `${command.kind} did not end within ${timeoutMillis} ms` }),
     );
+    const switching = mustSwitch(this.#machine, serviceId);
+    if (command.kind === 'discardData' && !switching) {
+      for (const directory of command.directories) this.#volumeOf(member)?.setAside?.delete(directory);
+      this.#changed(serviceId);
+      finish({ kind: 'done', result: {} });
+      return;
+    }
     const run = this.#machine.runs.get(serviceId);
-    if (signal.aborted || run?.process.phase !== 'listening') {
+    if (signal.aborted || switching || run?.process.phase !== 'listening') {
       finish(signal.aborted ? { kind: 'unknown', message: 'aborted' } : noServer('MemberNotRunning'));
       return;
     }

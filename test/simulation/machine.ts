@@ -15,6 +15,7 @@ import type { Router } from './router.ts';
 export interface Volume extends VolumeRecord {
   replicaSetId: string | null;
   newestRun?: string;
+  readonly setAside?: Map<number, DataFolder>;
   readonly data: DataFolder;
 }
 

@@ -10,6 +10,7 @@ import { type CommandContext, tryLogin } from './context.ts';
 import { initiate } from './initiate.ts';
 import { reconfig, setFcv, stepDown } from './members.ts';
 import { resizeOplog } from './oplog.ts';
+import { reopenReplicaSet } from './reopen.ts';
 import {
   checkSelection,
   clearPbmConfig,
@@ -98,6 +99,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return dropData(context, command);
     case 'resetUsers':
       return resetUsers(context, command);
+    case 'reopenReplicaSet':
+      return reopenReplicaSet(context, command);
     case 'clearPbmConfig':
       return clearPbmConfig(context);
     case 'setFcv':

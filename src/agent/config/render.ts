@@ -20,7 +20,10 @@ export function renderConfig(
   dataPath: string,
   quiesceMillis: number | null = null,
 ): string {
-  const user = merge(quiesce(snapshot, quiesceMillis), nestConfig(snapshot.userConfig));
+  const user = merge(
+    merge(quiesce(snapshot, quiesceMillis), startupFcv(snapshot)),
+    nestConfig(snapshot.userConfig),
+  );
   const config =
     snapshot.product === 'mongos'
       ? merge(user, managedRouter(snapshot, paths))
@@ -32,6 +35,12 @@ export function renderConfig(
 function quiesce({ product }: ConfigInputs, millis: number | null): Tree {
   const prefix = product === 'mongos' ? 'mongosShutdown' : 'shutdown';
   return millis === null ? {} : { setParameter: { [`${prefix}TimeoutMillisForSignaledShutdown`]: millis } };
+}
+
+/** A new replica set would otherwise get the feature compatibility version of its binary. */
+function startupFcv({ data, version, product }: ConfigInputs): Tree {
+  if (data?.fcv === undefined || product === 'mongos' || version.startsWith(`${data.fcv}.`)) return {};
+  return { setParameter: { defaultStartupFCV: data.fcv } };
 }
 
 function defaults(snapshot: ConfigInputs, user: Tree): Tree {

@@ -28,6 +28,10 @@ export function checkSnapshot(
   }
   if (leaving)
     throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`, { retry: 'later' });
+  if ((snapshot.data?.epoch ?? 0) < (current?.data?.epoch ?? 0))
+    throw new BelayError('StaleSnapshot', `${snapshot.member} has switched to a newer data directory`, {
+      retry: 'later',
+    });
   if (current && snapshot.configVersion < current.configVersion) {
     throw new BelayError(
       'StaleSnapshot',
@@ -74,6 +78,7 @@ function inputsOf(snapshot: MemberGoalConfig, version: string): string {
     secrets,
     ...(restartToken === null ? [] : [restartToken]),
     ...(configServers === undefined ? [] : [configServers]),
+    ...(snapshot.data === undefined ? [] : [snapshot.data.epoch]),
   ];
   return createHash('sha256').update(JSON.stringify(inputs)).digest('hex');
 }

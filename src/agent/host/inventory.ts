@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
+import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { OwnerMarker, ServiceFacts } from '../../protocol/facts.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from '../files.ts';
 import type { Layout } from '../layout.ts';
@@ -20,6 +21,8 @@ export interface ServiceRecord {
   readonly version: string | null;
   readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };
   readonly environment: Readonly<Record<string, string>>;
+  /** The last switch of data directories. */
+  readonly dataEpoch?: number;
 }
 
 /** `owner.json` in a volume: the only proof of whose data this is (S4). */
@@ -33,6 +36,8 @@ export interface VolumeRecord {
   readonly sizeBytes?: Bytes | null;
   /** Newest release series, `8.0`, whose process has answered with this data (S7); absent: none has, or nobody noted it. */
   readonly newestRun?: string;
+  /** The directory in use; absent before the first switch. */
+  readonly inUse?: Pick<DataGoal, 'epoch' | 'directory' | 'generation' | 'existing'>;
 }
 
 export const sameOwner = (a: OwnerMarker, b: OwnerMarker): boolean =>
@@ -94,6 +99,10 @@ export class Inventory {
 
   volumeExists(id: string): boolean {
     return isId(id) && existsSync(this.#layout.volume(id).folder);
+  }
+
+  volumePaths(id: string): ReturnType<Layout['volume']> {
+    return this.#layout.volume(id);
   }
 
   dataPath(id: string): string {

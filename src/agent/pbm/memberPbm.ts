@@ -1,5 +1,5 @@
 /** A member's cached PBM goal and its PBM commands. A member that never had a goal has no files, timers or facts. */
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
 import { pbmGoal } from '../../channel/pbm.ts';
@@ -29,6 +29,7 @@ export class MemberPbm {
   #goal: PbmGoal | null = null;
   #sidecar: Sidecar | null = null;
   #closed = false;
+  #resetting = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -62,6 +63,7 @@ export class MemberPbm {
 
   run(command: PbmCommand): CommandOutcome {
     if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
+    if (this.#resetting) return refuse('PbmNotEnabled', 'the member is switching its data directory');
     if (command.kind === 'pbmGoal') {
       const { goal } = command;
       if (this.#goal !== null && goal.version < this.#goal.version)
@@ -88,6 +90,20 @@ export class MemberPbm {
     if (owned && !this.ownsMongod) this.#options.released();
     this.#sidecar ??= new Sidecar(this.#options, goal);
     this.#sidecar.setGoal(goal);
+  }
+
+  /** Stops pbm-agent and forgets its goal and jobs, which belong to the data that is being set aside. */
+  async reset(): Promise<void> {
+    this.#resetting = true;
+    try {
+      await this.#sidecar?.stop();
+      this.#sidecar = null;
+      this.#goal = null;
+      for (const path of [this.#path, join(this.#options.directory, 'requests')])
+        rmSync(path, { recursive: true, force: true });
+    } finally {
+      this.#resetting = false;
+    }
   }
 
   async stop(): Promise<void> {

@@ -213,5 +213,6 @@ export function configInputs(
     hash: goalHash(goal, member),
     restartToken: restartToken(state, member),
     certificatesOnline: false,
+    ...(member.data === undefined ? {} : { data: member.data }),
   };
 }

@@ -41,7 +41,9 @@ export function views({ members }: State, { members: seen }: Observed): readonly
 
 export function view(member: MemberState, observed: ObservedMember | null): MemberView {
   const facts = observed?.connected ? observed.facts : null;
-  const database = facts?.database?.kind === 'reachable' ? facts.database : null;
+  // A process that still runs on replaced data says nothing about the database.
+  const current = (facts?.data?.epoch ?? 0) >= (member.data?.epoch ?? 0);
+  const database = current && facts?.database?.kind === 'reachable' ? facts.database : null;
   return { member, observed, facts, database };
 }
 

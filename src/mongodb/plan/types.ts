@@ -6,6 +6,7 @@ import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../m
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
 import type { Capabilities } from '../../model/platforms.ts';
+import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
@@ -188,6 +189,9 @@ export interface MemberState extends MemberExposure {
   readonly recoveredAt?: Millis;
   /** The newest release series observed to run on its volume. */
   readonly newestRun?: string;
+  readonly data?: DataGoal;
+  /** A restore has stopped it or assigned it another data directory, and has yet to send its config. */
+  readonly awaitsStart?: boolean;
   /** The config that the member's agent last accepted. */
   readonly activated: AssignedConfig | null;
   /** Since when a syncing member has been continuously caught up; null if it lags or is unknown. */

@@ -106,6 +106,10 @@ export interface RestoreHold {
 }
 
 export interface RestoreState {
+  /** Identifies the data that the members run on, and selects their keyfile. Absent: the original data, 0. */
+  readonly generation?: number;
+  /** The last switch of all members. */
+  readonly epoch?: number;
   readonly active?: ActiveRestore | undefined;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];

@@ -1,0 +1,108 @@
+/** Keeps a member on the data directory that its config names. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Clock } from '../base/clock.ts';
+import { BelayError } from '../base/error.ts';
+import type { DataFacts, DiscardDataCommand } from '../protocol/dataDirectory.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../protocol/goalConfig.ts';
+import { bounded } from './clock.ts';
+import { done } from './commands/context.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from './database/mongo.ts';
+import { readText } from './files.ts';
+import {
+  discardDirectory,
+  finishSwitch,
+  readDataFacts,
+  replacementMarker,
+  switchDirectory,
+} from './host/dataDirectories.ts';
+import { type Inventory, type ServiceRecord, sameOwner } from './host/inventory.ts';
+import { STOP_POLL, STOP_TIMEOUT } from './limits.ts';
+import { signal } from './process/launch.ts';
+import { commandLine, identify, isAlive } from './process/procfs.ts';
+
+interface Options {
+  readonly serviceId: string;
+  readonly inventory: Inventory;
+  readonly clock: Clock;
+}
+
+export class MemberData {
+  facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
+  readonly #options: Options;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get #service(): ServiceRecord | null {
+    return this.#options.inventory.service(this.#options.serviceId);
+  }
+
+  refresh(): void {
+    const { inventory } = this.#options;
+    const service = this.#service;
+    if (service === null) return;
+    const facts = readDataFacts(inventory.volumePaths(service.volumeId), inventory.volume(service.volumeId));
+    // A volume that is lost after a switch must not be recreated by repeating that switch.
+    this.facts = { ...facts, epoch: Math.max(facts.epoch, service.dataEpoch ?? 0) };
+  }
+
+  mustSwitch(config: MemberGoalConfig | null): boolean {
+    return (config?.data?.epoch ?? 0) > this.facts.epoch;
+  }
+
+  /** Call before every start, with mongod stopped, and before a switch also pbm-agent. */
+  async prepare(config: MemberGoalConfig): Promise<void> {
+    const { inventory, clock } = this.#options;
+    const [service, goal] = [this.#service, config.data];
+    if (service === null || goal === undefined) return;
+    if (goal.epoch < this.facts.epoch)
+      throw new BelayError('StaleSnapshot', 'its configuration is older than its data directory');
+    const paths = inventory.volumePaths(service.volumeId);
+    const volume = inventory.volume(service.volumeId);
+    if (volume !== null && !sameOwner(volume.owner, service.owner)) return;
+    if (this.mustSwitch(config)) {
+      await killLockHolder(paths.data);
+      await switchDirectory(paths, volume ?? replacementMarker(service, goal, clock.now()), goal);
+    } else if (volume !== null) finishSwitch(paths, volume.inUse?.directory ?? 0);
+    const latest = this.#service;
+    if (latest !== null && latest.dataEpoch !== goal.epoch)
+      inventory.putService({ ...latest, dataEpoch: goal.epoch });
+    this.refresh();
+  }
+
+  async discard(command: DiscardDataCommand, config: MemberGoalConfig | null): Promise<CommandOutcome> {
+    const service = this.#service;
+    if (service === null || this.mustSwitch(config) || command.epoch !== this.facts.epoch) {
+      const message = 'the member has switched to another data directory';
+      return { kind: 'refused', code: null, codeName: 'StaleSnapshot', message, class: 'transient' };
+    }
+    const paths = this.#options.inventory.volumePaths(service.volumeId);
+    for (const directory of command.directories)
+      if (this.facts.setAside.includes(directory)) await discardDirectory(paths, directory);
+    this.refresh();
+    return done();
+  }
+
+  /** A clean shutdown without the quiesce period and the step-down that SIGTERM would wait for. */
+  async shutDown(running: MemberGoalConfig): Promise<void> {
+    const client = openClient(endpointOf(running), internalLogin(running));
+    const command = client.db('admin').command({ shutdown: 1, force: true, timeoutSecs: 0 });
+    // The server closes the connection instead of replying.
+    await bounded(this.#options.clock, command).catch(() => {});
+    dropClient(client);
+  }
+}
+
+/** A physical restore runs its own mongod on the data directory, and that process outlives pbm-agent. */
+async function killLockHolder(dataPath: string): Promise<void> {
+  const pid = Number(readText(join(dataPath, 'mongod.lock')));
+  const holder = pid > 0 && commandLine(pid).includes(dataPath) ? identify(pid) : null;
+  if (holder === null) return;
+  signal(pid, 'SIGKILL');
+  for (let waited = 0; isAlive(holder); waited += STOP_POLL) {
+    if (waited > STOP_TIMEOUT) throw new BelayError('VolumeInUse', `process ${pid} still uses ${dataPath}`);
+    await sleep(STOP_POLL);
+  }
+}

@@ -1,0 +1,35 @@
+/** Assigns data directories to members. Any config sent to a member afterwards makes its agent switch. */
+import { type Millis, SECOND } from '../../../base/units.ts';
+import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+import type { PlannerInput } from '../planner.ts';
+import type { MemberState, State } from '../types.ts';
+
+/** 2025-01-01. Seconds since then fit the 32-bit version of a replica set config. */
+const EPOCH_ORIGIN: Millis = 1_735_689_600_000;
+/** More than a forced reconfiguration adds to the config version. */
+const EPOCH_STEP = 200_000;
+
+/**
+ * Higher than every earlier epoch, election term and config version of the database. The clock covers those that no
+ * member can report, because it advances faster than elections happen.
+ */
+export function nextEpoch({ all, now, state }: PlannerInput): number {
+  const known = all.flatMap(({ member, facts, database }) => [
+    member.data?.epoch ?? 0,
+    facts?.data?.epoch ?? 0,
+    database?.term ?? 0,
+    database?.config?.version ?? 0,
+  ]);
+  const highest = Math.max(state.restore?.epoch ?? 0, ...known);
+  return Math.max(Math.floor((now - EPOCH_ORIGIN) / SECOND), highest + EPOCH_STEP);
+}
+
+export const directoryOf = ({ data }: MemberState): number => data?.directory ?? 0;
+
+/** Sets the member's data aside. Unless a restore keeps it, it is deleted when the member is healthy again. */
+export const emptyDirectory = (state: State, member: MemberState, epoch: number): DataGoal => ({
+  epoch,
+  directory: epoch,
+  replaces: directoryOf(member),
+  generation: state.restore?.generation ?? 0,
+});

@@ -1,0 +1,30 @@
+/** A volume holds numbered data directories. mongod runs on one, and the others are set aside. The first is number 0. */
+
+/** The directory that a member must run on. Absent from its config until the first switch. */
+export interface DataGoal {
+  /** Increases with every switch, also with one back to an earlier directory. */
+  readonly epoch: number;
+  /** Created empty if the volume does not have it. */
+  readonly directory: number;
+  /** The directory in use before this switch. */
+  readonly replaces: number;
+  /** Delete `replaces` instead of setting it aside. */
+  readonly discard?: boolean;
+  /** The directory had data, so the member must not start if it is empty. */
+  readonly existing?: boolean;
+  /** The feature compatibility version of a replica set that is initiated on the directory. */
+  readonly fcv?: string;
+  /** The database's data generation, which the agent only reports back. */
+  readonly generation: number;
+}
+
+export interface DataFacts extends Pick<DataGoal, 'epoch' | 'directory' | 'generation'> {
+  readonly setAside: readonly number[];
+}
+
+/** Deletes directories that are set aside. Refused after another switch. Needs no running process. */
+export interface DiscardDataCommand {
+  readonly kind: 'discardData';
+  readonly epoch: number;
+  readonly directories: readonly number[];
+}
