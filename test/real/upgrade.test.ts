@@ -27,7 +27,7 @@ const OBSERVE_MILLIS = 3_000;
 let release: string;
 
 beforeAll(async () => {
-  release = await installRelease();
+  release = await installRelease('0.1.0');
 });
 
 async function terminate(child: ChildProcess | undefined): Promise<void> {

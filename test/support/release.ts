@@ -1,4 +1,4 @@
-/** The previous release, extracted from git history and installed from its own lock file. */
+/** Released versions, extracted from git history and installed from their own lock files. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -8,7 +8,13 @@ import { promisify } from 'node:util';
 import { MONGODB_8 } from './mongodb.ts';
 import { ROOT } from './stack.ts';
 
-const COMMIT = '887da1a527767221f4154f7f66ef640f9f217fc9';
+const COMMITS = {
+  '0.1.0': '887da1a527767221f4154f7f66ef640f9f217fc9',
+  '0.2.0': 'dca3b7f9773080a320948cdf455bb02b70a41b3b',
+};
+export type Release = keyof typeof COMMITS;
+export const RELEASES = Object.keys(COMMITS) as readonly Release[];
+
 const CACHE = path.join(
   process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'),
   'belay',
@@ -17,21 +23,22 @@ const CACHE = path.join(
 const run = promisify(execFile);
 
 /** Returns the path of the release's `belay`. The installation is cached between runs. */
-export async function installRelease(): Promise<string> {
-  const directory = path.join(CACHE, `${COMMIT}-${MONGODB_8}`);
+export async function installRelease(release: Release): Promise<string> {
+  const commit = COMMITS[release];
+  const directory = path.join(CACHE, `${commit}-${MONGODB_8}`);
   const executable = path.join(directory, 'bin/belay');
   if (existsSync(executable)) return executable;
   await mkdir(CACHE, { recursive: true });
   const cwd = await mkdtemp(`${directory}.`);
   try {
-    await run('git', ['archive', '--output', path.join(cwd, 'source.tar'), COMMIT], { cwd: ROOT }).catch(
+    await run('git', ['archive', '--output', path.join(cwd, 'source.tar'), commit], { cwd: ROOT }).catch(
       (cause: unknown) => {
-        throw new Error(`commit ${COMMIT} is not in this clone; run git fetch --unshallow`, { cause });
+        throw new Error(`commit ${commit} is not in this clone; run git fetch --unshallow`, { cause });
       },
     );
     await run('tar', ['-xf', 'source.tar'], { cwd });
     await run('npm', ['ci', '--omit=dev', '--prefer-offline', '--prefix', cwd], { cwd });
-    await addCommunityBuild(path.join(cwd, 'src/model/catalog.ts'));
+    if (release === '0.1.0') await addCommunityBuild(path.join(cwd, 'src/model/catalog.ts'));
     await rename(cwd, directory).catch((failure: unknown) => {
       // A concurrent run may have finished first.
       if (!existsSync(executable)) throw failure;
@@ -42,7 +49,7 @@ export async function installRelease(): Promise<string> {
   return executable;
 }
 
-/** The only change to the release: its catalog lists no MongoDB Community version. */
+/** The only change to a release: the catalog of 0.1.0 lists no MongoDB Community version. */
 async function addCommunityBuild(file: string): Promise<void> {
   const source = await readFile(file, 'utf8');
   await writeFile(file, source.replace("build('8.0.29-13'),", `$& build('${MONGODB_8}'),`));
