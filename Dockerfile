@@ -15,8 +15,10 @@ COPY --from=build /opt/belay /opt/belay
 RUN mkdir /opt/mongodb && for version in $MONGODB_VERSIONS; do \
       BELAY_INSTALL_DIR=/opt/mongodb /opt/belay/bin/belay install "$version" || exit; \
     done && chmod -R a+rX /opt/mongodb
-RUN BELAY_PBM_DIR=/tmp/pbm /opt/belay/bin/belay install pbm --install-sources go \
- && install -m 755 /tmp/pbm/*/bin/pbm /tmp/pbm/*/bin/pbm-agent /usr/local/bin/
+# "go" builds an older release, for a machine that cannot reach Percona's site.
+ARG PBM_SOURCE=vendor
+RUN directory=$(BELAY_PBM_DIR=/tmp/pbm /opt/belay/bin/belay install pbm --install-sources "$PBM_SOURCE") \
+ && install -m 755 "$directory/pbm" "$directory/pbm-agent" /usr/local/bin/
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libatomic1 libcurl4 tini \

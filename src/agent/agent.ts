@@ -31,7 +31,7 @@ import { takeLock } from './host/lock.ts';
 import { openJournal } from './host/operationJournal.ts';
 import { Operations } from './host/operations.ts';
 import type { Installer } from './install/installer.ts';
-import { findPbm, installPbm, type PbmBuild } from './install/pbm.ts';
+import { obtainPbm, type PbmBuild } from './install/pbm.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { Member } from './member.ts';
@@ -311,7 +311,7 @@ class Agent implements LocalAgent {
         ...this.#executables,
         find: (product, version) => this.#findOrRestore(product, version),
       },
-      installPbm: (progress) => this.#installPbm(progress),
+      installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
       bindIp: this.#options.bindIp ?? null,
       clock: this.#clock,
       log: this.#log,
@@ -356,14 +356,11 @@ class Agent implements LocalAgent {
     await this.#readHost();
   }
 
-  async #installPbm(progress: (message: string) => void): Promise<PbmBuild> {
+  async #installPbm(mongodVersion: string, progress: (message: string) => void): Promise<PbmBuild> {
     const { pbmInstaller, binDir } = this.#options;
     if (!pbmInstaller)
       throw new BelayError('Unsupported', 'backups need real MongoDB, and this host runs the simulator');
-    return (
-      (await findPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter))) ??
-      installPbm(pbmInstaller, progress)
-    );
+    return obtainPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter), mongodVersion, progress);
   }
 
   /** If the cache was deleted, this start fails and a later one finds the binary installed again. */

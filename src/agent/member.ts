@@ -131,6 +131,7 @@ export class Member {
     });
     this.#observer = new Observer({
       clock,
+      executableVersion: () => this.#supervisor.version,
       changed: () => this.#databaseChanged(),
       answered: () => {
         this.#noteRun(this.#supervisor.version);

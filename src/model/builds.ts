@@ -1,5 +1,6 @@
 /** Chooses the exact build for a document that names a release series, no version, or a build that no host offers. */
-import { compareVersions, distributionOf, newestOfSeries, seriesOf } from './catalog.ts';
+import { distributionOf, isSupported, newestOfSeries } from './catalog.ts';
+import { compareVersions, seriesOf } from './series.ts';
 
 /** The builds that one host can run. */
 export interface HostBuilds {
@@ -27,17 +28,21 @@ export type BuildChoice =
 export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[]): BuildChoice {
   const pin = newestOfSeries(request.series)?.version;
   const offers = hosts.map(({ installed, installable }) => [...installed, ...(installable ?? [])]);
+  const sameDistribution = (version: string): boolean =>
+    distributionOf(version) === distributionOf(request.current ?? '');
   const rank = (version: string): readonly number[] =>
     [
       offers.filter((offer) => offer.includes(version)).length,
       version === request.preferred,
-      distributionOf(version) === distributionOf(request.current ?? ''),
+      sameDistribution(version),
       version === pin,
       distributionOf(version) === 'percona',
       hosts.filter(({ installed }) => installed.includes(version)).length,
     ].map(Number);
   const [best] = [...new Set(offers.flat())]
     .filter((version) => seriesOf(version) === request.series && distributionOf(version) !== undefined)
+    // A supported series resolves to an untested distribution only for a database that runs it already.
+    .filter((version) => isSupported(version) || !isSupported(request.series) || sameDistribution(version))
     .map((version) => ({ version, rank: rank(version) }))
     .sort((a, b) => compareRanks(b.rank, a.rank) || compareVersions(b.version, a.version));
   const isFinal = best?.version === (request.preferred ?? pin) && best?.rank[0] === hosts.length;

@@ -21,7 +21,7 @@ test('A1.1 the catalog pins these builds, names the default and the deprecated o
     DEFAULT_VERSION,
   ]);
   expect(CATALOG.filter(({ deprecated }) => deprecated).map(({ version }) => version)).toEqual(['6.0.29-23']);
-  expect(SUPPORTED_SERIES).toEqual(['8.0', '7.0', '6.0']);
+  expect(SUPPORTED_SERIES).toEqual(['8.3', '8.0', '7.0', '6.0']);
   expect(new Set(CATALOG.map(({ source }) => source.index))).toEqual(
     new Set(['psmdb-80', 'psmdb-70', 'psmdb-60'].map((name) => `${name} noble amd64 package index`)),
   );
@@ -58,7 +58,7 @@ test.each([
   expect(resolveVersion(text)).toEqual({ kind, series: '8.0' });
 });
 
-test.each(['8.0.5-ent', '5.0', '9.0.1', '8.1.2', '8.3.1-1', 'latest', '', '8', '8.0.x', '8.0.1.2', '8.0.05'])(
+test.each(['8.0.5-ent', '5.0', '10.0.1', '8.1.2', 'latest', '', '8', '8.0.x', '8.0.1.2', '8.0.05'])(
   'A1.3 %j is refused with the supported series',
   (text) => {
     expect(resolveVersion(text)).toEqual({

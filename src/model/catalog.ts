@@ -1,3 +1,12 @@
+import {
+  DEFAULT_SERIES,
+  type Distribution,
+  findSeries,
+  SUPPORTED_SERIES,
+  seriesOf,
+  upgradePath,
+} from './series.ts';
+
 /** One build of Percona Server for MongoDB that clusters may run (A1.1). */
 export interface CatalogBuild {
   /** Full version, `8.0.32-14`. */
@@ -26,7 +35,7 @@ export interface PreparationCommand {
 
 /** Distribution suffix of all package pins (A1.2). */
 export const PACKAGE_SUFFIX = '.noble';
-/** Percona Backup for MongoDB that all clusters use (A1.2). */
+/** Percona Backup for MongoDB for every series that it still supports. */
 export const PBM_VERSION = '2.16.0';
 export const PBM_PACKAGE_VERSION = `${PBM_VERSION}-1${PACKAGE_SUFFIX}`;
 /** Set while installing packages and when running the executables (A1.4). */
@@ -37,10 +46,7 @@ export const CATALOG_READ_ON = '2026-11-29';
 const RELEASE_PACKAGE_URL = 'https://repo.percona.com/apt/percona-release_latest.generic_all.deb';
 const RELEASE_PACKAGE_FILE = '/tmp/percona-release.deb';
 
-/** A series that exists but is not offered, since the vendor calls it a technical preview (A1.3). */
-export const PREVIEW_SERIES: readonly string[] = ['8.3'];
-
-const build = (version: string, flags: { isDefault?: boolean; deprecated?: boolean } = {}): CatalogBuild => {
+const build = (version: string, flags: { isDefault?: boolean } = {}): CatalogBuild => {
   const series = seriesOf(version) ?? '';
   const repository = `psmdb-${series.replace('.', '')}`;
   return {
@@ -48,7 +54,7 @@ const build = (version: string, flags: { isDefault?: boolean; deprecated?: boole
     series,
     repository,
     isDefault: flags.isDefault ?? false,
-    deprecated: flags.deprecated ?? false,
+    deprecated: findSeries(series)?.deprecated ?? false,
     source: { index: `${repository} noble amd64 package index`, readOn: CATALOG_READ_ON },
   };
 };
@@ -59,26 +65,11 @@ export const CATALOG: readonly CatalogBuild[] = [
   build('8.0.29-13'),
   build('7.0.43-23'),
   build('7.0.40-22'),
-  build('6.0.29-23', { deprecated: true }),
+  build('6.0.29-23'),
 ];
 
-/** The series of a new database whose document names no version. */
-export const DEFAULT_SERIES = '8.0';
 /** The Percona pin of the default series. */
 export const DEFAULT_VERSION = '8.0.32-14';
-/** Release series on offer, newest first. */
-export const SUPPORTED_SERIES: readonly string[] = [...new Set(CATALOG.map((entry) => entry.series))];
-
-/** The series (`8.0`) of a version, or undefined when the text does not begin with one. */
-export function seriesOf(version: string): string | undefined {
-  return /^(\d+\.\d+)(?=$|\.\d)/.exec(version)?.[1];
-}
-
-/** Majors in the order of upgrades; the distance between two series is counted in it (S7). */
-export function majorOf(version: string): number | undefined {
-  const series = seriesOf(version);
-  return series === undefined ? undefined : Number(series.split('.')[0]);
-}
 
 /** The catalog's entry for an exact version. */
 export function findBuild(version: string): CatalogBuild | undefined {
@@ -91,16 +82,10 @@ export function newestOfSeries(series: string): CatalogBuild | undefined {
 }
 
 /** The distribution of an exact version: `8.0.32-14` is Percona, `8.0.23` is Community. Undefined for any other text. */
-export function distributionOf(version: string): 'percona' | 'community' | undefined {
+export function distributionOf(version: string): Distribution | undefined {
   const match = /^\d+\.\d+\.(?:0|[1-9]\d{0,3})(-[1-9]\d{0,3})?$/.exec(version);
   if (match === null) return undefined;
   return match[1] === undefined ? 'community' : 'percona';
-}
-
-/** Orders exact versions numerically, oldest first. */
-export function compareVersions(a: string, b: string): number {
-  const [left = [], right = []] = [a, b].map((text) => text.split(/[.-]/).map(Number));
-  return [0, 1, 2, 3].map((i) => (left[i] ?? 0) - (right[i] ?? 0)).find((order) => order !== 0) ?? 0;
 }
 
 /** A parsed `spec.version`: an exact build, a release series, or the reason why it is refused. */
@@ -108,19 +93,29 @@ export type VersionResolution =
   | { readonly kind: 'exact' | 'series'; readonly series: string; readonly warning?: string }
   | { readonly kind: 'refused'; readonly message: string };
 
-/** Accepts a supported series and any of its Percona or Community patch releases. A deprecated series gets a warning. */
+/** Accepts a known series and any of its Percona or Community patch releases. A deprecated or untested one gets a warning. */
 export function resolveVersion(text: string): VersionResolution {
   const series = seriesOf(text);
   if (series === undefined) return refused('is not a valid version');
-  if (PREVIEW_SERIES.includes(series)) return refused(`${text} is a technical preview and is not supported`);
-  const pin = newestOfSeries(series);
-  if (pin === undefined) return refused(`series ${series} is not supported`);
+  const known = findSeries(series);
+  if (known === undefined) return refused(`series ${series} is not supported`);
   if (text !== series && distributionOf(text) === undefined)
     return refused('is not a Percona Server or MongoDB Community release');
-  const next = SUPPORTED_SERIES[SUPPORTED_SERIES.indexOf(series) - 1];
-  const warning = pin.deprecated ? { warning: `${text} is deprecated; plan the upgrade to ${next}` } : {};
-  return { kind: text === series ? 'series' : 'exact', series, ...warning };
+  const accepted = { kind: text === series ? 'series' : 'exact', series } as const;
+  if (!isSupported(text))
+    return {
+      ...accepted,
+      warning: `${text} is untested with Belay; try upgrades and restores on a copy first`,
+    };
+  const [next] = known.deprecated ? upgradePath(series, DEFAULT_SERIES) : [];
+  return next === undefined
+    ? accepted
+    : { ...accepted, warning: `${text} is deprecated; plan the upgrade to ${next}` };
 }
+
+/** A series alone is supported if one of its distributions is. */
+export const isSupported = (version: string): boolean =>
+  findSeries(version)?.supported.some((name) => name === (distributionOf(version) ?? name)) === true;
 
 function refused(cause: string): VersionResolution {
   const series = SUPPORTED_SERIES.map((name) => `"${name}"`).join(', ');

@@ -132,7 +132,7 @@ test('A6.6 a wish that no volume has grown for can be taken back; below what is 
 test('A8.4 S7 majors are neither skipped nor gone down', () => {
   const version = (text: string) => object({ version: text });
   expect(changes(version('6.0.29-23'), version('8.0.32-14'))[0]).toMatch(/in one step: upgrade to 7.0 first/);
-  expect(changes(version('8.0.32-14'), version('7.0.43-23'))[0]).toMatch(/downgrades across major versions/);
+  expect(changes(version('8.0.32-14'), version('7.0.43-23'))[0]).toMatch(/downgrades across release series/);
   expect(changes(version('7.0.43-23'), version('8.0.32-14'))).toEqual([]);
   const back = validateChange(version('8.0.32-14'), version('8.0.29-13'));
   expect(back.problems).toEqual([]);
@@ -168,7 +168,7 @@ test('A8.1 A8.4 S7 an upgrade that never ran on any data may be taken back, be n
     status('7.0', ['7.0.43-23', undefined]),
     status('7.0'),
   ];
-  for (const one of unsafe) expect(changes(old, next, one)[0]).toMatch(/downgrades across major versions/);
+  for (const one of unsafe) expect(changes(old, next, one)[0]).toMatch(/downgrades across release series/);
 });
 
 test('A8.4 the next major waits for the old major to be in force', () => {

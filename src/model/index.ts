@@ -40,5 +40,6 @@ export * from './reference.ts';
 export * from './registry.ts';
 export * from './schedule.ts';
 export * from './schema.ts';
+export * from './series.ts';
 export * from './validate.ts';
 export * from './yaml.ts';

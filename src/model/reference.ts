@@ -3,6 +3,7 @@ import { elementFields, isEmpty } from './explain.ts';
 import { MANAGED_KEYS } from './managedKeys.ts';
 import { API_VERSION } from './meta.ts';
 import { KINDS, type KindInfo } from './registry.ts';
+import { SERIES } from './series.ts';
 import { type FieldShape, shapeOf } from './shapes.ts';
 
 /** The reference of the language as Markdown: all kinds with their fields, the catalog, and the keys Belay owns. */
@@ -65,7 +66,19 @@ function catalogSection(): string {
     const note = build.isDefault ? 'default' : build.deprecated ? 'deprecated' : '';
     return `| ${build.version} | ${build.series} | ${note} | ${build.source.index}, read ${build.source.readOn} |`;
   });
+  const series = SERIES.map(({ name, supported, upgradesFrom, pbm }) => {
+    const releases =
+      pbm.since === null ? 'unknown' : `${pbm.since} ${pbm.until ? `to ${pbm.until}` : 'or later'}`;
+    const needs = Object.entries(pbm.restores ?? {}).map(([kind, version]) => `${kind}: ${version}`);
+    return `| ${name} | ${supported.join(', ') || 'untested'} | ${upgradesFrom.join(', ')} | ${releases} | ${needs.join(', ')} |`;
+  });
   return [
+    '## Release series',
+    [
+      '| series | supported distributions | upgrades from series and FCV | supported PBM | refused with a PBM older than |',
+      '|---|---|---|---|---|',
+      ...series,
+    ].join('\n'),
     '## Catalog',
     `Percona Server for MongoDB; backups are taken by Percona Backup for MongoDB ${PBM_PACKAGE_VERSION}.`,
     ['| version | series | | source |', '|---|---|---|---|', ...rows].join('\n'),

@@ -12,10 +12,10 @@ export interface ServerOption {
   readonly value: OptionValue;
   /** Absent when both programs have the option. */
   readonly only?: 'mongod' | 'mongos';
-  /** First major version with the option. */
-  readonly since?: number;
-  /** First major version without the option. */
-  readonly removed?: number;
+  /** First release series with the option. */
+  readonly since?: string;
+  /** First release series without the option. */
+  readonly removed?: string;
   readonly needsTls?: true;
 }
 
@@ -77,7 +77,7 @@ export const SERVER_OPTIONS: ReadonlyMap<string, ServerOption> = new Map(
     'net.listenBacklog': { value: integer(0) },
     'net.maxIncomingConnections': { value: integer(5) },
     'net.maxIncomingConnectionsOverride': { value: ADDRESSES },
-    'net.proxyPort': mongod(integer(1, 65_535), { since: 7 }),
+    'net.proxyPort': mongod(integer(1, 65_535), { since: '7.0' }),
     'net.reservedAdminThreads': { value: integer(0) },
     'net.tls.disabledProtocols': {
       value: someOf(...TLS_VERSIONS, 'none', ...TLS_VERSIONS.map((name) => `no${name}`)),
@@ -85,7 +85,7 @@ export const SERVER_OPTIONS: ReadonlyMap<string, ServerOption> = new Map(
     },
     'net.tls.logVersions': { value: someOf(...TLS_VERSIONS) },
     'net.tls.tlsCipherConfig': { value: TEXT, needsTls: true },
-    'net.transportLayer': { value: oneOf('asio'), removed: 8 },
+    'net.transportLayer': { value: oneOf('asio'), removed: '8.0' },
     'net.wireObjectCheck': { value: BOOLEAN },
     'operationProfiling.filter': { value: DOCUMENT },
     'operationProfiling.mode': mongod(oneOf('off', 'slowOp', 'all')),
@@ -99,27 +99,27 @@ export const SERVER_OPTIONS: ReadonlyMap<string, ServerOption> = new Map(
     'security.sasl.saslauthdSocketPath': { value: TEXT },
     'security.sasl.serviceName': { value: TEXT },
     'setParameter.logComponentVerbosity': { value: DOCUMENT },
-    'setParameter.storeFindAndModifyImagesInSideCollection': { value: TEXT, removed: 8 },
-    'sharding.archiveMovedChunks': mongod(BOOLEAN, { removed: 8 }),
+    'setParameter.storeFindAndModifyImagesInSideCollection': { value: TEXT, removed: '8.0' },
+    'sharding.archiveMovedChunks': mongod(BOOLEAN, { removed: '8.0' }),
     'storage.directoryPerDB': mongod(BOOLEAN),
     'storage.journal.commitIntervalMs': mongod(integer(1, 500)),
     'storage.journal.enabled': mongod(
       scalar('true, because replica set members need the journal', true, (text) => text === 'true'),
-      { removed: 7 },
+      { removed: '7.0' },
     ),
     'storage.oplogMinRetentionHours': mongod(decimal(0)),
     'storage.syncPeriodSecs': mongod(decimal(0, 3600)),
     'storage.wiredTiger.collectionConfig.blockCompressor': mongod(COMPRESSOR),
     'storage.wiredTiger.collectionConfig.configString': mongod(TEXT),
     [`${ENGINE_CONFIG}.cacheSizeGB`]: mongod(decimal(0.25, 10_000)),
-    [`${ENGINE_CONFIG}.cacheSizePct`]: mongod(decimal(0.001, 0.8), { since: 8 }),
+    [`${ENGINE_CONFIG}.cacheSizePct`]: mongod(decimal(0.001, 0.8), { since: '8.0' }),
     [`${ENGINE_CONFIG}.configString`]: mongod(TEXT),
     [`${ENGINE_CONFIG}.directoryForIndexes`]: mongod(BOOLEAN),
     [`${ENGINE_CONFIG}.journalCompressor`]: mongod(COMPRESSOR),
     [`${ENGINE_CONFIG}.maxCacheOverflowFileSizeGB`]: mongod(decimal(0)),
     [`${ENGINE_CONFIG}.statistics`]: mongod(
       oneOf('fast', 'all', 'cache_walk', 'none', 'clear', 'tree_walk'),
-      { since: 8 },
+      { since: '8.0' },
     ),
     [`${ENGINE_CONFIG}.statisticsLogDelaySecs`]: mongod(integer(0, 100_000)),
     [`${ENGINE_CONFIG}.zstdCompressionLevel`]: mongod(integer(1, 22)),

@@ -140,7 +140,7 @@ test.each([
   [8.0, 'must be a quoted string such as "8.0"'],
   ['', 'is not a valid version'],
   ['8', 'is not a valid version'],
-  ['8.3.1-1', '8.3.1-1 is a technical preview and is not supported'],
+  ['8.1.1', 'series 8.1 is not supported'],
   ['5.0.1-1', 'series 5.0 is not supported'],
 ])('VAL-07 A1.3 version %j is refused with the list of supported ones', (version, start) => {
   const message = messageAt(set({ version }), 'spec.version');

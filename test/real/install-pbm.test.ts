@@ -36,7 +36,7 @@ test('A1.2 PBM is found on PATH, and installed from the vendor or a mirror', {
     .set(`${base}/${name}`, archive)
     .set(`${base}/${name}.sha256sum`, checksum)
     .set(`${base}/SHA256SUMS`, checksum);
-  await installPbm(new Installer(PBM, [folder.path], [pbmVendorSource(site.url, version)]), () => {});
+  await installPbm(new Installer(PBM, [folder.path], [pbmVendorSource(site.url, [version])]), () => {});
   expect(await findPbm(off, '')).toEqual({ directory: join(folder.path, version), version });
 
   const cache = join(folder.path, 'mirrored');

@@ -21,9 +21,10 @@ import type { Refusal } from '../../simulator/src/member/types.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { TlsMode } from '../../src/model/index.ts';
-import { majorOf, seriesOf } from '../../src/model/index.ts';
+import { seriesOf } from '../../src/model/index.ts';
 import { type Change, type DataFolder, type Entry, logView } from './data.ts';
 import type { Fabric } from './fabric.ts';
+import { majorOf } from './majorOf.ts';
 import type { Router } from './router.ts';
 import type { Timeline } from './timeline.ts';
 

@@ -5,9 +5,9 @@
 
 import { compareConfigs } from '../../simulator/src/member/config.ts';
 import type { Millis } from '../../src/base/units.ts';
-import { majorOf } from '../../src/model/index.ts';
 import { chunkOf, routeOf, takes } from './chunks.ts';
 import type { Change } from './data.ts';
+import { majorOf } from './majorOf.ts';
 import {
   type Answer,
   type Exit,

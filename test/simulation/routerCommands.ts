@@ -2,7 +2,6 @@
 
 import { refused } from '../../src/agent/commands/refusals.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import { majorOf } from '../../src/model/index.ts';
 import {
   type CommandOutcome,
   type DatabaseFacts,
@@ -14,6 +13,7 @@ import {
 } from '../../src/mongodb/plan/index.ts';
 import { shardsOf } from './chunks.ts';
 import { byServer, type CommandContext, done, login, noServer, runCommand, unknown } from './commands.ts';
+import { majorOf } from './majorOf.ts';
 import type { Answer, Mongod } from './mongod.ts';
 import { primaryAmong, type Router } from './router.ts';
 

@@ -2,6 +2,7 @@
 import os from 'node:os';
 import path from 'node:path';
 
+export const MONGODB_8_3 = '8.3.7';
 export const MONGODB_8 = '8.0.23';
 export const MONGODB_7 = '7.0.34';
 export const MONGODB_6 = '6.0.16';

@@ -44,6 +44,8 @@ import { readRouter } from './router.ts';
 
 export interface ObserverOptions {
   readonly clock: Clock;
+  /** The version of the executable that the process runs. */
+  readonly executableVersion: () => string | null;
   /** The facts changed in substance. */
   readonly changed: () => void;
   /** The database answered. */
@@ -241,10 +243,10 @@ export class Observer {
     this.#watched = watched;
     try {
       // The driver sends nothing before its monitor had a first hello, so there is one when this answers.
-      const build = await this.#bounded(watched.client.db('admin').command({ buildInfo: 1 }));
+      const binaryVersion = await this.#readVersion(watched.client);
       if (round !== this.#round) return;
       this.#seen = {
-        binaryVersion: String(build['psmdbVersion'] ?? build['version'] ?? ''),
+        binaryVersion,
         hello: readHello(watched.hello ?? {}),
         status: null,
         config: null,
@@ -258,6 +260,17 @@ export class Observer {
       void this.#refresh(round);
     } catch (failure) {
       this.#lose(round, failure);
+    }
+  }
+
+  /** After 8.0, buildInfo needs authentication. */
+  async #readVersion(client: MongoClient): Promise<string> {
+    try {
+      const build = await this.#bounded(client.db('admin').command({ buildInfo: 1 }));
+      return String(build['psmdbVersion'] ?? build['version'] ?? '');
+    } catch (failure) {
+      if (codeOf(failure) !== 13) throw failure;
+      return this.#options.executableVersion() ?? '';
     }
   }
 
@@ -408,6 +421,7 @@ export class Observer {
     const { client } = watched;
     try {
       await this.#bounded(client.db('admin').command({ connectionStatus: 1 }));
+      seen.binaryVersion ||= await this.#readVersion(client);
     } catch (failure) {
       dropClient(client);
       const code = codeOf(failure);

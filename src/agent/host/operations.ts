@@ -9,7 +9,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { formatBytes } from '../../base/units.ts';
 import type { HostOperation } from '../../channel/agents.ts';
-import { majorOf } from '../../model/index.ts';
+import { compareSeries } from '../../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../../protocol/facts.ts';
 import type { ServiceSpec } from '../../protocol/goalConfig.ts';
 import { isEmpty } from '../files.ts';
@@ -276,10 +276,10 @@ export class Operations {
     return { serviceId, volumeId: record.volumeId, version: spec.version };
   }
 
-  /** S7: data that a newer major has answered with is opened by no older one; whoever asked for it did not know yet. */
+  /** An older series must not open data that a newer one has served. The control plane may not know of that run yet. */
   #checkAge(volumeId: string, { version, owner }: ServiceSpec): void {
     const newest = this.#options.inventory.volume(volumeId)?.newestRun;
-    if (newest === undefined || Math.trunc(Number(newest)) <= (majorOf(version) ?? 0)) return;
+    if (newest === undefined || compareSeries(newest, version) <= 0) return;
     throw new BelayError(
       'DataIsNewer',
       `the data files of ${owner.member} have been opened by ${newest} and cannot be downgraded to ${version}`,

@@ -16,7 +16,9 @@ for (const wanted of versions) {
     const { version, url } = await getDownloadURL({ ...options, version: wanted, cacheTimeMs: 3_600_000 });
     found.push({ version, url });
   } catch (error) {
-    if (!(error as Error).message.startsWith('Could not find')) throw new Error((error as Error).message);
+    // The library reports a series without an archive for this system as an invalid version.
+    if (!/^(Could not find|Invalid Version)/.test((error as Error).message))
+      throw new Error((error as Error).message);
   }
 }
 parentPort?.postMessage(found);

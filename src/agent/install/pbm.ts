@@ -2,10 +2,12 @@
 import { execFile } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { BelayError } from '../../base/error.ts';
-import { HOUR, MINUTE } from '../../base/units.ts';
-import { compareVersions, PBM_VERSION } from '../../model/catalog.ts';
+import { HOUR, MINUTE, SECOND } from '../../base/units.ts';
+import { pbmSupports, pbmVersionFor } from '../../model/pbmSupport.ts';
+import { compareVersions, DEFAULT_SERIES, OLDEST_PBM, SERIES } from '../../model/series.ts';
 import { processEnvironment } from '../process/launch.ts';
 import { installArchive, readChecksums } from './archive.ts';
 import { isWritable } from './cache.ts';
@@ -19,6 +21,8 @@ const GO_PACKAGES = ['pbm', 'pbm-agent'].map(
   (name) => `github.com/percona/percona-backup-mongodb/cmd/${name}@v1.8.1-0.20250429102026-063dab6cc946`,
 );
 const GO_VERSION = '2.9.1';
+/** An unreachable source must not hold up a pbm-agent that has a build to run. */
+const UPGRADE_PROBE_WAIT = 5 * SECOND;
 
 export interface PbmBuild {
   /** Contains `pbm` and `pbm-agent`. */
@@ -28,7 +32,7 @@ export interface PbmBuild {
 
 export const PBM: Software = {
   name: 'PBM',
-  supports: (version) => /^2\.\d+\.\d+$/.test(version) && compareVersions(version, GO_VERSION) >= 0,
+  supports: (version) => /^2\.\d+\.\d+$/.test(version) && compareVersions(version, OLDEST_PBM) >= 0,
   verify: async (directory, version) => {
     const build = await inspect(directory);
     if (build.version !== version) throw new Error(`pbm has version ${build.version}, not ${version}`);
@@ -48,7 +52,7 @@ async function inspect(root: string): Promise<PbmBuild> {
 
 export function pbmVendorSource(
   site = 'https://downloads.percona.com/downloads',
-  pinned: string = PBM_VERSION,
+  pinned: readonly string[] = [...new Set(SERIES.map(({ name }) => pbmVersionFor(name)))],
 ): Source {
   const locate = async (version: string, signal: AbortSignal): Promise<readonly [URL, string]> => {
     const release = `percona-backup-mongodb-${version}`;
@@ -60,7 +64,11 @@ export function pbmVendorSource(
   return {
     name: 'vendor',
     maxAge: 6 * HOUR,
-    versions: (signal) => locate(pinned, signal).then(() => [pinned]),
+    versions: async (signal) => {
+      const results = await Promise.allSettled(pinned.map((version) => locate(version, signal)));
+      if (results.every((result) => result.status === 'rejected')) throw results[0]?.reason;
+      return pinned.filter((_, index) => results[index]?.status === 'fulfilled');
+    },
     install: async (job) => installArchive(...(await locate(job.version, job.signal)), job),
   };
 }
@@ -81,30 +89,70 @@ export function pbmInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDi
   return new Installer(PBM, directories, sources);
 }
 
-const newestFirst = (versions: readonly string[]): readonly string[] =>
-  versions.filter(PBM.supports).sort((a, b) => compareVersions(b, a));
+/** Releases that support the MongoDB version come first, and among them the newest. */
+const bestFirst = (versions: readonly string[], mongodb: string): readonly string[] =>
+  versions
+    .filter(PBM.supports)
+    .sort(
+      (a, b) => Number(pbmSupports(b, mongodb)) - Number(pbmSupports(a, mongodb)) || compareVersions(b, a),
+    );
 
-/** Looks in `searchPath`, which is a list like PATH, then for the newest build in the cache. */
-export async function findPbm(installer: Installer, searchPath: string): Promise<PbmBuild | null> {
-  const cached = installer.directories.flatMap((cwd) =>
-    newestFirst(globSync('*', { cwd })).map((name) => join(cwd, name)),
-  );
-  for (const root of [...searchPath.split(delimiter).filter(Boolean), ...cached]) {
+async function firstBuild(roots: readonly string[]): Promise<PbmBuild | null> {
+  for (const root of roots.filter(Boolean)) {
     const build = await inspect(root).catch(() => null);
     if (build !== null && PBM.supports(build.version)) return build;
   }
   return null;
 }
 
-/** Installs the newest version of the first source that offers one. Without an offer, returns a cached build. */
-export async function installPbm(installer: Installer, progress: InstallJob['progress']): Promise<PbmBuild> {
-  const [version] = newestFirst(await installer.firstOffer());
+/** Looks in `searchPath`, which is a list like PATH, then for the best build in the cache. */
+export function findPbm(
+  { directories }: Installer,
+  searchPath: string,
+  mongodb: string = DEFAULT_SERIES,
+): Promise<PbmBuild | null> {
+  const versions = bestFirst(
+    directories.flatMap((cwd) => globSync('*', { cwd })),
+    mongodb,
+  );
+  const cached = versions.flatMap((version) => directories.map((directory) => join(directory, version)));
+  return firstBuild([...searchPath.split(delimiter), ...cached]);
+}
+
+/**
+ * The build for a member. One in `searchPath` is the administrator's choice. A cached one gives way to a better release
+ * as soon as a source offers it, so that a fallback does not become permanent.
+ */
+export async function obtainPbm(
+  installer: Installer,
+  searchPath: string,
+  mongodb: string,
+  progress: InstallJob['progress'],
+): Promise<PbmBuild> {
+  const chosen = await firstBuild(searchPath.split(delimiter));
+  if (chosen !== null) return chosen;
+  const cached = await findPbm(installer, '', mongodb);
+  if (cached === null) return installPbm(installer, progress, mongodb);
+  const beats = (others: readonly string[]): boolean =>
+    bestFirst([cached.version, ...others], mongodb)[0] === cached.version;
+  if (beats([pbmVersionFor(mongodb)])) return cached;
+  const offered = await Promise.race([installer.firstOffer(), sleep(UPGRADE_PROBE_WAIT, [], { ref: false })]);
+  return beats(offered) ? cached : installPbm(installer, progress, mongodb).catch(() => cached);
+}
+
+/** Installs the best version of the first source that offers one. Without an offer, returns a cached build. */
+export async function installPbm(
+  installer: Installer,
+  progress: InstallJob['progress'],
+  mongodb: string = DEFAULT_SERIES,
+): Promise<PbmBuild> {
+  const [version] = bestFirst(await installer.firstOffer(), mongodb);
   const build =
     version === undefined
-      ? await findPbm(installer, '')
+      ? await findPbm(installer, '', mongodb)
       : await inspect(await installer.install(version, progress));
   if (build !== null) return build;
   throw new BelayError('InstallFailed', ['no source offers PBM', ...installer.problems].join('; '), {
-    fix: `put pbm and pbm-agent ${GO_VERSION} or later on PATH, or run belay install pbm --archive FILE`,
+    fix: `put pbm and pbm-agent ${OLDEST_PBM} or later on PATH, or run belay install pbm --archive FILE`,
   });
 }

@@ -5,7 +5,7 @@ import { extname } from 'node:path';
 import { parseEnv } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { HOUR, MINUTE } from '../../base/units.ts';
-import { CATALOG, distributionOf, SUPPORTED_SERIES, seriesOf } from '../../model/index.ts';
+import { CATALOG, distributionOf, SERIES, seriesOf } from '../../model/index.ts';
 import { installArchive, readChecksums } from './archive.ts';
 import type { Source } from './source.ts';
 
@@ -73,7 +73,13 @@ export function communitySource(options: {
   return {
     name: 'vendor (Community)',
     maxAge: 6 * HOUR,
-    versions: async (signal) => (await lookUp(SUPPORTED_SERIES, signal)).map(({ version }) => version),
+    versions: async (signal) =>
+      (
+        await lookUp(
+          SERIES.map(({ name }) => name),
+          signal,
+        )
+      ).map(({ version }) => version),
     install: async (job) => {
       if (distributionOf(job.version) !== 'community') throw new Error('not a Community version');
       const [download] = await lookUp([job.version], job.signal);

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
-import { compareVersions } from '../../model/catalog.ts';
+import { compareVersions } from '../../model/series.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { PbmBuild } from '../install/pbm.ts';
 import { processEnvironment } from '../process/launch.ts';

@@ -7,6 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoff } from '../../base/backoff.ts';
 import { asBelayError } from '../../base/error.ts';
 import { MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { pbmRefusal } from '../../model/pbmSupport.ts';
+import type { BackupKind } from '../../model/series.ts';
 import type { Login } from '../../protocol/goalConfig.ts';
 import type { PbmFacts } from '../../protocol/pbm.ts';
 import type { Endpoint } from '../database/mongo.ts';
@@ -45,7 +47,7 @@ interface Run {
 
 export interface PbmProcessOptions {
   readonly directory: string;
-  readonly install: (progress: (message: string) => void) => Promise<PbmBuild>;
+  readonly install: (mongodVersion: string, progress: (message: string) => void) => Promise<PbmBuild>;
   /** The path of mongod, which a physical restore runs. */
   readonly mongod: () => Promise<string>;
 }
@@ -58,6 +60,7 @@ export class PbmProcess {
   #process: ProcessIdentity | null;
   #run: Run | null;
   #installed: PbmBuild | null = null;
+  #mongodVersion = '';
   #installing = false;
   #failures = 0;
   /** Null for a process that an earlier agent started. */
@@ -105,6 +108,7 @@ export class PbmProcess {
 
   /** Takes one step towards a listening pbm-agent with these settings. */
   async converge(settings: Settings): Promise<void> {
+    this.#mongodVersion = settings.mongodVersion;
     const hash = createHash('sha256')
       .update(JSON.stringify([settings, settings.login.password.reveal()]))
       .digest('hex');
@@ -130,7 +134,7 @@ export class PbmProcess {
     if (this.#installing) return;
     this.#installing = true;
     this.#options
-      .install((message) => {
+      .install(this.#mongodVersion, (message) => {
         this.status = { agent: 'installing', message };
       })
       .then((build) => {
@@ -215,7 +219,12 @@ export class PbmProcess {
   }
 
   async build(): Promise<PbmBuild> {
-    return this.#run?.build ?? this.#options.install(() => {});
+    return this.#run?.build ?? this.#options.install(this.#mongodVersion, () => {});
+  }
+
+  /** Why this PBM release could not restore these kinds of backup. */
+  async unsupported(kinds: readonly BackupKind[]): Promise<string | null> {
+    return pbmRefusal([(await this.build()).version], this.#mongodVersion, kinds);
   }
 
   /** `file` is written to a private file whose path becomes the last argument. */

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { backupKinds } from '../../model/pbmSupport.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import { storageConfig, type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
@@ -33,6 +34,10 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
   const { process, collections } = context;
   let refusal: string | null = null;
   if (context.entry().sentAfter === undefined) {
+    const unsupported = await process.unsupported(
+      job.kind === 'backup' ? [job.type] : backupKinds(Boolean(job.physical), Boolean(job.time)),
+    );
+    if (unsupported !== null) return unsupported;
     const args = transferArguments(job, (await process.build()).version);
     await markSending(context);
     context.progress('starting');

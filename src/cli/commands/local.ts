@@ -6,6 +6,7 @@ import {
   explain,
   KINDS,
   MONGODB_COM,
+  SERIES,
   type Validation,
   validate,
 } from '../../model/index.ts';
@@ -70,7 +71,7 @@ export async function catalog(context: Context): Promise<void> {
   ]);
   context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON'], rows));
   context.terminal.err(
-    'These are the preferred builds. Any Percona or Community release of these series is supported: belay install VERSION',
+    `These are the preferred builds. Any release of ${SERIES.map(({ name, supported }) => `${name} (${supported.join(', ') || 'untested'})`).join(', ')} is accepted: belay install VERSION`,
   );
 }
 

@@ -1,10 +1,11 @@
 import type { z } from 'zod';
-import { resolveVersion, seriesOf } from '../catalog.ts';
+import { resolveVersion } from '../catalog.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
 import { API_VERSION } from '../meta.ts';
 import { isMap, type Loose, listAt, mapAt, textAt, withoutNulls } from '../paths.ts';
 import { problemsFromIssues } from '../problems.ts';
 import { redact } from '../redact.ts';
+import { seriesOf } from '../series.ts';
 import { fieldsOf, namesAt, schemaAt } from '../shapes.ts';
 import { nearest } from '../suggest.ts';
 import { convertBackup } from './backup.ts';

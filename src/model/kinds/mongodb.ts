@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { DEFAULT_SERIES } from '../catalog.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
 import { envelope } from '../meta.ts';
+import { DEFAULT_SERIES } from '../series.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
 import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';

@@ -1,9 +1,10 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { compareVersions, majorOf, resolveVersion } from '../catalog.ts';
+import { resolveVersion } from '../catalog.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
 import { parseBytes } from '../quantity.ts';
+import { compareVersions, seriesOf, upgradePath, upgradeStep } from '../series.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
@@ -175,23 +176,24 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
   if (was === undefined || is === undefined || was === is || resolveVersion(is).kind === 'refused') return;
   // No member exists while the stored version is still a series.
   if (resolveVersion(was).kind === 'series') return;
-  const [from, to] = [majorOf(was), majorOf(is)];
+  const [from, to] = [seriesOf(was), seriesOf(is)];
   if (from === undefined || to === undefined) return;
   const path = 'spec.version';
-  if (to === from - 1 && neverRan(before, to)) {
+  const step = upgradeStep(from, to);
+  if (upgradeStep(to, from) === 'next' && neverRan(before, to)) {
     found.warnings.push({
       path,
       message: `reverts the upgrade to ${was}, which no member runs yet`,
       once: true,
     });
-  } else if (to < from) {
-    const message = `cannot downgrade from ${was} to ${is}: downgrades across major versions are not supported; clone a backup from before the upgrade with belay restore clone --backup, or create a new database and ${COPY}`;
+  } else if (step === 'down') {
+    const message = `cannot downgrade from ${was} to ${is}: downgrades across release series are not supported; clone a backup from before the upgrade with belay restore clone --backup, or create a new database and ${COPY}`;
     found.problems.push({ path, message });
-  } else if (to > from + 1) {
-    const message = `cannot upgrade from ${was} to ${is} in one step: upgrade to ${from + 1}.0 first, then raise its feature compatibility version`;
+  } else if (step === 'skip') {
+    const message = `cannot upgrade from ${was} to ${is} in one step: upgrade to ${upgradePath(from, to)[0]} first, then raise its feature compatibility version`;
     found.problems.push({ path, message });
-  } else if (to === from + 1) {
-    checkFcvBeforeMajor(before, is, from, found);
+  } else if (step === 'next') {
+    checkFcvBeforeUpgrade(before, is, from, found);
   } else if (compareVersions(is, was) < 0) {
     found.warnings.push({ path, message: `${is} is older than the running version ${was}`, once: true });
   }
@@ -199,23 +201,23 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
 
 // S7: an upgrade whose first member fails to start is put back, not downgraded: its FCV is in force, and no newer binary has
 // ever answered with anybody's data. A member of which that is not known may have run it.
-function neverRan(before: Loose, major: number): boolean {
-  if (textAt(before, 'status', 'featureCompatibilityVersion') !== `${major}.0`) return false;
+function neverRan(before: Loose, series: string): boolean {
+  if (textAt(before, 'status', 'featureCompatibilityVersion') !== series) return false;
   const listed: unknown = mapAt(before, 'status').members;
   const members = (Array.isArray(listed) ? listed : []).filter(
     (m: Loose) => textAt(m, 'role') !== 'router' && textAt(m, 'stage') !== 'planned',
   );
   const isOlder = (m: Loose): boolean =>
-    [textAt(m, 'version'), textAt(m, 'newestRun')].every((v) => v === undefined || majorOf(v) === major) &&
+    [textAt(m, 'version'), textAt(m, 'newestRun')].every((v) => v === undefined || seriesOf(v) === series) &&
     textAt(m, 'newestRun') !== undefined;
   return members.length > 0 && members.every(isOlder);
 }
 
-// A8.4: the next major needs the old major's FCV in force; it is observed, and absent before the first reading.
-function checkFcvBeforeMajor(before: Loose, version: string, from: number, found: Found): void {
+// An upgrade starts from the FCV of the running series. The status lacks it until it is first observed.
+function checkFcvBeforeUpgrade(before: Loose, version: string, from: string, found: Found): void {
   const fcv = textAt(before, 'status', 'featureCompatibilityVersion');
-  if (fcv === undefined || fcv === `${from}.0`) return;
-  const message = `cannot upgrade to ${version} while the feature compatibility version is ${fcv}: it must be ${from}.0; raise it with belay raise-fcv`;
+  if (fcv === undefined || fcv === from) return;
+  const message = `cannot upgrade to ${version} while the feature compatibility version is ${fcv}: it must be ${from}; raise it with belay raise-fcv`;
   found.problems.push({ path: 'spec.version', message });
 }
 

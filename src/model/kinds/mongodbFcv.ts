@@ -3,8 +3,9 @@
  * neither changes what is in force (A8.5: an operation of its own does) nor stands in the way of another version.
  */
 import type { Problem } from '../../base/error.ts';
-import { resolveVersion, seriesOf } from '../catalog.ts';
+import { resolveVersion } from '../catalog.ts';
 import { type Loose, mapAt, textAt } from '../paths.ts';
+import { seriesOf } from '../series.ts';
 
 const PATH = 'spec.featureCompatibilityVersion';
 const FIELD = 'featureCompatibilityVersion';

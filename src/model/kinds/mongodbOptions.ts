@@ -1,9 +1,10 @@
 /** Admission rules for additionalMongodConfig. Messages never repeat values, which may be passwords. */
 import type { Problem } from '../../base/error.ts';
-import { compareVersions, distributionOf, majorOf, newestOfSeries, seriesOf } from '../catalog.ts';
+import { distributionOf, newestOfSeries } from '../catalog.ts';
 import { flattenConfig, managedKey } from '../managedKeys.ts';
 import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
 import type { Warning } from '../problems.ts';
+import { compareSeries, compareVersions, seriesOf } from '../series.ts';
 import {
   CHECKED_RELEASES,
   ENGINE_CONFIG,
@@ -110,16 +111,18 @@ function checkOption(
 
 function perconaProblem({ version }: Target): string | undefined {
   const percona = newestOfSeries(seriesOf(version) ?? '');
-  if (percona === undefined || distributionOf(version) !== 'community') return undefined;
-  return `is not available in MongoDB Community; remove it, or set spec.version to a Percona Server release such as ${percona.version}`;
+  if (distributionOf(version) !== 'community') return undefined;
+  const example = percona === undefined ? '' : ` such as ${percona.version}`;
+  return `is not available in MongoDB Community; remove it, or set spec.version to a Percona Server release${example}`;
 }
 
 function optionProblem(option: ServerOption, value: unknown, target: Target): string | undefined {
-  const { only = target.program, since = 0, removed = Number.POSITIVE_INFINITY } = option;
-  const major = majorOf(target.version) ?? since;
+  const { only = target.program, since, removed } = option;
   if (only !== target.program) return `is an option of ${only}, not of ${target.program}; remove it here`;
-  if (major >= removed) return `does not exist in MongoDB ${removed}.0 and later; remove it`;
-  if (major < since && isChecked(target.version)) return `needs MongoDB ${since}.0 or later; remove it`;
+  if (removed !== undefined && compareSeries(target.version, removed) >= 0)
+    return `does not exist in MongoDB ${removed} and later; remove it`;
+  if (since !== undefined && compareSeries(target.version, since) < 0 && isChecked(target.version))
+    return `needs MongoDB ${since} or later; remove it`;
   if (option.needsTls && !target.tls)
     return 'needs TLS; remove it, or set spec.security.tls.mode to requireTLS';
   return option.value.accepts(value) ? undefined : `must be ${option.value.expected}`;

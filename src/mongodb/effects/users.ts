@@ -1,7 +1,7 @@
 /** The five system users, which match the Percona operator's, and the roles that Belay manages. */
 
 import type { Secret } from '../../base/secret.ts';
-import { inheritanceOrder, majorOf, type SYSTEM_USERNAMES } from '../../model/index.ts';
+import { compareSeries, inheritanceOrder, type SYSTEM_USERNAMES } from '../../model/index.ts';
 import type { Desired, ManagedRole, ManagedUser } from '../plan/index.ts';
 
 export type SystemUsername = (typeof SYSTEM_USERNAMES)[number];
@@ -15,7 +15,7 @@ const onAdmin = (...roles: readonly string[]): readonly RoleRef[] =>
 
 /** From 8.0 on, shards refuse direct operations without this role; replica sets know it too and ignore it. */
 const direct = (version: string): readonly RoleRef[] =>
-  (majorOf(version) ?? 0) >= 8 ? onAdmin('directShardOperations') : [];
+  compareSeries(version, '8.0') >= 0 ? onAdmin('directShardOperations') : [];
 
 export function systemRoles(user: SystemUsername, version: string): readonly RoleRef[] {
   switch (user) {

@@ -1,5 +1,6 @@
 /** Guards that several features share. A guard uses the planner's own predicates, and refuses when a fact is unknown. */
 import type { Millis } from '../../base/units.ts';
+import { upgradeStep } from '../../model/index.ts';
 import { type Cluster, findView, viewsOfSet } from './cluster.ts';
 import { goalHash, restartToken } from './configInputs.ts';
 import {
@@ -11,7 +12,7 @@ import {
   views,
 } from './interpret.ts';
 import { isRuntimeBeingDeleted, memberOf, pendingOf } from './state.ts';
-import { majorStep, newestRunOf } from './versions.ts';
+import { newestRunOf } from './versions.ts';
 
 /** Why a step may not run now. The next reconcile plans again. */
 export interface Refusal {
@@ -68,7 +69,7 @@ export function guardNoDowngrade(
 ): Refusal | null {
   const view = findView(cluster, member);
   const newest = view === undefined ? null : newestRunOf(view);
-  return newest !== null && majorStep(newest, version) === 'down'
+  return newest !== null && upgradeStep(newest, version) === 'down'
     ? refuse('VersionsDiffer', `the data files of ${member} have been opened by ${newest}`)
     : null;
 }

@@ -22,6 +22,7 @@ import { ELECTION_GRACE, HEARTBEAT_GRACE } from './limits.ts';
 import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { operationSummaries } from './operations/summary.ts';
+import { pbmVersionWarnings } from './pbmVersions.ts';
 import { withoutElapsedTime } from './planner.ts';
 import { holdOf } from './restore/planner.ts';
 import { awaitsClone } from './restore/state.ts';
@@ -87,6 +88,7 @@ export function status(input: StatusInput): MongoDBStatus {
       ...placementWarnings(input),
       ...overcommitWarnings(all, input.observed),
       ...cleanupWarnings(input),
+      ...pbmVersionWarnings({ desired, all }),
       ...dataAccessWarnings(state),
     ],
     ...(nowDoing === null ? {} : { now: nowDoing }),

@@ -1,27 +1,8 @@
-/** Order of release series. */
-import { SUPPORTED_SERIES, seriesOf } from '../../model/index.ts';
+/** The versions that a member has run and may run. */
+import { compareSeries, seriesOf, upgradeStep } from '../../model/index.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { MemberView } from './interpret.ts';
 import type { Desired, MemberState, State } from './types.ts';
-
-export type MajorStep = 'same' | 'next' | 'skip' | 'down';
-
-const majorOf = (version: string): number => {
-  const dot = version.indexOf('.');
-  return Number(dot < 0 ? version : version.slice(0, dot));
-};
-
-/** Supported major versions, oldest first. */
-const MAJORS: readonly number[] = [...new Set(SUPPORTED_SERIES.map(majorOf))].sort((a, b) => a - b);
-
-/** Accepts builds or release series, including unsupported ones. */
-export function majorStep(from: string, to: string): MajorStep {
-  const [a, b] = [majorOf(from), majorOf(to)];
-  if (a === b) return 'same';
-  if (b < a) return 'down';
-  const between = MAJORS.filter((m) => m > a && m < b).length;
-  return between === 0 && b - a === 1 ? 'next' : 'skip';
-}
 
 /**
  * The newest release series known to have run on the member's data, from the state, the agent and the running process.
@@ -31,7 +12,7 @@ export function newestRunOf({ member, facts, database }: MemberView): string | n
   if (member.role === 'router') return null;
   const known = [member.newestRun, facts?.newestRun, seriesOf(database?.binaryVersion ?? '')];
   return known.reduce<string | null>(
-    (newest, series) => (series && (newest === null || majorOf(series) > majorOf(newest)) ? series : newest),
+    (newest, series) => (series && (newest === null || compareSeries(series, newest) > 0) ? series : newest),
     null,
   );
 }
@@ -58,7 +39,7 @@ export function firstVersion({ version }: Desired, state: State, member: MemberS
   );
   const older = late?.deployedVersion ?? null;
   const { newestRun } = member;
-  const tooOld = older !== null && newestRun !== undefined && majorStep(newestRun, older) === 'down';
+  const tooOld = older !== null && newestRun !== undefined && upgradeStep(newestRun, older) === 'down';
   return older === null || tooOld ? version : older;
 }
 

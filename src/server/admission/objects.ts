@@ -27,6 +27,7 @@ import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblem
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
+import { pbmProblems } from './pbmVersions.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
 import { certificateProblems } from './suppliedCertificates.ts';
@@ -222,7 +223,10 @@ async function checkRestore(
   document: unknown,
   current: StoredObject | null,
 ): Promise<void> {
-  const problems = current === null ? await newRestoreProblems(deps, key, spec) : [];
+  const problems = [
+    ...(current === null ? await newRestoreProblems(deps, key, spec) : []),
+    ...(await pbmProblems(deps, key, spec, current)),
+  ];
   if (problems.length > 0) throw invalid(document, problems);
 }
 

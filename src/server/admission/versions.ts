@@ -70,7 +70,7 @@ export async function withExactVersion(
   const message = `${given} runs as ${version ?? 'the best available build'}, a build of series ${series} that the hosts offer`;
   return {
     document: { ...document, spec: { ...spec, version: version ?? series } },
-    problems: version === undefined && request.current !== undefined ? [unavailable(series)] : [],
+    problems: version === undefined ? unresolvedProblems(request, spec) : [],
     warnings: preferred === undefined || version === given ? [] : [{ path: PATH, message }],
     annotations: preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred },
   };
@@ -100,10 +100,15 @@ function keepsBuild({ series, preferred, current }: BuildRequest, stored: Stored
   );
 }
 
-const unavailable = (series: string): Problem => ({
-  path: PATH,
-  message: `no connected host of this database has or can install a build of series ${series}; run belay install ${series} on its hosts, then apply again`,
-});
+/** A new database waits for a host that offers its series, except on Zerops, where no host exists before a build is chosen. */
+function unresolvedProblems({ series, current }: BuildRequest, spec: Loose): readonly Problem[] {
+  if (spec['platform'] === 'zerops')
+    return [
+      { path: PATH, message: `series ${series} has no pinned build for Zerops; name an exact release` },
+    ];
+  const message = `no connected host of this database has or can install a build of series ${series}; run belay install ${series} on its hosts, then apply again`;
+  return current === undefined ? [] : [{ path: PATH, message }];
+}
 
 async function choose(
   deps: Deps,

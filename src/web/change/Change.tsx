@@ -5,9 +5,9 @@ import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { stringify } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
-import { DEFAULT_SERIES } from '../../model/catalog.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
+import { DEFAULT_SERIES } from '../../model/series.ts';
 import { parseDocuments } from '../../model/yaml.ts';
 import {
   ApiError,

@@ -2,9 +2,9 @@
 import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
-import { SUPPORTED_SERIES } from '../../model/catalog.ts';
 import type { BackupStorage } from '../../model/index.ts';
 import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { SUPPORTED_SERIES } from '../../model/series.ts';
 import { collectionPath, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { FieldProblem } from '../api/types.ts';

@@ -1,8 +1,8 @@
 import { Button, Checkbox, Menu } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
-import { seriesOf } from '../../model/catalog.ts';
 import type { OperationType } from '../../model/index.ts';
+import { seriesOf } from '../../model/series.ts';
 import { deleteObject } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';

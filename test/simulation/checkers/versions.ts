@@ -6,8 +6,8 @@
  */
 
 import type { StoredObject } from '../../../src/engine/store.ts';
-import { majorOf } from '../../../src/model/index.ts';
 import type { DataFolder } from '../data.ts';
+import { majorOf } from '../majorOf.ts';
 import type { Mongod } from '../mongod.ts';
 import type { Checker } from '../stage.ts';
 import { belongingSets, membersOf, objectsOf, type Part, routersOf, setsOf } from '../truth.ts';

@@ -7,7 +7,7 @@ metadata:
   label: {} # 4 did you mean labels
 spec:
   type: ReplicaSet
-  version: 8.3.1-1 # 5 technical preview
+  version: 8.1.1-1 # 5 unsupported series
   featureCompatibilityVersion: 8.0 # 6 a number
   members: 5 # 7 four votes, since one member has none
   memberConfig:

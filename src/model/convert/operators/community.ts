@@ -1,8 +1,9 @@
 /** Converts a MongoDBCommunity into a MongoDB and its users. */
-import { seriesOf } from '../../catalog.ts';
+
 import { MAX_MEMBERS } from '../../kinds/mongodb.ts';
 import { NO_ARBITERS } from '../../kinds/mongodbRules.ts';
 import type { Loose } from '../../paths.ts';
+import { seriesOf } from '../../series.ts';
 import {
   certificatePrefix,
   type Draft,

@@ -2,6 +2,7 @@
 import type { Condition, MongoDBStatus, Phase } from '../../../model/index.ts';
 import type { Plan } from '../decisions.ts';
 import type { EventDraft } from '../events.ts';
+import { pbmPolicyRefusal } from '../pbmVersions.ts';
 import type { PlannerInput } from '../planner.ts';
 import {
   backupsOf,
@@ -148,6 +149,8 @@ function policyObstacle(input: PlannerInput): Obstacle | null {
     configObstacle(input, main) ??
     schedules.flatMap(({ storage = main }) => storageObstacle(input, storage) ?? [])[0];
   if (obstacle !== undefined) return obstacle;
+  const unsupported = pbmPolicyRefusal(input);
+  if (unsupported !== null) return { reason: 'PbmTooOld', message: unsupported };
   const attempts = backupState(input.state).base?.attempts ?? 0;
   return needsBase(input) && attempts >= BASE_ATTEMPTS && unfinishedBackups(input).length === 0
     ? {
@@ -179,7 +182,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
 }
 
 /** Reasons of BackupReady that need an operator's attention. */
-const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr)/;
+const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm)/;
 
 export function backupEvents(
   input: PlannerInput,

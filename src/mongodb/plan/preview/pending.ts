@@ -1,5 +1,6 @@
 /** Completes work in progress in the model, so that a preview can continue past it. */
 import type { Millis } from '../../../base/units.ts';
+import { upgradeStep } from '../../../model/index.ts';
 import type { ProcessFacts } from '../../../protocol/facts.ts';
 import type { Step } from '../decisions.ts';
 import { type MemberView, views } from '../interpret.ts';
@@ -7,7 +8,7 @@ import type { Placement } from '../provisioning/types.ts';
 import { pendingOf } from '../state.ts';
 import { definitionOf } from '../steps.ts';
 import type { Desired, ObservedMember, PendingOperation } from '../types.ts';
-import { majorStep, newestRunOf, reportsNewestRun } from '../versions.ts';
+import { newestRunOf, reportsNewestRun } from '../versions.ts';
 import { type Model, withStarted } from './model.ts';
 import { recovered } from './recovery.ts';
 
@@ -30,8 +31,8 @@ const unproven = ({ state, observed, desired }: Model): readonly MemberView[] =>
     return (
       given !== null &&
       newest !== null &&
-      majorStep(given, desired.version) === 'down' &&
-      majorStep(newest, desired.version) === 'same'
+      upgradeStep(given, desired.version) === 'down' &&
+      upgradeStep(newest, desired.version) === 'same'
     );
   });
 

@@ -1,4 +1,5 @@
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import { upgradeStep } from '../../../model/index.ts';
 import { editSpec, manual } from '../../../model/remedy.ts';
 import type { ProcessFacts } from '../../../protocol/facts.ts';
 import { goalHash } from '../configInputs.ts';
@@ -29,7 +30,7 @@ import { pendingOf, retryOf } from '../state.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate, isRouter } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
-import { firstVersion, majorStep } from '../versions.ts';
+import { firstVersion } from '../versions.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
 export const planCredentials: Planner = (input) => {
@@ -174,7 +175,7 @@ export const planDeploy: Planner = (input) => {
 /** Even a recreated runtime must not open data files with an older release series. */
 export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
   const { version } = input.desired;
-  if (newestRun === undefined || majorStep(newestRun, version) !== 'down') return null;
+  if (newestRun === undefined || upgradeStep(newestRun, version) !== 'down') return null;
   return blocked(
     'VersionStep',
     'spec',

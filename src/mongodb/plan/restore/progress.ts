@@ -3,6 +3,7 @@ import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { pbmLeader } from '../backup/goals.ts';
 import { type MemberView, views } from '../interpret.ts';
+import { pbmRestoreRefusal } from '../pbmVersions.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isRouter } from '../topology.ts';
 import type { Desired, MemberState, Observed, State } from '../types.ts';
@@ -73,7 +74,9 @@ function rejectRequests(input: PlannerInput): State {
   const { desired, now } = input;
   return queuedRestores(input).reduce((state, request) => {
     const problem =
-      desired.deleting === null ? restoreProblems(request, desired, state)[0]?.message : DELETED;
+      desired.deleting === null
+        ? (pbmRestoreRefusal(input, request) ?? restoreProblems(request, desired, state)[0]?.message)
+        : DELETED;
     if (problem === undefined) return state;
     const outcome = { state: 'Failed', message: `${problem}; no data was changed`, at: now } as const;
     const held =

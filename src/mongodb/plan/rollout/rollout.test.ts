@@ -230,7 +230,7 @@ test('S7 skipping a major and going down across majors are refused', () => {
   skip.desired = desired({ version: '8.0.32-14' });
   expect(skip.pass()).toBe('blocked VersionStep');
   const fixes = (set: Play) => plan(set.reading(), set.desired, set.state, set.now).blocks.map((b) => b.fix);
-  expect(fixes(skip)).toContain('revert spec.version, then upgrade one major version at a time');
+  expect(fixes(skip)).toContain('revert spec.version, then upgrade one release series at a time');
   const down = new Play(desired({ version: '8.0.32-14' }));
   down.desired = desired({ version: '7.0.43-23' });
   expect(down.pass()).toBe('blocked VersionStep');

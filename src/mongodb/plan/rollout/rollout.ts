@@ -1,5 +1,5 @@
 import { formatDuration } from '../../../base/units.ts';
-import { seriesOf } from '../../../model/index.ts';
+import { seriesOf, upgradeStep } from '../../../model/index.ts';
 import { editSpec } from '../../../model/remedy.ts';
 import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
@@ -43,7 +43,7 @@ import {
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter, memberHost } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
-import { majorStep, newestRunOf, reportsNewestRun } from '../versions.ts';
+import { newestRunOf, reportsNewestRun } from '../versions.ts';
 import { closedWindow } from '../windows.ts';
 import {
   availabilityObstacle,
@@ -476,9 +476,9 @@ function canRevert(
   let verdict: 'yes' | 'unsure' = 'yes';
   for (const view of members) {
     const { database, facts } = view;
-    if (database !== null && majorStep(database.binaryVersion, wanted) === 'same') continue;
+    if (database !== null && upgradeStep(database.binaryVersion, wanted) === 'same') continue;
     const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
-    const never = database === null && newest !== null && majorStep(newest, wanted) === 'same';
+    const never = database === null && newest !== null && upgradeStep(newest, wanted) === 'same';
     if (!never) return 'no';
     if (facts?.process.kind !== 'exited') verdict = 'unsure';
   }
@@ -490,7 +490,7 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
   const { desired, state } = input;
   const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
   if (from === null || from === undefined) return null;
-  const step = majorStep(from, desired.version);
+  const step = upgradeStep(from, desired.version);
   // A router has no FCV of its own.
   if (step === 'same' || set.role === 'router') return null;
   const primary = primaryOf(members);
@@ -506,8 +506,8 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
   if (step !== 'next') {
     const detail =
       step === 'down'
-        ? `${from} → ${desired.version} is a major version downgrade`
-        : `${from} → ${desired.version} skips a major version`;
+        ? `${from} → ${desired.version} is a downgrade to an older release series`
+        : `${from} → ${desired.version} skips a release series`;
     return blocked(
       'VersionStep',
       'spec',
@@ -517,7 +517,7 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
             `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`,
             'spec.version',
           )
-        : editSpec('revert spec.version, then upgrade one major version at a time', 'spec.version'),
+        : editSpec('revert spec.version, then upgrade one release series at a time', 'spec.version'),
     );
   }
   if (primary === null && fcv === null)

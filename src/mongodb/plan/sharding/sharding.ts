@@ -1,4 +1,4 @@
-import { majorOf } from '../../../model/index.ts';
+import { compareSeries } from '../../../model/index.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { configRowOf, type MemberView, primaryOf } from '../interpret.ts';
 import { BALANCER_PROPAGATION } from '../limits.ts';
@@ -67,7 +67,7 @@ function register(input: PlannerInput, set: ReplicaSetState, router: MemberView)
 function behindCluster(input: PlannerInput, set: string, members: readonly MemberView[]): string | null {
   const config = input.state.replicaSets.find((r) => r.role === 'configServer');
   const fcv = config === undefined ? null : fcvOf(input.all, config.name);
-  const isOld = (version: string): boolean => (majorOf(version) ?? 0) < (majorOf(fcv ?? '') ?? 0);
+  const isOld = (version: string): boolean => compareSeries(version, fcv ?? '') < 0;
   const old = members.find(
     ({ member, database }) =>
       isOld(member.deployedVersion ?? '') ||

@@ -1,0 +1,36 @@
+/** Compares the PBM releases that the members run with what the database's backups need. */
+import { backupKinds, pbmRefusal, pbmWarnings } from '../../model/pbmSupport.ts';
+import type { MemberView } from './interpret.ts';
+import type { RestoreRequest } from './restore/types.ts';
+import type { Desired } from './types.ts';
+
+interface Input {
+  readonly desired: Desired;
+  readonly all: readonly Pick<MemberView, 'facts'>[];
+}
+
+/** A stopped pbm-agent may start as another release. */
+export const runningPbm = (all: Input['all']): readonly string[] =>
+  [
+    ...new Set(
+      all.flatMap(({ facts }) => (facts?.pbm?.agent === 'running' ? (facts.pbm.version ?? []) : [])),
+    ),
+  ].sort();
+
+export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] =>
+  desired.backup === undefined ? [] : pbmWarnings(runningPbm(all), desired.version);
+
+/** Why the backups of `spec.backup` could not be restored. */
+export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {
+  if (backup === undefined) return null;
+  const kinds = [...backupKinds(false, backup.pitr), ...backup.schedules.map(({ type }) => type)];
+  return pbmRefusal(runningPbm(all), version, kinds);
+}
+
+export const pbmRestoreRefusal = (
+  { desired, all }: Input,
+  { source, time }: Pick<RestoreRequest, 'source' | 'time'>,
+): string | null =>
+  'unavailable' in source
+    ? null
+    : pbmRefusal(runningPbm(all), desired.version, backupKinds(source.physical, time !== null));

@@ -1,0 +1,48 @@
+/** Refuses backups and restores that the database's running PBM could not restore. Agents check again before each job. */
+import type { Problem } from '../../base/error.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
+import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
+import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
+import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/pbmVersions.ts';
+import type { ApiDeps } from '../deps.ts';
+
+type Deps = Pick<ApiDeps, 'store' | 'agents'>;
+
+const membersOf = ({ agents }: Deps, { status }: StoredObject): Parameters<typeof runningPbm>[0] =>
+  (knownStatus(status)?.members ?? []).map(({ hostName: host = '', serviceId = '' }) => ({
+    facts: agents.member({ host, serviceId })?.facts ?? null,
+  }));
+
+export async function pbmProblems(
+  deps: Deps,
+  { kind, namespace }: ObjectKey,
+  spec: unknown,
+  current: StoredObject | null,
+): Promise<readonly Problem[]> {
+  if (current !== null) return kind === 'MongoDB' ? policyProblems(deps, spec as MongoDBSpec, current) : [];
+  const toTime = kind === 'Restore' && textAt(spec, 'pointInTime') !== undefined;
+  if (kind !== 'Backup' && !toTime) return [];
+  const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
+  const database = await deps.store.get({ kind: 'MongoDB', namespace, name });
+  if (database === null) return [];
+  const message = pbmRefusal(
+    runningPbm(membersOf(deps, database)),
+    (database.spec as MongoDBSpec).version,
+    backupKinds(textAt(spec, 'type') === 'physical', toTime),
+  );
+  return message === null ? [] : [{ path: toTime ? 'spec.pointInTime' : 'spec.type', message }];
+}
+
+/** A problem that the stored spec already has does not stand in the way of other changes. */
+function policyProblems(deps: Deps, spec: MongoDBSpec, current: StoredObject): readonly Problem[] {
+  if (spec.backup?.enabled !== true) return [];
+  const all = membersOf(deps, current);
+  const refusal = (of: MongoDBSpec): string | null =>
+    pbmPolicyRefusal({ desired: desiredFrom({ metadata: current.metadata, spec: of }), all });
+  const message = refusal(spec);
+  return message === null || refusal(current.spec as MongoDBSpec) !== null
+    ? []
+    : [{ path: 'spec.backup', message: `${message}, or turn that kind of backup off` }];
+}
