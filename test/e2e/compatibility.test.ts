@@ -14,7 +14,11 @@ import { BELAY } from '../support/stack.ts';
 
 /** Differences that break no program, each with its reason. */
 const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
-  '0.1.0': [],
+  '0.1.0': [
+    // Admission applies these defaults: the series resolves to the same pin, and components inherit spec.storage.size.
+    /\.spec\.version defaults to 8\.0\.32-14$/,
+    /\.spec\.(shard|configSrv)\.storage\.size defaults to 10Gi$/,
+  ],
   '0.2.0': [],
 };
 
