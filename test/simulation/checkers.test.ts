@@ -4,6 +4,8 @@ import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import { memoryDisk } from '../../src/store/memory-tables.ts';
+import { desired } from '../support/plan/fixtures.ts';
+import { Play } from '../support/plan/play.ts';
 import type { Deed } from './agent.ts';
 import { CHECKERS } from './checkers/index.ts';
 import type { ControlPlane } from './controlPlane.ts';
@@ -16,7 +18,9 @@ import type { Watcher } from './world.ts';
 type Loose = Readonly<Record<string, unknown>>;
 type Provider = Parameters<NonNullable<Watcher['born']>>[1];
 
-/** A world of one machine a member, which its checkers take for the true one. */
+const fired = new Set<string>();
+
+/** A minimal simulation state with one host per member. */
 class Small {
   now: Millis = 0;
   readonly broken: string[] = [];
@@ -33,7 +37,10 @@ class Small {
   watcher(id: string): Watcher {
     const make = CHECKERS[id];
     if (make === undefined) throw new Error(`no checker ${id}`);
-    const fail = (invariant: string): void => void this.broken.push(invariant);
+    const fail = (invariant: string): void => {
+      this.broken.push(invariant);
+      fired.add(id);
+    };
     const timeline = Object.defineProperty({}, 'now', { get: () => this.now });
     const { disk, machines, listening, storm } = this;
     const fabric = { reaches: () => true };
@@ -518,4 +525,63 @@ test('C2 S13 a member whose place is in maintenance is not made anew elsewhere',
   small.disk.states.set('maintenance', { version: 1, text: JSON.stringify({ holds }) });
   makes();
   expect(small.broken).toEqual(['S13']);
+});
+
+test.each([
+  ['its own lock', ['c-1'], []],
+  ['no lock', [], ['S13']],
+  ['locks on a majority', ['c-1', 'c-2'], ['S13']],
+])('S13 checks a restart that is sent with %s', (_, locked, violated) => {
+  const small = replicaSet();
+  const play = new Play(desired({ name: 'c', uid: 'uid-c' }));
+  play.toTheEnd();
+  const members = play.state.members.map((member) => ({ ...member, address: member.name, port: 1 }));
+  const provider = { perform: () => {} } as unknown as Provider;
+  const plane = { gate: { holds: () => locked.map((name) => `uid-c/${name}`) } };
+  small.watcher('S13').born?.(plane as never, provider);
+  const subject = {
+    object: small.disk.objects.get('MongoDB/c'),
+    state: { ...play.state, members },
+    desired: play.desired,
+  };
+  void provider.perform(
+    { kind: 'reload', member: 'c-1', configVersion: 2 } as never,
+    subject as never,
+    { observed: play.reading() } as never,
+  );
+  expect(small.broken).toEqual(violated);
+});
+
+test('S15 detects a database that stays Ready with a member down', () => {
+  const small = replicaSet();
+  for (const { machine } of small.listening.values()) Object.assign(machine.applied, { op: { s: 0 } });
+  Object.assign(small.disk.objects.get('MongoDB/c')!, { status: { phase: 'Ready', observedGeneration: 1 } });
+  const watcher = small.watcher('S15');
+  const watch = (): void => {
+    watcher.second?.();
+    small.now += 2 * MINUTE;
+    watcher.second?.();
+  };
+  watch();
+  expect(small.broken).toEqual([]);
+  small.listening.get('c-2:1')!.phase = 'gone';
+  watch();
+  expect(small.broken).toEqual(['S15']);
+});
+
+test.each([
+  [5, []],
+  [0, ['A5.3']],
+])('A5.3 checks a router that is deployed when the config servers have %i users', (count, violated) => {
+  const small = new Small();
+  small.cluster('c');
+  small.member('c', 'c-cfg-0', mongod('c-cfg-0', { users: { size: count } }));
+  const machine = small.member('c', 'c-mongos-0', null, { version: null });
+  const spec = { owner: { clusterUid: 'uid-c', member: 'c-mongos-0' }, product: 'mongos' };
+  small.watcher('A5.3').deed?.(machine, operate({ kind: 'deploy', serviceId: 's-c-mongos-0', spec }));
+  expect(small.broken).toEqual(violated);
+});
+
+test('the tests above made every checker fire', () => {
+  expect([...fired].sort()).toEqual(Object.keys(CHECKERS).sort());
 });
