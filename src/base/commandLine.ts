@@ -11,3 +11,15 @@ export const commandLine = (...words: readonly string[]): string => words.map(qu
  */
 export const belay = (namespace: string | null, ...words: readonly string[]): string =>
   commandLine('belay', ...words, ...(namespace === null ? [] : ['-n', namespace]));
+
+/** Creates a token for one namespace, or for the whole installation if `namespace` is null. */
+export const tokenCommand = (role: string, namespace: string | null, name = 'NAME'): string =>
+  belay(
+    null,
+    'token',
+    'create',
+    name,
+    '--role',
+    role,
+    ...(namespace === null ? [] : ['--namespaces', namespace]),
+  );

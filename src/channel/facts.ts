@@ -38,6 +38,7 @@ const process = union<ProcessFacts>('kind', {
     nextStartAt: number.nullable(),
     message: text,
     code: text.exactOptional(),
+    diskFull: z.literal(true).exactOptional(),
   }),
 });
 

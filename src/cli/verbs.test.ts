@@ -200,7 +200,7 @@ test('a plan without hosts says what stands in the way and exits 4', async () =>
   cli = await makeCli(undefined, []);
   const { code, out } = await cli.belay(['plan', '-f', '-'], { stdin: ORDERS_YAML });
   expect(code).toBe(4);
-  expect(out).toMatch(/refused {2}NoHosts: no host has joined\n {9}start an agent/);
+  expect(out).toMatch(/refused {2}NoHosts: no host has joined\n {9}add a host/);
 });
 
 // ── wait ───────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -325,12 +325,12 @@ test('data is deleted only after a yes', async () => {
   expect(nobody).toEqual({
     code: 2,
     out: '',
-    err: 'error Usage: deleting MongoDB orders destroys its data\nfix: add --yes, or --keep-volumes to keep data and credentials\n',
+    err: 'error Usage: deleting MongoDB default/orders destroys its data\nfix: add --yes, or --keep-volumes to keep data and credentials\n',
   });
   const asked: string[] = [];
   const no = await cli.belay(['delete', 'mongodb', 'orders'], { ask: async (q) => asked.push(q) === 0 });
   expect(no).toMatchObject({ code: 1, err: 'nothing was deleted\n' });
-  expect(asked).toEqual(['Delete MongoDB orders with all data? This cannot be undone.']);
+  expect(asked).toEqual(['Delete MongoDB default/orders with all data? This cannot be undone.']);
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('mongodb/orders\n');
   const yes = await deleted(['mongodb/orders'], { ask: async () => true });
   expect(yes).toMatchObject({ code: 0, out: 'mongodb/orders deleted\n' });

@@ -198,7 +198,7 @@ test('UPG-01 A8.4 A8.5 the FCV of a document is for a new cluster: later it neit
     {
       path: 'spec.featureCompatibilityVersion',
       message:
-        'applies only at cluster creation; use belay raise-fcv orders to raise the current value, which cannot be lowered',
+        'applies only at cluster creation; use belay raise-fcv orders -n default to raise the current value, which cannot be lowered',
     },
   ];
   const next = '8.0.32-14';

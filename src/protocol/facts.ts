@@ -34,6 +34,8 @@ export type ProcessFacts =
       readonly message: string;
       /** The Belay error code, if the agent did not start the process. */
       readonly code?: string;
+      /** The process blamed its disk. Absent for older agents. */
+      readonly diskFull?: true;
     };
 
 export type MemberStateName =

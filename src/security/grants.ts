@@ -1,4 +1,6 @@
 /** Roles, and the namespaces in which an identity holds them. */
+
+import { tokenCommand } from '../base/commandLine.ts';
 import { BelayError } from '../base/error.ts';
 
 export type Role = 'admin' | 'operator' | 'viewer';
@@ -72,8 +74,8 @@ export function requireRole(identity: Identity, needed: Role, namespace: string 
     {
       retry: 'never',
       fix: own
-        ? `use one of your namespaces (${own}), or ask an admin for access`
-        : `use a token with role ${needed}; an admin can create one: belay token create NAME --role ${needed}`,
+        ? `use one of your namespaces (${own}) with -n, or ask an admin for access`
+        : `use a token with role ${needed}; an admin can create one: ${tokenCommand(needed, namespace)}`,
     },
   );
 }

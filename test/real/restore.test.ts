@@ -53,7 +53,7 @@ test('the plan of a Restore says what it destroys', async () => {
   expect(
     await stack.server.api.request('POST', '/api/v1/apply', { body, query: { dryRun: 'plan' } }),
   ).toMatchObject({
-    destroys: expect.stringMatching(/all databases in orders: writes after .* are lost/),
+    destroys: expect.stringMatching(/all databases in default\/orders: writes after .* are lost/),
     steps: expect.arrayContaining([expect.objectContaining({ verb: 'dropData' })]),
   });
   expect(await stack.object('restores', 'planned')).toBeNull();

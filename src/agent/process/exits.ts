@@ -13,6 +13,9 @@ const BAD_OPTION = /\bInvalidOptions\b|unknown storage engine|\b_*(wt_)?config_(
 /** Log id of the advice to run `--repair`. */
 const REPAIR_NEEDED = 50944;
 
+export const namesFullDisk = (message: string): boolean =>
+  /no space|disk quota|OutOfDiskSpace|disk .*is full/i.test(message);
+
 export interface ExitVerdict {
   readonly message: string;
   /** The configuration is at fault: this snapshot will never run (A9.2). */
@@ -37,9 +40,7 @@ export function judgeExit(
     return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
   if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED))
     return {
-      message: say(
-        'its data files are damaged (replace the member, or run mongod --repair if it is the only one)',
-      ),
+      message: say('its data files are damaged'),
       rejectsConfig: false,
       retry: true,
     };

@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { ProcessFacts } from '../../protocol/facts.ts';
 import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
-import { EXIT_PORT, type Exit, judgeExit } from './exits.ts';
+import { EXIT_PORT, type Exit, judgeExit, namesFullDisk } from './exits.ts';
 import type { ProcessIdentity } from './procfs.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
@@ -156,6 +156,7 @@ export class Supervisor {
       nextStartAt,
       message,
       ...(code === undefined ? {} : { code }),
+      ...(namesFullDisk(message) ? { diskFull: true } : {}),
     };
   }
 
@@ -426,6 +427,7 @@ export class Supervisor {
       message: this.#redact(message),
       nextStartAt: clock.now() + this.#wait(),
       ...(code === undefined ? {} : { code }),
+      ...(namesFullDisk(message) ? { diskFull: true } : {}),
     };
     this.#options.changed();
     if (!this.#closed) {

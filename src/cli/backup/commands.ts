@@ -1,5 +1,6 @@
 /** `belay backup` and `belay restore`. */
 import { randomBytes } from 'node:crypto';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { timestampText } from '../../model/fields.ts';
@@ -76,7 +77,7 @@ async function chooseBackup(context: Context, database: string, options: Options
       : undefined;
   throw new BelayError('Refused', chosen.error, {
     retry: 'never',
-    fix: wait ?? 'list the backups with: belay backup list -o wide',
+    fix: wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
   });
 }
 
@@ -135,7 +136,10 @@ async function createRestore(
 ): Promise<void> {
   const { time: pointInTime, collection: namespaces, backupNamespace } = options;
   if ((options['backup'] ?? pointInTime) === undefined)
-    throw usage('--backup or --time is required', `list the backups with: belay backup list ${database}`);
+    throw usage(
+      '--backup or --time is required',
+      `list the backups with: ${belay(context.namespace, 'backup', 'list', database)}`,
+    );
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
   const backup = options['backup'] ?? (await chooseBackup(context, database, options)).name;
@@ -219,7 +223,7 @@ async function list(
   const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
   if (unknown > 0 && !context.quiet)
     context.terminal.err(
-      `${formatCount(unknown, 'backup')} not imported yet; run: belay backup import ${storage}`,
+      `${formatCount(unknown, 'backup')} not imported yet; run: ${belay(context.namespace, 'backup', 'import', storage ?? '')}`,
     );
 }
 

@@ -35,8 +35,11 @@ export async function confirmBackupDeletion(
   yes: boolean,
 ): Promise<void> {
   const owned: string[] = [];
-  for (const { metadata } of objects.filter(({ kind }) => kind === 'Backup')) {
-    if (listAt(metadata, 'finalizers').length > 0) owned.push(metadata.name);
+  for (const { metadata, spec } of objects.filter(({ kind }) => kind === 'Backup')) {
+    if (listAt(metadata, 'finalizers').length > 0)
+      owned.push(
+        `${metadata.namespace}/${metadata.name} of database ${textAt(spec, 'mongodbResourceRef', 'name')}`,
+      );
     else if (!context.quiet)
       context.terminal.err(`backup ${metadata.name} was imported, so its files stay on the storage`);
   }

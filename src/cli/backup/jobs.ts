@@ -1,4 +1,6 @@
 /** Waiting for a Backup, Restore or RestoreDrill. Unlike a database, each runs once and ends. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import type { ApiObject } from '../connection/client.ts';
@@ -48,7 +50,7 @@ export async function followJob(
       (error instanceof Exit || (error instanceof BelayError && error.code === 'WaitTimedOut'))
     )
       context.terminal.err(
-        `${what} continues in the background; to follow it, run: belay wait ${what} -n ${namespace}`,
+        `${what} continues in the background; to follow it, run: ${belay(namespace, 'wait', what)}`,
       );
     throw error;
   }

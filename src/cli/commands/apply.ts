@@ -1,3 +1,4 @@
+import { tokenCommand } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
@@ -94,12 +95,12 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
  * Viewers may try documents out, so the check above lets them: who may not change anything is told that, and not what is wrong
  * with a change. `Forbidden`.
  */
-async function refuseViewer({ client }: Context): Promise<void> {
+async function refuseViewer({ client, namespace }: Context): Promise<void> {
   const { name, role } = await client.get<{ name: string; role: string }>('/api/v1/whoami');
   if (role !== 'viewer') return;
   throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
     retry: 'never',
-    fix: 'ask an admin for an operator token (belay token create NAME --role operator), or only validate with --dry-run',
+    fix: `ask an admin for an operator token (${tokenCommand('operator', namespace)}), or only validate with --dry-run`,
   });
 }
 

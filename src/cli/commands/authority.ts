@@ -1,5 +1,6 @@
 /** `belay rotate ca [NAME]`: rotates the CA of a database or of the control plane. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { objectPath } from '../connection/client.ts';
@@ -29,8 +30,14 @@ const pathOf = ({ namespace }: Context, { database }: RotateCaOptions): string =
   `${database === undefined ? '/api/v1' : objectPath('mongodb', namespace, database)}/ca/rotation`;
 
 /** The arguments that select the database in a suggested command, with a leading space. */
-const targetOf = ({ namespace }: Context, { database }: RotateCaOptions): string =>
-  database === undefined ? '' : ` ${database}${namespace === 'default' ? '' : ` -n ${namespace}`}`;
+const rotateCommand = (
+  { namespace }: Context,
+  { database }: RotateCaOptions,
+  ...flags: readonly string[]
+): string =>
+  database === undefined
+    ? belay(null, 'rotate', 'ca', ...flags)
+    : belay(namespace, 'rotate', 'ca', database, ...flags);
 
 /** How often it is asked how far it is. */
 const LOOK: Millis = SECOND;
@@ -42,7 +49,7 @@ const LOOK: Millis = SECOND;
 export async function rotateCa(context: Context, options: RotateCaOptions): Promise<void> {
   const begun = await context.client.request<Rotation>('GET', pathOf(context, options));
   if (options.clientsUpdated && begun.phase === 'stable') {
-    const fix = `start one with: belay rotate ca${targetOf(context, options)}`;
+    const fix = `start one with: ${rotateCommand(context, options)}`;
     throw new BelayError('Refused', 'no CA rotation is in progress', { retry: 'never', fix });
   }
   if (begun.phase === 'stable') await step(context, options, 'introduce');
@@ -96,7 +103,7 @@ async function show(context: Context, options: RotateCaOptions, now: Rotation): 
     context.terminal.out(await asText(now, format));
     return;
   }
-  context.terminal.out(summary(now, targetOf(context, options)));
+  context.terminal.out(summary(now, context, options));
   if (options.database !== undefined || now.sharedWith === undefined || context.quiet) return;
   const shared = now.sharedWith.length === 0 ? '' : `, shared with ${now.sharedWith.join(', ')}`;
   context.terminal.err(
@@ -104,13 +111,13 @@ async function show(context: Context, options: RotateCaOptions, now: Rotation): 
   );
 }
 
-function summary(now: Rotation, target: string): string {
+function summary(now: Rotation, context: Context, options: RotateCaOptions): string {
   if (!now.ready || now.phase === 'switched') return progress(now);
   if (now.phase === 'stable')
     return `one CA is trusted: ${now.fingerprint}, valid until ${now.notAfter.slice(0, 10)}`;
   const bundle =
-    target === ''
+    options.database === undefined
       ? 'GET /api/v1/ca, or ca.pem in the data folder'
-      : `the tlsCAFile of belay connect${target} --print`;
-  return `the old and the new CA are trusted. Give clients the new bundle (${bundle}), then run: belay rotate ca${target} --clients-updated`;
+      : `the tlsCAFile of ${belay(context.namespace, 'connect', options.database, '--print')}`;
+  return `the old and the new CA are trusted. Give clients the new bundle (${bundle}), then run: ${rotateCommand(context, options, '--clients-updated')}`;
 }

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { objectPath } from '../connection/client.ts';
 import { loginProblem } from '../connection/clientCertificate.ts';
@@ -40,7 +41,7 @@ export async function connect(context: Context, word: string, options: ConnectOp
       : await context.client.request<Connection>('POST', base, { body: { user: options.user } });
   const uri =
     withCa(
-      options.public ? publicConnection(name, connection) : connection,
+      options.public ? publicConnection(context, name, connection) : connection,
       connection.tls ? keepCa(connection.caPem, context.io.env) : null,
     ) + certificateOption(connection, options.certificate);
   if (connection.username !== undefined && uri.includes('authMechanism=MONGODB-X509') && !context.quiet) {
@@ -53,7 +54,7 @@ export async function connect(context: Context, word: string, options: ConnectOp
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
   else if (options.print) context.terminal.out(uri);
-  else throw new Exit(await startShell(name, uri, options.shellArguments, context.io.env));
+  else throw new Exit(await startShell(context, name, uri, options.shellArguments));
 }
 
 function certificateOption({ tls }: Connection, file: string | undefined): string {
@@ -65,12 +66,12 @@ function certificateOption({ tls }: Connection, file: string | undefined): strin
   });
 }
 
-function publicConnection(name: string, connection: Connection): Connection {
+function publicConnection({ namespace }: Context, name: string, connection: Connection): Connection {
   const connectionString = connection.publicConnectionString;
   if (connectionString !== undefined) return { ...connection, connectionString };
   throw new BelayError('NotExposed', `${name} has no public address`, {
     retry: 'never',
-    fix: `set spec.exposure, then check the Exposed condition: belay describe mongodb ${name}`,
+    fix: `set spec.exposure, then check the Exposed condition: ${belay(namespace, 'describe', 'mongodb', name)}`,
   });
 }
 
@@ -102,7 +103,12 @@ export function keepCa(caPem: string, env: Env = process.env): string {
 }
 
 /** Runs mongosh until it ends and gives its exit code. */
-async function startShell(name: string, uri: string, given: readonly string[], env: Env): Promise<number> {
+async function startShell(
+  { namespace, io: { env } }: Context,
+  name: string,
+  uri: string,
+  given: readonly string[],
+): Promise<number> {
   // mongosh takes a script: the string with its password stays in a 0600 file in a 0700 folder and out of argv.
   const folder = mkdtempSync(path.join(os.tmpdir(), 'belay-'));
   const script = path.join(folder, 'connect.js');
@@ -119,7 +125,7 @@ async function startShell(name: string, uri: string, given: readonly string[], e
       });
       const forward = (): void => void shell.kill('SIGTERM');
       process.once('SIGTERM', forward);
-      shell.once('error', (cause: NodeJS.ErrnoException) => reject(noShell(name, cause)));
+      shell.once('error', (cause: NodeJS.ErrnoException) => reject(noShell(namespace, name, cause)));
       shell.once('exit', (code) => {
         process.off('SIGTERM', forward);
         resolve(code ?? EXIT.failed);
@@ -141,10 +147,10 @@ export function shellArguments(script: string, given: readonly string[]): readon
   return ['--eval', `load(${JSON.stringify(script)})`, ...(busy ? [] : ['--shell']), ...given];
 }
 
-const noShell = (name: string, cause: NodeJS.ErrnoException): BelayError =>
+const noShell = (namespace: string, name: string, cause: NodeJS.ErrnoException): BelayError =>
   cause.code === 'ENOENT'
     ? new BelayError('NoShell', 'mongosh is not installed', {
         retry: 'never',
-        fix: `install it, or print the connection string for another client: belay connect ${name} --print`,
+        fix: `install it, or print the connection string for another client: ${belay(namespace, 'connect', name, '--print')}`,
       })
     : new BelayError('NoShell', `cannot start mongosh: ${cause.message}`, { retry: 'never', cause });

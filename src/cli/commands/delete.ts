@@ -1,3 +1,4 @@
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { textAt } from '../../model/paths.ts';
@@ -87,7 +88,7 @@ async function fromWords(context: Context, words: readonly string[]): Promise<re
   if (names.length === 0)
     throw new BelayError('Usage', `no ${kind.plural} specified`, {
       retry: 'never',
-      fix: `specify at least one name; list them with: belay get ${kind.plural}`,
+      fix: `specify at least one name; list them with: ${belay(placeOf(context, kind), 'get', kind.plural)}`,
     });
   const namespace = placeOf(context, kind) ?? 'default';
   return names.map((name) => ({ kind, namespace, name }));
@@ -131,7 +132,9 @@ async function confirmAll(
   await confirmed(context, databases);
   if (
     backups === 0 ||
-    (await context.io.ask?.('Delete the backups too? If you keep them, you can clone the database later.'))
+    (await context.io.ask?.(
+      `Delete the backups of ${namesOf(databases)} too? If you keep them, you can clone the database later.`,
+    ))
   )
     return options;
   context.terminal.err('keeping the backups');
@@ -140,8 +143,11 @@ async function confirmAll(
 
 const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
 
+const namesOf = (objects: readonly ApiObject[]): string =>
+  objects.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ');
+
 async function confirmed(context: Context, databases: readonly ApiObject[]): Promise<void> {
-  const names = databases.map(({ metadata }) => metadata.name).join(', ');
+  const names = namesOf(databases);
   const { ask } = context.io;
   if (ask === null) {
     throw new BelayError('Usage', `deleting MongoDB ${names} destroys its data`, {

@@ -1,10 +1,11 @@
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
 import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
 import { age, asText, inLine, table } from '../display/output.ts';
-import { lag, type MemberRow, rowsOf, type SetRow, type StatusRow, statusOf } from '../display/rows.ts';
+import { lag, type MemberRow, rowsOf, type StatusRow, statusOf } from '../display/rows.ts';
 import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
 
 /** Events shown with a description. */
@@ -288,7 +289,6 @@ function hostLines(kind: string, object: ApiObject): readonly string[] {
   ];
 }
 
-/** What somebody can do now, from what is wrong. */
 function adviceLines(
   kind: string,
   object: ApiObject,
@@ -297,70 +297,59 @@ function adviceLines(
   held: ReadonlyMap<string, string>,
   isHostHeld: boolean,
 ): readonly string[] {
-  const advice = kind === 'MongoDB' ? [...memberAdvice(object, status, held)] : [];
-  const { name } = object.metadata;
+  const advice = kind === 'MongoDB' ? [...memberAdvice(status, held), ...remedyLines(status)] : [];
+  const { namespace, name } = object.metadata;
   const blocked = status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True');
-  if (blocked !== undefined) advice.push(`  ${inLine(blocked.message)}`);
+  if (blocked !== undefined && status.remedies === undefined) advice.push(`  ${inLine(blocked.message)}`);
   if (kind === 'Host' && !isHostHeld && (object.status as HostStatus | undefined)?.connected !== true)
     advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
   if (kind === 'Operation' && status.finishedAt === undefined) {
-    advice.push(`  wait:   belay wait operation ${name}`);
+    advice.push(`  wait:   ${belay(namespace, 'wait', 'operation', name)}`);
     if (status.cancellable !== false && status.cancelRequested !== true)
-      advice.push(`  cancel:   belay cancel ${name}`);
+      advice.push(`  cancel:   ${belay(namespace, 'cancel', name)}`);
   }
   if (status.windowOverride !== undefined)
-    advice.push(`  end the maintenance window override:   belay override-windows ${name} --end`);
-  if (kind === 'MongoDB' && status.phase === 'Ready') advice.push(`  connect:   belay connect ${name}`);
-  if (kind === 'MongoDB' && status.phase === 'Suspended') advice.push(`  resume:   belay resume ${name}`);
-  const again = `belay events ${kind.toLowerCase()} ${name}`;
+    advice.push(
+      `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
+    );
+  if (kind === 'MongoDB' && status.phase === 'Ready')
+    advice.push(`  connect:   ${belay(namespace, 'connect', name)}`);
+  if (kind === 'MongoDB' && status.phase === 'Suspended')
+    advice.push(`  resume:   ${belay(namespace, 'resume', name)}`);
+  const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);
   if (events.length >= Number(EVENTS)) advice.push(`  all events:   ${again}`);
   return advice.length === 0 ? [] : ['Next steps', ...advice];
 }
 
-/** About members that are not well, by host, and about sets that cannot do without them. */
-function memberAdvice(
-  object: ApiObject,
-  status: StatusRow,
-  held: ReadonlyMap<string, string>,
-): readonly string[] {
-  const advice: string[] = [];
+const remedyLines = ({ remedies = [] }: StatusRow): readonly string[] =>
+  remedies.map(
+    ({ description, command }) =>
+      `  ${inLine(description)}${command === undefined ? '' : `:   ${inLine(command)}`}`,
+  );
+
+/** Where to look for the cause of unhealthy members. Repairs come from `status.remedies`. */
+function memberAdvice(status: StatusRow, held: ReadonlyMap<string, string>): readonly string[] {
   const members = (status.members ?? []).filter((m) => m.hostName !== undefined && !held.has(m.name));
   const silent = members.filter((m) => m.health === 'unknown' && m.stage === 'active');
-  const stuck = (status.replicaSets ?? []).filter(isStuck).map((set) => set.name);
-  const deleting = object.metadata.deletionTimestamp !== undefined;
-  for (const host of new Set(silent.map((m) => m.hostName))) {
-    advice.push(`  host ${host} is unreachable; check the host and its agent:   belay describe host ${host}`);
-    advice.push(`    on ${host}:   systemctl status belay-agent`);
-    advice.push(`    if the host is being repaired:   belay maintenance create --host ${host} --duration 2h`);
-    if (deleting) advice.push('    deletion continues when the host reconnects');
-    // A new member gets its place by a vote: of a set without a majority none can be replaced.
-    else
-      for (const m of members.filter((m) => m.hostName === host && !stuck.includes(m.replicaSet ?? '')))
-        advice.push(`    if the host is permanently lost:   belay replace ${object.metadata.name} ${m.name}`);
-  }
-  const isSilent = (set: string): boolean => silent.some((m) => m.replicaSet === set);
-  for (const set of deleting ? [] : stuck.filter(isSilent))
-    advice.push(
-      `  ${set} has no confirmed majority: recover its members first, because replacing a member requires a majority`,
-    );
-  for (const m of members.filter((m) => m.health === 'unhealthy' && !deleting))
-    advice.push(
-      `  ${m.name} ${unwell(object.metadata.name, m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
-    );
-  return advice;
+  return [
+    ...[...new Set(silent.flatMap((m) => m.hostName ?? []))].flatMap((host) => [
+      `  host ${host} is unreachable; check the host and its agent:   ${belay(null, 'describe', 'host', host)}`,
+      `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', host, '--duration', '2h')}`,
+    ]),
+    ...members
+      .filter((m) => m.health === 'unhealthy')
+      .map(
+        (m) =>
+          `  ${m.name} ${unhealthyText(m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
+      ),
+  ];
 }
 
-/** What its agent does about a member that is not well, or a person can. */
-function unwell(cluster: string, { name, state = 'DOWN' }: MemberRow): string {
+function unhealthyText({ state = 'DOWN' }: MemberRow): string {
   if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';
   if (state === 'STOPPING') return 'is shutting down';
-  if (state !== 'STARTUP') return `is ${state} and unhealthy`;
-  return `is running but not responding; if this persists: belay replace ${cluster} ${name}`;
+  return state === 'STARTUP' ? 'is running but not responding' : `is ${state} and unhealthy`;
 }
-
-/** As far as is known it can elect nobody, and so change nothing about its members. */
-const isStuck = ({ voters = 0, healthyVoters = 0, majority = 0, primary }: SetRow): boolean =>
-  voters > 0 && primary === undefined && healthyVoters < majority;
 
 function eventLines(events: readonly ApiObject[], now: number): readonly string[] {
   if (events.length === 0) return [];

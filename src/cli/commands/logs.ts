@@ -1,3 +1,4 @@
+import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { LogPage } from '../../channel/monitor.ts';
@@ -37,7 +38,7 @@ async function defaultMember({ client, terminal, quiet }: Context, path: string)
     members[0];
   if (member === undefined)
     throw new BelayError('NotReady', `database ${object.metadata.name} has no members yet`, {
-      fix: `see belay describe mongodb ${object.metadata.name}`,
+      fix: `see ${belay(object.metadata.namespace, 'describe', 'mongodb', object.metadata.name)}`,
     });
   if (members.length > 1 && !quiet)
     terminal.err(`showing ${member.name}; members: ${members.map(({ name }) => name).join(', ')}`);

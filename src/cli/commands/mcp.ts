@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { tokenCommand } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { DataAccess } from '../../model/index.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
@@ -35,9 +36,7 @@ export async function printConfig(
   if (context.quiet) return;
   const role = write ? 'operator' : (access.readRole ?? 'operator');
   if (tokenFile === undefined)
-    terminal.err(
-      `Set ${TOKEN_VARIABLE} to the output of: belay token create assistant --role ${role} --namespaces ${namespace}`,
-    );
+    terminal.err(`Set ${TOKEN_VARIABLE} to the output of: ${tokenCommand(role, namespace, 'assistant')}`);
   if (client.url.startsWith('https:'))
     terminal.err(
       "The client must trust the API's CA; for Node.js clients, set NODE_EXTRA_CA_CERTS to its file.",

@@ -82,7 +82,7 @@ test('A13.1 --no-wait says how to watch and to stop; cancel stops it; wait tells
   expect(asked).toEqual({
     code: 0,
     out: `operations/${name} requested\n`,
-    err: `wait: belay wait operation ${name}   cancel: belay cancel ${name}\n`,
+    err: `wait: belay wait operation ${name} -n default   cancel: belay cancel ${name} -n default\n`,
   });
   await cli.api.clock.advance(SECOND);
   expect((await cli.belay(['describe', `operation/${name}`])).out).toContain(
@@ -134,7 +134,7 @@ test('A13.1 Ctrl-C leaves an operation running and says how to watch and how to 
   const name = named(err);
   expect(code).toBe(130);
   expect(err).toContain(`operations/${name} continues in the background\n`);
-  expect(err).toContain(`  cancel   belay cancel ${name}\n`);
+  expect(err).toContain(`  cancel   belay cancel ${name} -n default\n`);
   const { body } = await cli.api.call('GET', `/api/v1/namespaces/default/operations/${name}`);
   expect(body.status).toMatchObject({ state: 'Waiting', cancelRequested: false });
 });

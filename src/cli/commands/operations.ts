@@ -1,4 +1,6 @@
 /** Operations (A13.1): ask for one, follow it, list them, cancel one. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../model/index.ts';
@@ -57,7 +59,7 @@ export function outcome(object: ApiObject): string {
 }
 
 const hint = ({ metadata }: ApiObject): string =>
-  `wait: belay wait operation ${metadata.name}   cancel: belay cancel ${metadata.name}`;
+  `wait: ${belay(metadata.namespace, 'wait', 'operation', metadata.name)}   cancel: ${belay(metadata.namespace, 'cancel', metadata.name)}`;
 
 /** Follows to the end. Ctrl-C and the end of patience leave it running and say so. */
 export async function followed(
@@ -83,7 +85,7 @@ export async function followed(
     const late = failure instanceof BelayError && failure.code === 'WaitTimedOut';
     if ((left || late) && !context.quiet)
       context.terminal.err(
-        `operations/${name} continues in the background\n  wait     belay wait operation ${name}\n  cancel   belay cancel ${name}`,
+        `operations/${name} continues in the background\n  wait     ${belay(context.namespace, 'wait', 'operation', name)}\n  cancel   ${belay(context.namespace, 'cancel', name)}`,
       );
     throw failure;
   }

@@ -25,7 +25,7 @@ export async function waitFor(
   }
   if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
     return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
-  const goal = wanted ?? missingGoal(kind.plural);
+  const goal = wanted ?? missingGoal();
   const reached = goalTest(goal);
   refuseUnknown(kind, goal);
   if (names.length === 0)
@@ -54,10 +54,10 @@ export async function waitFor(
   }
 }
 
-function missingGoal(plural: string): never {
+function missingGoal(): never {
   throw new BelayError('Usage', '--for is required', {
     retry: 'never',
-    fix: `for example: belay wait ${plural} NAME --for Ready   (--for is optional only for operations, backups, restores and drills)`,
+    fix: 'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
   });
 }
 

@@ -1,4 +1,6 @@
 /** Following an object to its goal: who is where, what it waits for, until when. Progress goes to stderr. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatLimit, type Millis } from '../../base/units.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
@@ -156,7 +158,7 @@ export async function follow(context: Context, options: FollowOptions): Promise<
         `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
         {
           retry: 'never',
-          fix: `list them with: belay get ${kind.plural}`,
+          fix: `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
         },
       );
     }
@@ -174,7 +176,10 @@ const gone = ({ kind, name, goal }: FollowOptions): BelayError =>
     retry: 'never',
   });
 
-function timedOut({ kind, name, goal, timeoutMillis }: FollowOptions, last: ApiObject | null): BelayError {
+function timedOut(
+  { kind, namespace, name, goal, timeoutMillis }: FollowOptions,
+  last: ApiObject | null,
+): BelayError {
   const { phase, message, now, state: stands } = last === null ? {} : statusOf(last);
   const state =
     last === null
@@ -185,7 +190,7 @@ function timedOut({ kind, name, goal, timeoutMillis }: FollowOptions, last: ApiO
     `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
     {
       retry: 'later',
-      fix: `for details, run: belay describe ${kind.plural} ${name}`,
+      fix: `for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
     },
   );
 }

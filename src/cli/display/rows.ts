@@ -47,6 +47,7 @@ export interface SetRow {
 
 /** What the command line reads of a status. */
 export interface StatusRow {
+  readonly remedies?: readonly { readonly description: string; readonly command?: string }[];
   readonly phase?: string;
   readonly message?: string;
   readonly now?: string;

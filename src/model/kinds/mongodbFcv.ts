@@ -2,6 +2,8 @@
  * One rule about `spec.featureCompatibilityVersion`: it is what a new cluster begins with, and nothing afterwards. There it
  * neither changes what is in force (A8.5: an operation of its own does) nor stands in the way of another version.
  */
+
+import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import { resolveVersion } from '../catalog.ts';
 import { type Loose, mapAt, textAt } from '../paths.ts';
@@ -37,7 +39,11 @@ export function laterFcvWarnings(before: Loose, after: Loose): readonly Problem[
   const wanted = fcv === SAME ? seriesOf(textAt(next, 'version') ?? '') : fcv;
   const inForce = textAt(before, 'status', FIELD) ?? seriesOf(textAt(old, 'version') ?? '');
   if (wanted === inForce) return [];
-  const verb = `belay raise-fcv ${textAt(before, 'metadata', 'name') ?? 'NAME'}`;
+  const verb = belay(
+    textAt(before, 'metadata', 'namespace') ?? 'default',
+    'raise-fcv',
+    textAt(before, 'metadata', 'name') ?? 'NAME',
+  );
   const message = `applies only at cluster creation; use ${verb} to raise the current value, which cannot be lowered`;
   return [{ path: PATH, message }];
 }

@@ -1,4 +1,6 @@
 /** Status warnings about member placement and unfinished cleanup of replaced members. */
+
+import { belay } from '../../base/commandLine.ts';
 import { capabilitiesOf } from '../../model/platforms.ts';
 import { domainWarnings, labelWarnings } from './failureDomains.ts';
 import { foreignVolume, REMOVE_BY_HAND } from './provisioning/ownership.ts';
@@ -51,7 +53,7 @@ export function cleanupWarnings({ state, observed }: WarningInput): readonly str
   return (state.retired ?? []).flatMap((m) => {
     if (!observed.hosts.some((h) => h.name === m.host && h.connected))
       return [
-        `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: belay delete host ${m.host}`,
+        `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: ${belay(null, 'delete', 'host', m.host ?? '')}`,
       ];
     const strange = m.serviceId === null ? foreignVolume({ state, observed }, m) : null;
     return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND.description}`];

@@ -101,6 +101,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       plan.resizing.map((statefulsetName) => ({ phase: 'PVC Resize - PVC Is Resizing', statefulsetName })),
     ),
     backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
+    remedies: observed.goal.belay?.remedies ?? undefined,
   });
   for (const action of plan.actions) await perform(scope, action);
   // The maintenance service can only choose the order if it is told about all outdated pods.

@@ -28,6 +28,7 @@ export const goalSchema = z.object({
       version: z.string().nullish(),
       featureCompatibilityVersion: z.string().nullish(),
       backup: z.unknown().optional(),
+      remedies: z.unknown().optional(),
       users: z
         .array(
           z.object({ user: z.string(), db: z.string(), ready: z.boolean(), message: z.string().nullish() }),

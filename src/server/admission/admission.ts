@@ -1,5 +1,6 @@
 /** Converts and validates a document before it is stored, reporting all errors together. */
 
+import { belay } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -153,7 +154,7 @@ function lateStarts(read: Loose, current: StoredObject | null, now: Millis): rea
 
 const beingDeleted = (current: StoredObject): Problem => ({
   path: 'metadata.name',
-  message: `${current.kind} ${current.metadata.namespace}/${current.metadata.name} is being deleted; wait until it is gone: belay wait ${current.kind.toLowerCase()} ${current.metadata.name} --for delete`,
+  message: `${current.kind} ${current.metadata.namespace}/${current.metadata.name} is being deleted; wait until it is gone: ${belay(current.metadata.namespace, 'wait', current.kind.toLowerCase(), current.metadata.name, '--for', 'delete')}`,
 });
 
 export function invalid(document: unknown, problems: readonly Problem[]): BelayError {

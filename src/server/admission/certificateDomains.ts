@@ -1,4 +1,6 @@
 /** Keeps the control plane's names out of member certificates that the control-plane CA signs. */
+
+import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { horizonHost } from '../../model/kinds/horizons.ts';
@@ -40,7 +42,7 @@ export async function reservedDomainProblems(
       path: horizonHostsOf(document).includes(covered.toLowerCase())
         ? 'spec.connectivity.replicaSetHorizons'
         : 'spec.security.tls.additionalCertificateDomains',
-      message: `covers ${covered}, a name of the control plane, whose CA this database shares; first give the database its own CA: belay rotate ca ${name} -n ${namespace}`,
+      message: `covers ${covered}, a name of the control plane, whose CA this database shares; first give the database its own CA: ${belay(namespace, 'rotate', 'ca', name)}`,
     },
   ];
 }

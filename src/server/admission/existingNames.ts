@@ -1,3 +1,4 @@
+import { belay } from '../../base/commandLine.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 import { findKind } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -14,6 +15,5 @@ export async function existingNames(
   const names = items.map((o) => o.metadata.name);
   if (names.length <= MAX_NAMES) return names.join(', ');
   const info = findKind(kind);
-  const where = info?.scope === 'cluster' ? '' : ` -n ${namespace}`;
-  return `${names.slice(0, MAX_NAMES).join(', ')} and more; all: belay get ${info?.plural ?? kind}${where}`;
+  return `${names.slice(0, MAX_NAMES).join(', ')} and more; all: ${belay(info?.scope === 'cluster' ? null : namespace, 'get', info?.plural ?? kind)}`;
 }

@@ -1,5 +1,6 @@
 /** Naming, admission and pruning of Operation objects. */
 import { randomInt } from 'node:crypto';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isDnsName, type MongoDBSpec, type Operation, validate } from '../../model/index.ts';
@@ -143,7 +144,7 @@ export async function pruneOperations(deps: ApiDeps, cluster: StoredObject): Pro
   if (own.length - ended.length >= OPERATIONS_OPEN)
     throw new BelayError('Refused', `${name} has ${own.length - ended.length} unfinished operations`, {
       retry: 'later',
-      fix: `wait, or cancel some: belay operations ${name}, then belay cancel OPERATION`,
+      fix: `wait, or cancel some: ${belay(namespace, 'operations', name)}, then ${belay(namespace, 'cancel', 'OPERATION')}`,
     });
   const oldest = [...ended].sort((a, b) =>
     a.metadata.creationTimestamp.localeCompare(b.metadata.creationTimestamp),

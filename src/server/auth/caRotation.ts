@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
+import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
@@ -195,7 +196,7 @@ export class CaRotation {
     if (databaseCas.cached(database.uid) !== null) return found;
     throw notReady(
       `${database.name} has no certificate authority yet`,
-      `wait for it: belay wait mongodb ${argumentsOf(database)} --for Ready`,
+      `wait for it: ${belay(database.namespace, 'wait', 'mongodb', database.name, '--for', 'Ready')}`,
     );
   }
 
@@ -279,11 +280,8 @@ export class CaRotation {
   }
 }
 
-const argumentsOf = ({ namespace, name }: Database): string =>
-  namespace === 'default' ? name : `${name} -n ${namespace}`;
-
 const commandFor = (database: Database | undefined): string =>
-  database === undefined ? 'belay rotate ca' : `belay rotate ca ${argumentsOf(database)}`;
+  database === undefined ? 'belay rotate ca' : belay(database.namespace, 'rotate', 'ca', database.name);
 
 const notReady = (message: string, fix: string): BelayError =>
   new BelayError('NotReady', message, { retry: 'later', fix });

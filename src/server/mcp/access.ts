@@ -1,5 +1,6 @@
 /** Resolves an MCP endpoint to its credentials and the member that serves it. Opens no connection. */
 import { createHash } from 'node:crypto';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { MemberRef } from '../../channel/agents.ts';
@@ -59,7 +60,7 @@ export async function resolveAccess(
     user.passwordRef && isGranted(state, user) ? await deps.secrets.get(user.passwordRef) : null;
   if (password === null)
     throw new BelayError('NotReady', `user ${username} of ${name} is not up to date yet`, {
-      fix: `retry, or see belay describe mongodb ${name}`,
+      fix: `retry, or see ${belay(namespace, 'describe', 'mongodb', name)}`,
     });
   const all = state.members.map((member) => view(member, readMember(deps.agents, member)));
   const { host, serviceId } = (desired.sharded === null ? primaryOf(all) : workingRouter(all))?.member ?? {};

@@ -1,5 +1,6 @@
 /** Organisations, projects, agent keys and feature policies. */
 import { z } from 'zod';
+import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { labelText } from '../../model/fields.ts';
 import { isDnsLabel } from '../../model/index.ts';
@@ -248,7 +249,7 @@ async function deleteGroup({ deps, project, reply }: ProjectCall): Promise<Json>
     const [stored] = await ownObjects(deps.store, current, 'MongoDB');
     const name = current.goal.processes.length > 0 ? current.database : stored?.metadata.name;
     if (name) {
-      const detail = `the project still has database ${name}; remove its processes, then run: belay delete mongodb ${name} -n ${project.namespace}`;
+      const detail = `the project still has database ${name}; remove its processes, then run: ${belay(project.namespace, 'delete', 'mongodb', name)}`;
       throw new ApiError(409, 'CANNOT_CLOSE_GROUP_MANAGED_DEPLOYMENTS', detail);
     }
     await deleteOrphanedUsers(deps, current);

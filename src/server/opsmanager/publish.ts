@@ -2,6 +2,8 @@
  * Validates and stores a project's automation config. Each version is encrypted under a new name, and one conditional
  * write of the project makes it current. The project's reconciler then writes the objects.
  */
+
+import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
@@ -145,7 +147,7 @@ async function checkAdmission(deps: ApiDeps, project: Project, translation: Tran
   if (refused.length > 0 && current !== null && project.goal.processes.length === 0)
     problems.push({
       path: 'processes',
-      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard its data: belay delete mongodb ${name} -n ${project.namespace} --keep-backups`,
+      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard its data: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups')}`,
     });
   if (problems.length > 0) throw invalidConfig(problems);
 }

@@ -1,4 +1,6 @@
 /** Writes the objects of each project's automation config. The lease holder does it, so a crash loses no accepted PUT. */
+
+import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
@@ -179,7 +181,7 @@ async function raiseFcv({ deps, project, checkLease }: Work, { metadata }: Store
       `operation ${name} did not succeed: ${textAt(existing, 'status', 'message')}`,
       {
         retry: 'never',
-        fix: `run belay raise-fcv ${metadata.name}`,
+        fix: `run ${belay(namespace, 'raise-fcv', metadata.name)}`,
       },
     );
   if (existing !== null) return;

@@ -41,7 +41,10 @@ export interface AutomationStatus {
   readonly goalVersion: number;
   readonly processes: readonly ProcessStatus[];
   readonly belay: Obstacle &
-    Pick<MongoDBStatus, 'phase' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'warnings'> & {
+    Pick<
+      MongoDBStatus,
+      'phase' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'remedies' | 'warnings'
+    > & {
       readonly ready: boolean;
       /** The goal is reached, apart from users. */
       readonly databaseReady: boolean;
@@ -106,6 +109,7 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       version: status?.version,
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
       backup: status?.backup,
+      remedies: status?.remedies,
       users,
     },
   };

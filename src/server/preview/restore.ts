@@ -32,7 +32,7 @@ export async function planRestore(
       ? `writes after ${formatTime(request.time ?? source.restoreTo)} are lost`
       : `they are replaced by those of ${source.database}`;
   return {
-    destroys: `the contents of ${request.namespaces.join(', ') || 'all databases'} in ${desired.name}: ${lost}`,
+    destroys: `the contents of ${request.namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}`,
     steps: previewRestore(scene, request, (backup.status as Backup['status'])?.destination ?? ''),
     refusals: [],
     waits: [

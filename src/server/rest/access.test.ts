@@ -273,7 +273,7 @@ test('a connection before there is an address is refused as not ready, with what
   const answer = await call('GET', `${ORDERS}/connection`);
   expect(answer).toMatchObject({
     status: 409,
-    body: { code: 'NotReady', fix: 'wait for it: belay wait mongodb orders --for Ready' },
+    body: { code: 'NotReady', fix: 'wait for it: belay wait mongodb orders --for Ready -n default' },
   });
 });
 

@@ -1,3 +1,4 @@
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/names.ts';
@@ -22,7 +23,7 @@ export const cancelBackupRoute = (deps: ApiDeps): Route => ({
       if (!isUnfinished(status))
         throw new BelayError('Refused', `backup ${key.name} has ended: ${status.state}`, {
           retry: 'never',
-          fix: `to remove it, run belay delete backup ${key.name}`,
+          fix: `to remove it, run ${belay(key.namespace, 'delete', 'backup', key.name)}`,
         });
       return {
         annotations: {

@@ -1,5 +1,6 @@
 /** Issues client certificates from a database's own CA. */
 import { z } from 'zod';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { DAY } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -64,7 +65,7 @@ async function issue(
   if (ca === null)
     throw refused(
       `${name} shares the control-plane CA`,
-      `first give it its own CA: belay rotate ca ${name} -n ${namespace}`,
+      `first give it its own CA: ${belay(namespace, 'rotate', 'ca', name)}`,
     );
   const { certificatePem, notAfter } = await ca.sign(csrPem, {
     commonName: username,

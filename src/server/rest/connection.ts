@@ -1,4 +1,6 @@
 /** Connection strings: the only API response that contains a database password. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -43,7 +45,7 @@ export async function connectionOf(
   if (state === undefined || plain === null) {
     throw new BelayError('NotReady', `${object.metadata.name} has no address yet`, {
       retry: 'later',
-      fix: `wait for it: belay wait mongodb ${object.metadata.name} --for Ready`,
+      fix: `wait for it: ${belay(object.metadata.namespace, 'wait', 'mongodb', object.metadata.name, '--for', 'Ready')}`,
     });
   }
   const belayCaPem = await deps.databaseCaPem(state.uid);

@@ -1,4 +1,6 @@
 /** Uses a deleted maintenance task's events to explain how it ended. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Store, StoredEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
@@ -42,6 +44,6 @@ const ended = (name: string, { at, message }: StoredEvent): BelayError =>
     `Task not found: ${name} has ended at ${new Date(at).toISOString()}: ${message}`,
     {
       retry: 'never',
-      fix: `its locks are released; to request them again: belay maintenance create; history: belay events maintenancetask ${name}`,
+      fix: `its locks are released; to request them again: belay maintenance create; history: ${belay(null, 'events', 'maintenancetask', name)}`,
     },
   );

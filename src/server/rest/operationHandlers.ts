@@ -1,3 +1,4 @@
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { NewObject, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type Operation } from '../../model/index.ts';
@@ -102,12 +103,12 @@ function endedAlready({ metadata, spec, status }: StoredObject): BelayError {
   const { state, message } = status as NonNullable<Operation['status']>;
   return new BelayError('Refused', `${metadata.name} has ended: ${state}${message ? `, ${message}` : ''}`, {
     retry: 'never',
-    fix: nextOf(spec as Operation['spec']),
+    fix: nextOf(metadata.namespace, spec as Operation['spec']),
   });
 }
 
 /** A window override stays in effect after its operation finishes. */
-const nextOf = (spec: Operation['spec']): string =>
+const nextOf = (namespace: string, spec: Operation['spec']): string =>
   spec.type === 'OverrideWindows' && spec.end !== true
-    ? `to end the override: belay override-windows ${spec.mongodbResourceRef.name} --end`
+    ? `to end the override: ${belay(namespace, 'override-windows', spec.mongodbResourceRef.name, '--end')}`
     : 'create a new operation to run it again';

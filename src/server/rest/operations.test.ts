@@ -152,12 +152,12 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   expect(body).toMatchObject({ spec: { reason: 'CVE' }, status: { requestedBy: 'the operator' } });
   expect(body.status.message).toBe(`maintenance windows are overridden until ${until}: CVE`);
   const cancelled = await call('POST', `${OPERATIONS}/${name}/cancel`, { as: 'operator' });
-  expect(cancelled.body.fix).toContain('belay override-windows orders --end');
+  expect(cancelled.body.fix).toContain('belay override-windows orders --end -n default');
   // A shorter one takes nothing back, and says so.
   const shorter = (await ask({ duration: '5m' })).body.metadata.name;
   await clock.advance(5 * SECOND);
   expect((await call('GET', `${OPERATIONS}/${shorter}`)).body.status.message).toBe(
-    `maintenance windows are overridden until ${until} by ${name}, so an override of 5m has no effect; to end it early: belay override-windows orders --end`,
+    `maintenance windows are overridden until ${until} by ${name}, so an override of 5m has no effect; to end it early: belay override-windows orders --end -n default`,
   );
   const forged = await ask({ reason: 'CVE\nerror: \u001b[31mred' });
   expect([forged.status, JSON.stringify(forged.body.errors)]).toEqual([

@@ -173,7 +173,7 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
       />
       {deleting && (
         <FormDialog
-          title="Delete snapshot"
+          title={`Delete snapshot of ${database.metadata.namespace}/${database.metadata.name}`}
           submit="Delete snapshot"
           confirm={deleting.name}
           action={() => deleteObject('backups', deleting)}

@@ -95,7 +95,7 @@ export function Review({ query, name, label, outdated, apply }: Props): ReactNod
         {destructive && (
           <TextInput
             label={`Type ${name} to confirm`}
-            description="This plan deletes data permanently."
+            description={`This plan permanently deletes data of ${plan.namespace}/${name}.`}
             autoComplete="off"
             value={text}
             onChange={(event) => setTyped({ plan, text: event.target.value })}

@@ -49,7 +49,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
       {deleting && (
         <FormDialog
-          title={`Delete ${metadata.name}`}
+          title={`Delete ${metadata.namespace}/${metadata.name}`}
           submit="Delete database"
           confirm={metadata.name}
           action={remove}

@@ -1,6 +1,7 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { useMutation } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
+import { belay } from '../../base/commandLine.ts';
 import type { MongoDBUser } from '../../model/index.ts';
 import {
   collectionPath,
@@ -57,7 +58,7 @@ export function Connect({ database }: DatabaseProps): ReactNode {
         <Failure error={download.error} />
         <Strings {...status} />
         <h3>Open mongosh</h3>
-        <Copyable text={`belay connect ${metadata.name} -n ${metadata.namespace}`} />
+        <Copyable text={belay(metadata.namespace, 'connect', metadata.name)} />
       </Card>
       <Users database={database} />
     </>
@@ -162,7 +163,7 @@ function Users({ database }: DatabaseProps): ReactNode {
       )}
       {deleting && (
         <FormDialog
-          title="Delete user"
+          title={`Delete user of ${database.metadata.namespace}/${database.metadata.name}`}
           submit="Delete user"
           confirm={deleting.spec.username}
           action={() => deleteObject('mongodbusers', deleting.metadata)}

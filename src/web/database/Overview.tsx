@@ -3,7 +3,7 @@ import { Link } from 'wouter';
 import { fleetRow, isProblem } from '../../model/fleet.ts';
 import type { Condition, MemberStatus } from '../../model/index.ts';
 import { databaseUrl, HEALTH_TONES, type Tone, words } from '../ui/format.ts';
-import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Ago, Card, Copyable, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Charts } from './Charts.tsx';
 import type { DatabaseProps } from './rights.ts';
 import { Topology } from './Topology.tsx';
@@ -16,15 +16,14 @@ function toneOf(condition: Condition): Tone {
 
 /** The messages of the other conditions include their fix. */
 function adviceFor({ name, hostName, health, state }: MemberStatus): string {
-  if (health === 'unknown')
-    return `${name} is not reporting. Check ${hostName} and its agent. If the host is permanently lost, replace the member; that needs a majority.`;
+  if (health === 'unknown') return `${name} is not reporting. Check ${hostName} and its agent.`;
   return state === 'DOWN'
     ? `${name} is down, and its agent restarts it automatically. If it stays down, read its log.`
-    : `${name} is unhealthy. If this persists, read its log or replace it.`;
+    : `${name} is unhealthy. If this persists, read its log.`;
 }
 
 export function Overview({ database }: DatabaseProps): ReactNode {
-  const { conditions = [], warnings = [], members = [] } = database.status ?? {};
+  const { conditions = [], warnings = [], members = [], remedies = [] } = database.status ?? {};
   const { health, phase, message } = fleetRow(database);
   const failing = members.filter(
     (member) => member.stage === 'active' && member.health !== 'healthy' && !member.maintenance,
@@ -43,6 +42,20 @@ export function Overview({ database }: DatabaseProps): ReactNode {
           {health === 'unhealthy' &&
             failing.map((member) => <div key={member.name}>{adviceFor(member)}</div>)}
         </Notice>
+      )}
+      {remedies.length > 0 && (
+        <Card title="What to do">
+          <Table
+            rows={remedies}
+            rowKey={({ description, command }) => `${description} ${command}`}
+            empty={null}
+            columns={{
+              Remedy: ({ description }) => description,
+              Risk: ({ losesData }) => losesData && <Pill tone="bad">Can lose data</Pill>,
+              Command: ({ command }) => command && <Copyable text={command} />,
+            }}
+          />
+        </Card>
       )}
       <Topology database={database} />
       <Charts database={database} />

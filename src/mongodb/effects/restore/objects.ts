@@ -1,4 +1,6 @@
 /** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
+
+import { belay } from '../../../base/commandLine.ts';
 import { SECOND } from '../../../base/units.ts';
 import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { Report } from '../../../engine/provider.ts';
@@ -48,7 +50,8 @@ export function restoreRequest(
 
 function sourceOf({ namespace, name }: ObjectKey, backup: StoredObject | null): RestoreRequest['source'] {
   const title = `backup ${namespace}/${name}`;
-  if (backup === null) return { unavailable: `${title} does not exist; see belay get backups` };
+  if (backup === null)
+    return { unavailable: `${title} does not exist; see ${belay(namespace, 'get', 'backups')}` };
   if (backup.metadata.deletionTimestamp !== null) return { unavailable: `${title} is being deleted` };
   const status = backup.status as Backup['status'];
   if (status?.state !== 'Succeeded')

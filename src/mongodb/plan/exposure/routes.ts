@@ -1,4 +1,6 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
+
+import { belay } from '../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
 import type { ExposureFacts } from '../../../protocol/exposure.ts';
@@ -129,7 +131,7 @@ export function routeBlocks(cluster: Cluster): readonly Block[] {
 function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   const block = (detail: string, remedy: Remedy): Block =>
     blocked('ExposureUnavailable', 'person', detail, remedy);
-  const { desired, state, observed } = cluster;
+  const { state, observed } = cluster;
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
   if (member.stage === 'removing') return null;
@@ -147,7 +149,7 @@ function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   if (!isPublic(state, member) || !host?.connected || host.publicAddresses !== undefined) return null;
   return block(
     `host ${host.name} has no public address`,
-    desired.platform === 'hosts'
+    !observed.capabilities.schedulesMembers
       ? manual('start its agent with --public-ip, move the member, or remove spec.exposure')
       : manual('assign one on the platform, or remove spec.exposure'),
   );
@@ -159,7 +161,7 @@ export function deferral(input: Omit<PlannerInput, 'all'>): Extract<Decision, { 
   const closed = desired.suspend || desired.deleting !== null ? null : deferringWindow(state, desired, now);
   if (closed === null) return null;
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
-  const detail = `the change to spec.exposure is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC; to apply it now: belay override-windows ${desired.name}`;
+  const detail = `the change to spec.exposure is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC; to apply it now: ${belay(desired.namespace, 'override-windows', desired.name, '--reason', 'change the allowlist')}`;
   return { kind: 'wait', on: 'MaintenanceWindow', until: closed.opensAt, detail };
 }
 

@@ -1,4 +1,6 @@
 /** The Exposed condition, the public endpoints and the public connection string. */
+
+import { belay } from '../../../base/commandLine.ts';
 import { PUBLIC_HORIZON } from '../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition } from '../../../model/meta.ts';
@@ -98,7 +100,7 @@ function withoutRoutes(input: Input): Draft {
     return exposed(
       'Unknown',
       'ListensPublicly',
-      `still listening on a public address: ${namesOf(listening)}; apply the agent's --bind-ip: belay restart ${desired.name}`,
+      `still listening on a public address: ${namesOf(listening)}; apply the agent's --bind-ip: ${belay(desired.namespace, 'restart', desired.name)}`,
     );
   const horizons = Object.keys(desired.horizons?.[0] ?? {}).join(', ');
   const more = horizons === '' ? '' : `; Belay does not route or filter the horizons: ${horizons}`;

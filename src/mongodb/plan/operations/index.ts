@@ -1,5 +1,6 @@
 /** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order. */
 
+import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { blockText } from '../advice/explain.ts';
@@ -116,7 +117,7 @@ export function updateOperations(state: State, desired: Desired, observed: Obser
   let next = pruneEnded(state, observed);
   if (desired.deleting !== null) return cancelAll(next, observed, now);
   next = cancelWaiting(next, observed, now);
-  next = overrideWindows(next, observed, now);
+  next = overrideWindows(next, desired, observed, now);
   next = advanceRunning(input(next));
   return next.operation === null ? beginNext(input(next)) : next;
 }
@@ -151,14 +152,14 @@ function cancelAll(state: State, observed: Observed, now: Millis): State {
 }
 
 /** An override applies immediately, without queueing behind other operations. */
-function overrideWindows(state: State, observed: Observed, now: Millis): State {
+function overrideWindows(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
   for (const request of observed.requests) {
     const { uid, spec } = request;
     if (spec.type !== 'OverrideWindows' || isEnded(next, uid)) continue;
     const { windowOverride: before, ...rest } = next;
     const override = spec.end === true ? null : longer(before, overrideOf(request, spec, now));
-    const message = overrideText(override, override === before, spec);
+    const message = overrideText(desired, override, override === before, spec);
     const how = { state: 'Succeeded', message } as const;
     const over = { ...endedBeforeStart(uid, how, now), startedAt: now };
     next = end(override === null ? (rest as State) : { ...next, windowOverride: override }, over);
@@ -168,6 +169,7 @@ function overrideWindows(state: State, observed: Observed, now: Millis): State {
 
 /** `isKept`: the active override lasts longer, so the new one has no effect. */
 function overrideText(
+  desired: Desired,
   override: WindowOverride | null,
   isKept: boolean,
   { duration, reason, mongodbResourceRef }: Extract<OperationSpec, { readonly type: 'OverrideWindows' }>,
@@ -176,7 +178,7 @@ function overrideText(
   if (override === null) return `maintenance windows apply again${because}`;
   const told = `maintenance windows are overridden until ${new Date(override.until).toISOString()}`;
   if (!isKept) return `${told}${because}`;
-  return `${told} by ${override.operation}, so an override of ${duration} has no effect; to end it early: belay override-windows ${mongodbResourceRef.name} --end`;
+  return `${told} by ${override.operation}, so an override of ${duration} has no effect; to end it early: ${belay(desired.namespace, 'override-windows', mongodbResourceRef.name, '--end')}`;
 }
 
 function overrideOf(
@@ -324,19 +326,19 @@ export function operationWaitsFor(input: PlannerInput, request: OperationRequest
 }
 
 /** Suggests cancelling, because the running operation may be waiting for this repair. */
-const behind = ({ name }: RunningOperation, { spec }: OperationRequest): string =>
-  `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: belay cancel ${name}` : ''}`;
+const behind = ({ desired }: PlannerInput, { name }: RunningOperation, { spec }: OperationRequest): string =>
+  `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: ${belay(desired.namespace, 'cancel', name)}` : ''}`;
 
 /** Why the operation could not start even if it were first in the queue. */
 function obstacleOf(input: PlannerInput, request: OperationRequest): string | null {
   const { state, desired } = input;
   const { operation } = state;
-  if (operation !== null) return operation.uid === request.uid ? null : behind(operation, request);
+  if (operation !== null) return operation.uid === request.uid ? null : behind(input, operation, request);
   const restore = exclusiveRestore(state);
   if (restore !== null) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
-    return `the cluster is suspended; the operation starts after belay resume ${desired.name}`;
+    return `the cluster is suspended; the operation starts after ${belay(desired.namespace, 'resume', desired.name)}`;
   return RULES[request.spec.type]?.waitFor(input, request) ?? unsettled(input, request.spec);
 }
 

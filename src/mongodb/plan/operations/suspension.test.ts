@@ -36,7 +36,7 @@ test('A13.6 what waits for the end of a suspension does not stand in the way of 
   expect(set.state.ended.map((e) => [e.uid, e.state])).toEqual([['Suspend', 'Succeeded']]);
   const input = { observed: set.reading(), desired: set.desired, state: set.state, now: set.now };
   expect(operationWait(input, asked('Restart'))).toBe(
-    'the cluster is suspended; the operation starts after belay resume orders',
+    'the cluster is suspended; the operation starts after belay resume orders -n default',
   );
   set.requests = [asked('Suspend'), asked('Restart'), asked('Resume')];
   const told = set.toTheEnd();

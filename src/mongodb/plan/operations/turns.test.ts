@@ -58,7 +58,7 @@ test('QRM-03 A13.6 a repair that stands behind an operation that runs says how n
   const force = { type: 'ForceReconfig', ...ref, acknowledge: 'LoseUnreplicatedWrites' } as const;
   const runs = `waiting for operation ${set.state.operation?.name} to finish`;
   expect(waitOf(set, asked(force, 2))).toBe(
-    `${runs}; to cancel it: belay cancel ${set.state.operation?.name}`,
+    `${runs}; to cancel it: belay cancel ${set.state.operation?.name} -n default`,
   );
   expect(waitOf(set, asked({ type: 'RaiseFCV', ...ref }, 2))).toBe(runs);
 });

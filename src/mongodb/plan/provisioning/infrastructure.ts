@@ -330,7 +330,8 @@ function exited(
   const detail = `${name} stopped: ${process.message}`;
   if (process.failures >= STARTS_BEFORE_BLOCKED || process.nextStartAt === null) {
     const description = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
-    return /no space|disk/i.test(process.message)
+    const volume = input.all.find(({ member }) => member.name === name)?.facts?.volume;
+    return process.diskFull || (volume?.freeBytes === 0 && volume.totalBytes > 0)
       ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
       : blocked(
           'ProcessFailing',

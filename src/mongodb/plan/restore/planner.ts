@@ -1,5 +1,6 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
 
+import { belay } from '../../../base/commandLine.ts';
 import { manual } from '../../../model/remedy.ts';
 import { planPbmGoals } from '../backup/goals.ts';
 import { runningBackup } from '../backup/state.ts';
@@ -98,7 +99,8 @@ export const planQueuedRestore: Planner = (input) => {
 export function restoreObstacle(input: PlannerInput): string | null {
   const { state, desired, all } = input;
   if (desired.paused) return 'the database is paused';
-  if (desired.suspend) return `the database is suspended; run belay resume ${desired.name}`;
+  if (desired.suspend)
+    return `the database is suspended; run ${belay(desired.namespace, 'resume', desired.name)}`;
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.operation !== null) return `operation ${state.operation.name} is running`;
   const backup = runningBackup(state);

@@ -36,7 +36,7 @@ test('a resize without a reply is undone when the spec is reverted', () => {
 
 test.each<[string, Observed, Desired, State]>([
   ['upgrade the agent to apply it', olderAgents, want, start],
-  ['upgrade the agent, then run belay restart orders', olderAgents, want, start],
+  ['upgrade the agent, then run belay restart orders -n default', olderAgents, want, start],
   ['the next spec change applies it', observation, { ...want, earlierRevision: { warnings: [] } }, start],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
   expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });

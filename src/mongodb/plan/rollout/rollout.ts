@@ -1,3 +1,4 @@
+import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../model/index.ts';
 import { editSpec } from '../../../model/remedy.ts';
@@ -533,7 +534,7 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
     return wait(
       'WaitingForMembers',
       soon(input),
-      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: belay raise-fcv ${desired.name}`,
+      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: ${belay(desired.namespace, 'raise-fcv', desired.name)}`,
     );
   return blocked(
     'FcvTooOld',

@@ -1,4 +1,6 @@
 /** The `TLSCertificate` condition: the earliest expiry in the chain, and the progress of renewals. */
+
+import { belay } from '../../../base/commandLine.ts';
 import { DAY, formatCount, type Millis } from '../../../base/units.ts';
 import type { Condition } from '../../../model/meta.ts';
 import type { Plan } from '../decisions.ts';
@@ -34,7 +36,7 @@ export function certificateCondition(input: CertificateStatusInput, all: readonl
   if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
   const work = underWay(input, all);
-  const rotate = `belay rotate ca ${desired.name}${desired.namespace === 'default' ? '' : ` -n ${desired.namespace}`}`;
+  const rotate = belay(desired.namespace, 'rotate', 'ca', desired.name);
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= CERTIFICATE_RENEWAL && authority - leaf.at < DAY) {
     const fix = `certificates cannot outlive their CA; rotate it with ${rotate}`;

@@ -1,0 +1,65 @@
+import { execFileSync } from 'node:child_process';
+import { globSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { commandLine } from '../src/base/commandLine.ts';
+
+/** Subcommands whose objects have no namespace. Every other one, present or future, needs it. */
+const GLOBAL =
+  /^(host|maintenance|install|agent|server|state|api-key|complete|token|\w+ (host|maintenancetask)s?)\b/;
+
+/** Commands that name an object without its namespace, or that create a token without a scope. */
+function unscopedCommands(source: string): string[] {
+  const written = [
+    ...source.matchAll(/\bbelay ((?:[a-z][a-z-]* ){1,3}(?:[A-Z]+ )?(?:--[a-z-]+ )*)\$?\{/g),
+  ].map(([, words = '']) => words.trim());
+  const formatted = [...source.matchAll(/\bbelay\(\s*null,\s*([^)]*)\)/g)].map(([, words = '']) =>
+    words.replace(/[',\s]+/g, ' ').trim(),
+  );
+  return [
+    ...written.filter((words) => !GLOBAL.test(words) || words.startsWith('token create')),
+    // Without a database, `rotate ca` means the control plane.
+    ...formatted.filter((words) => !GLOBAL.test(words) && words !== 'rotate ca ...flags'),
+  ];
+}
+
+test('suggested commands carry their namespace: format them with belay(namespace, …)', () => {
+  const files = globSync('src/**/*.{ts,tsx}').filter((file) => !file.endsWith('.test.ts'));
+  expect(files).toContain('src/model/remedy.ts');
+  expect(
+    files.flatMap((file) =>
+      unscopedCommands(readFileSync(file, 'utf8')).map((words) => `${file}: belay ${words}`),
+    ),
+  ).toEqual([]);
+});
+
+test.each([
+  `run belay delete backup \${name}`,
+  `belay token create NAME --role \${role}`,
+  '<code>belay resume {name}</code>',
+  "belay(null, 'replace', name, member)",
+])('the check finds %s', (source) => {
+  expect(unscopedCommands(source)).toHaveLength(1);
+});
+
+test('a shell reads every word of a formatted command unchanged', () => {
+  const words = [
+    '',
+    'orders',
+    'a b',
+    "it's",
+    '$HOME',
+    '`echo a`',
+    '$(echo a)',
+    '*',
+    '~',
+    '#a',
+    'a;b',
+    'a\nb',
+    '{a,b}',
+    '\\',
+    '"',
+    'ž',
+  ];
+  const printed = execFileSync('sh', ['-c', commandLine('printf', '%s\\0', ...words)], { encoding: 'utf8' });
+  expect(printed.split('\0').slice(0, -1)).toEqual(words);
+});
