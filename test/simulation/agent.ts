@@ -237,7 +237,9 @@ export class Agent {
       return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
     const prepare = async (): Promise<string> => {
       switchDirectory(this.#machine, record, snapshot.data);
-      const { data } = this.#volumeOf(member) as Volume;
+      const data = this.#volumeOf(member)?.data;
+      if (data === undefined) throw new BelayError('VolumeNotFound', `volume ${record.volumeId} is missing`);
+      if (this.#machine.diskFull) throw new BelayError('DiskFull', 'no space left on device');
       member.startup = { snapshot, record, data, startMillis: this.#outside.startMillis() };
       return snapshot.product;
     };
@@ -246,7 +248,7 @@ export class Agent {
 
   #foreignVolume(record: ServiceRecord): string | null {
     const volume = this.#machine.disk.volumes.get(record.volumeId);
-    if (volume === undefined) return `the volume ${record.volumeId} is gone or has no readable owner`;
+    if (volume === undefined) return null;
     const { owner } = volume;
     if (owner?.clusterUid === record.owner?.clusterUid && owner?.member === record.owner?.member) return null;
     return 'the data folder belongs to another cluster';
@@ -314,7 +316,7 @@ export class Agent {
     const snapshot = this.#machine.disk.snapshots.get(member.serviceId);
     if (snapshot === undefined) return;
     const { now } = this.#machine.near.timeline;
-    if (run.process.kind === 'router' && run.process.stuck) {
+    if (run.process.kind === 'router' ? run.process.stuck : !run.process.responds) {
       this.#lookIn(member, OBSERVE_TIMEOUT);
       this.#show(member, SILENT);
       return;
@@ -501,6 +503,7 @@ export class Agent {
       return;
     }
     const { process } = run;
+    if (process.kind === 'mongod' && process.frozen) return;
     this.#outside.did(this.#machine, { kind: 'run', serviceId, command, stepId, fence });
     if (command.kind === 'rotateCertificates') {
       finish(this.#rotateCertificates(member, run, command.configVersion));

@@ -22,6 +22,8 @@ export interface Serials {
   next: number;
   /** Certificates that are issued now are renewed after this time already; null: they live as long as was asked for. */
   shortLife: Millis | null;
+  /** Overrides the requested validity. */
+  lifeOf?: (request: CertificateRequest) => Millis | undefined;
   /** End of life by fingerprint, for agents. */
   readonly ends: Map<string, Millis>;
 }
@@ -31,7 +33,10 @@ export const newSerials = (): Serials => ({ next: 1, shortLife: null, ends: new 
 export function worldAuthority(clock: Clock, serials: Serials): CertificateAuthority {
   const issue = async (request: CertificateRequest): Promise<IssuedCertificate> => {
     const { shortLife } = serials;
-    const life = shortLife === null ? (request.validForMillis ?? LIFE) : CERTIFICATE_RENEWAL + shortLife;
+    const life =
+      shortLife === null
+        ? (serials.lifeOf?.(request) ?? request.validForMillis ?? LIFE)
+        : CERTIFICATE_RENEWAL + shortLife;
     const notAfter = Math.floor((clock.now() + life) / 1000) * 1000;
     const der = certificate(request, serials.next++, clock.now() - 300_000, notAfter);
     const certificatePem = pem('CERTIFICATE', der);

@@ -29,9 +29,11 @@ export class Client {
   readonly #world: World;
   readonly #cluster: string;
   readonly #rng: Rng;
+  readonly #mayWrite: () => boolean;
   #next = 1;
 
-  constructor(world: World, cluster: string) {
+  constructor(world: World, cluster: string, mayWrite = (): boolean => true) {
+    this.#mayWrite = mayWrite;
     this.#world = world;
     this.#cluster = cluster;
     this.#rng = world.rng.fork(`client ${cluster}`);
@@ -41,7 +43,7 @@ export class Client {
   #later(): void {
     const most = this.#world.weather.calm ? 6000 : 2500;
     this.#world.timeline.after(500 + this.#rng.below(most), () => {
-      this.#write();
+      if (this.#mayWrite()) this.#write();
       this.#later();
     });
   }

@@ -127,9 +127,10 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
     end(problem);
     return;
   }
+  const force = command.force === true;
   const stored = (): ReplSetConfig | null => {
     const now = mongod.machine.config === null ? null : plainConfig(mongod.machine.config);
-    return now !== null && isInstalled(now, command.config, false) ? now : null;
+    return now !== null && isInstalled(now, command.config, force) ? now : null;
   };
   const before = stored();
   if (before !== null) {
@@ -138,11 +139,11 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
   }
   const document = machineConfig(command.config);
   const options = {
-    force: false,
+    force,
     maxTimeMillis: command.maxTimeMillis,
     explicitDefault: false,
     defaultMode: null,
-    jump: 0,
+    jump: force ? 10_000 : 0,
   };
   mongod.command({ kind: 'reconfig', document, options }, (answer) => {
     const { version } = command.config;

@@ -54,6 +54,7 @@ export class DataFolder {
   config: ReplicaSetConfig | null = null;
   vote: { readonly term: number; readonly candidate: number } | null = null;
   cloning = false;
+  corrupt = false;
   rbid = 1;
   /** Feature compatibility version it began with; null: never opened by a server. */
   firstFcv: string | null = null;

@@ -4,7 +4,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { HOUR, MINUTE, SECOND } from '../../src/base/units.ts';
 import { replayCommand } from './replay.ts';
 import { runSeed } from './run.ts';
-import type { ScenarioKind } from './scenario.ts';
+import type { RunKind } from './scenario.ts';
 import { Thread } from './threads.ts';
 
 interface Options {
@@ -14,6 +14,7 @@ interface Options {
   readonly minutes?: number;
   readonly sharded?: boolean;
   readonly maintained?: boolean;
+  readonly damaged?: boolean;
   readonly trace?: boolean;
 }
 
@@ -24,6 +25,7 @@ const options = new Command('npm run sim --')
   .option('--minutes <count>', 'start no seed after this time', positive)
   .option('--sharded', 'simulate a sharded cluster')
   .option('--maintained', 'add maintenance tasks')
+  .option('--damaged', 'damage a database that has backups, and follow the advice in its status')
   .option('--trace', 'print the scenario and every event of a single seed')
   .parse()
   .opts<Options>();
@@ -36,7 +38,8 @@ function positive(text: string): number {
   return Number(text);
 }
 
-function kindOf({ sharded, maintained }: Options): ScenarioKind {
+function kindOf({ sharded, maintained, damaged }: Options): RunKind {
+  if (damaged) return sharded ? 'damagedSharded' : 'damaged';
   if (sharded) return maintained ? 'maintainedSharded' : 'sharded';
   return maintained ? 'maintained' : 'replicaSets';
 }

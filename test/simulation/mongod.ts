@@ -65,6 +65,7 @@ export interface MongodOptions {
   caPem: string;
   /** Why this configuration cannot run; null: it can. */
   readonly refuses: string | null;
+  readonly certificateExpired: () => boolean;
   readonly startMillis: Millis;
   readonly exited: (exit: Exit) => void;
   /** Something a hello shows has changed. */
@@ -94,6 +95,8 @@ export class Mongod {
   /** When it began to listen. */
   since: Millis = 0;
   stopping = false;
+  /** It handles nothing but SIGKILL. */
+  frozen = false;
   /** On the primary of config servers: the chunk that moves by its order, and who waits for its end; null: none. */
   moving: { readonly waiting: (() => void)[] } | null = null;
   readonly #near: Neighbourhood;
@@ -154,6 +157,10 @@ export class Mongod {
   #startProblem(): Exit | null {
     const { refuses, version, port } = this.options;
     if (refuses !== null) return { code: 2, signal: null, message: refuses };
+    if (this.options.certificateExpired())
+      return { code: 14, signal: null, message: 'the certificate has expired' };
+    if (this.data.corrupt)
+      return { code: 14, signal: null, message: 'WiredTiger metadata corruption detected' };
     if (this.#near.listening.has(this.host) || this.#near.routers.has(this.host)) {
       return { code: 48, signal: null, message: `port ${port} is in use` };
     }
@@ -204,8 +211,13 @@ export class Mongod {
     return stateOf(this.machine);
   }
 
+  /** Whether a new connection gets answers. */
+  get responds(): boolean {
+    return this.phase === 'listening' && !this.frozen && !this.options.certificateExpired();
+  }
+
   get writable(): boolean {
-    return this.phase === 'listening' && isWritable(this.machine);
+    return this.responds && isWritable(this.machine);
   }
 
   command(command: Command, answer: (answer: Answer) => void): void {
@@ -239,7 +251,7 @@ export class Mongod {
   // ── the machine ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #feed(input: Input): void {
-    if (this.phase !== 'listening') return;
+    if (this.phase !== 'listening' || this.frozen) return;
     this.#inputs.push(input);
     if (this.#busy) return;
     this.#busy = true;
@@ -280,7 +292,7 @@ export class Mongod {
     this.#near.timeline.after(NOOP_INTERVAL, () => {
       if (this.phase === 'gone') return;
       const idle = this.#near.timeline.now - this.data.last.wall >= NOOP_INTERVAL;
-      if (idle && isWritable(this.machine)) this.#append({ kind: 'noop' }, this.machine.term);
+      if (idle && this.writable) this.#append({ kind: 'noop' }, this.machine.term);
       this.#idleNoop();
     });
   }
@@ -409,6 +421,7 @@ export class Mongod {
 
   #connects(to: Mongod): boolean {
     const { fabric, walls } = this.#near;
+    if (to.frozen || this.options.certificateExpired() || to.options.certificateExpired()) return false;
     if (!fabric.reaches(this.options.place, to.options.place)) return false;
     for (const wall of walls) if (wall(this.host, to.host)) return false;
     return true;

@@ -48,6 +48,7 @@ export function readDatabase(
     primary: primaryHost(mongod),
     peers: mayRead && config !== null ? peers(mongod, config, lags, now) : [],
     config: authenticated && config !== null ? plainConfig(config) : null,
+    ...(primaryHost(mongod) === null && data.last.op !== null && { lastAppliedAt: data.last.wall }),
     initialSyncPercent: machine.initialSync === null ? null : 50,
     authenticated,
     usersExist,

@@ -74,6 +74,9 @@ function spawn(
     tlsMode: snapshot.tlsMode,
     caPem: snapshot.caPem,
     refuses: badOption(snapshot.userConfig),
+    certificateExpired: () =>
+      (machine.runs.get(record.id)?.certificate?.notAfter ?? Number.POSITIVE_INFINITY) <=
+      machine.near.timeline.now,
     startMillis,
     exited,
     changed: () => machine.agent?.processSpoke(record.id),

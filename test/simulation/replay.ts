@@ -1,12 +1,14 @@
-import type { ScenarioKind } from './scenario.ts';
+import type { RunKind } from './scenario.ts';
 
-const FLAGS: Readonly<Record<ScenarioKind, string>> = {
+const FLAGS: Readonly<Record<RunKind, string>> = {
   replicaSets: '',
   sharded: ' --sharded',
   maintained: ' --maintained',
   maintainedSharded: ' --sharded --maintained',
+  damaged: ' --damaged',
+  damagedSharded: ' --sharded --damaged',
 };
 
 /** The command that repeats one seed and prints its trace. */
-export const replayCommand = (seed: number, kind: ScenarioKind): string =>
+export const replayCommand = (seed: number, kind: RunKind): string =>
   `npm run sim -- --seed ${seed}${FLAGS[kind]} --trace`;

@@ -7,16 +7,18 @@ import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { Operation } from '../../src/model/index.ts';
 import { hasEnded } from '../../src/mongodb/effects/operationObjects.ts';
+import type { DamageCase } from '../support/damage/cases.ts';
 import { Balancer } from './balancer.ts';
 import { CHECKERS } from './checkers/index.ts';
 import { Client } from './client.ts';
+import { runDamage } from './damage/run.ts';
 import { drawScenario } from './draw.ts';
 import { excused } from './excuses.ts';
 import { squat } from './foreign.ts';
 import { Maintainers } from './maintainers.ts';
 import type { Violation } from './narrator.ts';
 import { People } from './people.ts';
-import type { Scenario, ScenarioKind } from './scenario.ts';
+import type { RunKind, Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
 import { Storm } from './storm.ts';
 import { BEGIN } from './timeline.ts';
@@ -60,7 +62,7 @@ export interface RunResult {
   readonly digest: string;
   readonly violation: Violation | null;
   readonly lines: readonly string[];
-  readonly scenario: Scenario;
+  readonly scenario: Scenario | DamageCase;
   /** Virtual time used. */
   readonly millis: Millis;
   /** Reasons of blocks that stood at the end. */
@@ -68,7 +70,8 @@ export interface RunResult {
 }
 
 /** Runs one seed. A violated invariant is part of the result; a failure of the simulation itself is thrown. */
-export async function runSeed(seed: number, kind: ScenarioKind): Promise<RunResult> {
+export async function runSeed(seed: number, kind: RunKind): Promise<RunResult> {
+  if (kind === 'damaged' || kind === 'damagedSharded') return runDamage(seed, kind === 'damagedSharded');
   const scenario = drawScenario(seed, kind);
   const run = new Run(scenario);
   await run.play();

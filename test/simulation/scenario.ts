@@ -37,6 +37,8 @@ export interface ShardedPlan {
 /** What a seed is about. Each kind has a stream of its own: the same seed of another kind is another story. */
 export type ScenarioKind = 'replicaSets' | 'sharded' | 'maintained' | 'maintainedSharded';
 
+export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
+
 export interface Scenario {
   readonly kind: ScenarioKind;
   readonly seed: number;

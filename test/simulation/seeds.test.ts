@@ -1,13 +1,13 @@
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { replayCommand } from './replay.ts';
-import type { ScenarioKind } from './scenario.ts';
+import type { RunKind } from './scenario.ts';
 import { REGRESSION_SEEDS } from './seeds.ts';
 import { Thread } from './threads.ts';
 
 const thread = new Thread();
 afterAll(() => thread.close());
 
-async function expectToPass(seed: number, kind: ScenarioKind): Promise<void> {
+async function expectToPass(seed: number, kind: RunKind): Promise<void> {
   expect((await thread.run({ seed, kind })).failure, replayCommand(seed, kind)).toBeNull();
 }
 

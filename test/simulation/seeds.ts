@@ -1,10 +1,10 @@
 /** Seeds that once violated an invariant. Every test run repeats them. */
-import type { ScenarioKind } from './scenario.ts';
+import type { RunKind } from './scenario.ts';
 
 export interface RegressionSeed {
   readonly seed: number;
   /** Left out: replica sets. */
-  readonly kind?: ScenarioKind;
+  readonly kind?: RunKind;
   /** What went wrong. */
   readonly showed: string;
 }

@@ -18,6 +18,7 @@ export class Timeline {
   promised = false;
   /** Events run so far. */
   count = 0;
+  skipped: Millis = 0;
   #order = 0;
   readonly #heap = new Heap(before);
 
@@ -32,6 +33,21 @@ export class Timeline {
 
   after(delay: Millis, run: () => void): () => void {
     return this.at(this.now + delay, run);
+  }
+
+  /** Moves the clock and all pending events forward, as if every machine had been suspended. */
+  skip(millis: Millis): void {
+    const events: Event[] = [];
+    for (let event = this.#heap.first; event !== undefined; event = this.#heap.first) {
+      this.#heap.shift();
+      events.push(event);
+    }
+    for (const event of events) {
+      event.at += millis;
+      this.#heap.push(event);
+    }
+    this.now += millis;
+    this.skipped += millis;
   }
 
   /** Lets events happen until this time, as long as `going` says so. Between events all promises run dry. */

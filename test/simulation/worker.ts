@@ -1,11 +1,11 @@
 /** Entry point of a worker thread: runs each seed that it is sent. */
 import { parentPort } from 'node:worker_threads';
 import { type RunResult, runSeed } from './run.ts';
-import type { ScenarioKind } from './scenario.ts';
+import type { RunKind } from './scenario.ts';
 
 export interface Job {
   readonly seed: number;
-  readonly kind: ScenarioKind;
+  readonly kind: RunKind;
 }
 
 export interface Summary extends Pick<RunResult, 'digest' | 'millis' | 'blocks'> {

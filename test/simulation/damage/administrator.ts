@@ -1,0 +1,114 @@
+/** A user who does only what `status.remedies` advises. */
+import { MINUTE, type Millis } from '../../../src/base/units.ts';
+import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
+import {
+  CANCEL_ANNOTATION,
+  CLUSTER_FINALIZER,
+  OPERATION_FINALIZER,
+  OPERATION_TARGET_LABEL,
+} from '../../../src/mongodb/effects/names.ts';
+import { type AdvisedRemedy, nextRemedy } from '../../support/damage/follow.ts';
+import type { World } from '../world.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export const DATABASE = 'orders';
+const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
+  MongoDB: [CLUSTER_FINALIZER],
+  Operation: [OPERATION_FINALIZER],
+};
+/** The time that a status may take to reflect a remedy. */
+const REPEAT_AFTER: Millis = MINUTE;
+
+export class Administrator {
+  readonly followed: (AdvisedRemedy & { readonly at: Millis })[] = [];
+  readonly #world: World;
+  #requests = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  async create(kind: string, name: string, spec: Fields): Promise<void> {
+    const { object, problems } = validate(
+      { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec },
+      { readOnlyKinds: true },
+    );
+    if (object === undefined) throw new Error(JSON.stringify(problems));
+    const labels = kind === 'Operation' ? { [OPERATION_TARGET_LABEL]: DATABASE } : {};
+    await this.#world.people.create({
+      ...keyOf(kind, name),
+      spec: object.spec,
+      labels,
+      finalizers: FINALIZERS[kind] ?? [],
+    });
+  }
+
+  request(kind: 'Operation' | 'Backup' | 'Restore', spec: Fields = {}): Promise<void> {
+    return this.create(kind, `${kind.toLowerCase()}-${this.#requests++}`, {
+      mongodbResourceRef: { name: DATABASE },
+      ...spec,
+    });
+  }
+
+  async change(kind: string, name: string, fields: Fields): Promise<void> {
+    const { people } = this.#world;
+    const current = await people.get(keyOf(kind, name));
+    await people.update(keyOf(kind, name), { spec: { ...(current?.spec as Fields), ...fields } });
+  }
+
+  async deleteDatabase(): Promise<void> {
+    this.#world.tell('USER', 'deletes the database');
+    await this.#world.people.update(keyOf('MongoDB', DATABASE), { delete: true });
+  }
+
+  /** Carries out the first possible remedy, unless it has just done so. */
+  async follow(status: MongoDBStatus | null): Promise<void> {
+    const { now } = this.#world.timeline;
+    const remedy = nextRemedy(status, (one) => this.#canDo(one));
+    if (remedy === undefined) return;
+    if (
+      this.followed.some(
+        ({ description, at }) => description === remedy.description && now - at < REPEAT_AFTER,
+      )
+    )
+      return;
+    this.#world.tell('USER', `${remedy.reason}: ${remedy.command ?? remedy.description}`);
+    this.followed.push({ ...remedy, at: now });
+    await this.#carryOut(remedy);
+  }
+
+  #canDo({ action, host }: AdvisedRemedy): boolean {
+    return host === undefined || this.#world.machines.get(host)?.up === (action !== 'DeclareHostLost');
+  }
+
+  #carryOut({ action, host = '', member, backup, operation = '' }: AdvisedRemedy): unknown {
+    const machine = this.#world.machines.get(host);
+    switch (action) {
+      case 'StartAgent':
+        return machine?.startAgent();
+      case 'FreeDisk':
+        return Object.assign(machine ?? {}, { diskFull: false });
+      case 'DeclareHostLost':
+        return this.change('Host', host, { lost: true });
+      case 'RestartMembers':
+        return this.request('Operation', { type: 'Restart', members: member === undefined ? [] : [member] });
+      case 'ReplaceMember':
+        return this.request('Operation', { type: 'Replace', member });
+      case 'ResyncMember':
+        return this.request('Operation', { type: 'Resync', member });
+      case 'ForceReconfig':
+        return this.request('Operation', { type: action, acknowledge: 'LoseUnreplicatedWrites' });
+      case 'RestoreBackup':
+        return this.request('Restore', { backup });
+      case 'CancelOperation':
+        return this.#world.people.update(keyOf('Operation', operation), {
+          annotations: { [CANCEL_ANNOTATION]: 'administrator' },
+        });
+      default:
+        return this.#world.narrator.fail('ADVICE', `${action} cannot repair this damage`);
+    }
+  }
+}
+
+const keyOf = (kind: string, name: string) => ({ kind, namespace: 'default', name });
