@@ -20,6 +20,7 @@ import { isPbmCommand } from '../protocol/pbm.ts';
 import { bounded } from './clock.ts';
 import { leads } from './commands/members.ts';
 import { CommandQueue } from './commands/queue.ts';
+import { isRepairCommand, runRepair } from './commands/repair.ts';
 import { runCommand } from './commands/run.ts';
 import { renderConfig } from './config/render.ts';
 import { checkSnapshot, runOf } from './config/snapshotRules.ts';
@@ -136,6 +137,8 @@ export class Member {
       answered: () => {
         this.#noteRun(this.#supervisor.version);
         this.#supervisor.confirm();
+        // A renewal changes the certificate without changing the config version.
+        if (this.#snapshot && this.#certificate) void this.#lookAtCertificate(this.#snapshot);
       },
       lost: () => this.#supervisor.look(),
       stranger: (port) => {
@@ -500,6 +503,20 @@ export class Member {
     if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
     if (command.kind === 'discardData')
       return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
+    if (isRepairCommand(command))
+      return runRepair(
+        {
+          config: this.#snapshot,
+          facts: this.facts,
+          publish: (config) => {
+            this.publish(config);
+            this.#observer.update(config);
+          },
+          kill: (pid) => signal(pid, 'SIGKILL'),
+          run: (inner) => this.run(inner, options),
+        },
+        command,
+      );
     return this.#commands.run(options.stepId, command.kind, () =>
       this.#runNow(command, options).finally(() => this.#observer.poke()),
     );

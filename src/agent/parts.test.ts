@@ -12,7 +12,7 @@ import { settleLag } from './database/lag.ts';
 import { readHello, readStatus } from './database/reading.ts';
 import { atomicWrite, PRIVATE, readText } from './files.ts';
 import { openExecutables } from './host/executables.ts';
-import { hasEnded, keepRenewed, loadMembership, type Membership, needsRenewal } from './host/identity.ts';
+import { keepRenewed, loadMembership, type Membership, needsRenewal } from './host/identity.ts';
 import { takeLock } from './host/lock.ts';
 import { readSpace, steadySpace } from './host/space.ts';
 import { judgeExit } from './process/exits.ts';
@@ -57,8 +57,6 @@ test('a damaged identity file is none, and certificates are renewed in the last 
   expect(needsRenewal(certificatePem, from)).toBe(false);
   expect(needsRenewal(certificatePem, from + (to - from) * 0.66)).toBe(false);
   expect(needsRenewal(certificatePem, from + (to - from) * 0.67)).toBe(true);
-  expect(hasEnded(certificatePem, to - 1)).toBe(false);
-  expect(hasEnded(certificatePem, to)).toBe(true);
 });
 
 test('A9.4 a certificate in the last third of its life is replaced over the channel, key and all, in one file', async () => {

@@ -56,11 +56,15 @@ export interface PeerIdentity {
   /** `sha256:` and lower-case hex. */
   readonly fingerprint: string;
   readonly address: string;
+  /** Expiry can hide other verification errors, so only the possession of the key is proven. */
+  readonly expired?: boolean;
 }
 
 export interface AgentServerOptions {
   /** The host that the certificate identifies, or null to reject it. */
   readonly verifyHost: (peer: PeerIdentity) => string | null | Promise<string | null>;
+  /** The same for an expired certificate; absent: all are rejected. */
+  readonly verifyExpired?: (peer: PeerIdentity) => Promise<string | null>;
   /** Signs a connected host's new key; absent: this control plane renews no certificates. */
   readonly renew?: (host: string, csrPem: string, peer: PeerIdentity) => Promise<RenewedIdentity>;
   readonly clock: Clock;
@@ -273,19 +277,25 @@ class ChannelServer implements AgentServer {
   }
 
   async #identify(socket: TLSSocket): Promise<Authenticated | null> {
-    if (!socket.authorized) return null;
+    const expired = String(socket.authorizationError) === 'CERT_HAS_EXPIRED';
+    if (!socket.authorized && !(expired && this.#options.verifyExpired)) return null;
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return null;
     const commonName = /^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? '';
     const fingerprint = `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`;
     try {
-      const peer = { certificate, commonName, fingerprint, address: socket.remoteAddress ?? '' };
-      const host = await this.#options.verifyHost(peer);
+      const peer = { certificate, commonName, fingerprint, address: socket.remoteAddress ?? '', expired };
+      const host = await this.#hostOf(peer);
       return host === null ? null : { host, peer };
     } catch (failure) {
       this.#options.log.warn('agent refused', { commonName, error: asBelayError(failure).message });
       return null;
     }
+  }
+
+  async #hostOf(peer: PeerIdentity): Promise<string | null> {
+    const { verifyHost, verifyExpired } = this.#options;
+    return (peer.expired ? verifyExpired : verifyHost)?.(peer) ?? null;
   }
 
   reauthenticate(host: string): void {
@@ -294,8 +304,7 @@ class ChannelServer implements AgentServer {
 
   async #verify(link: AgentLink, { host, peer }: Authenticated): Promise<void> {
     try {
-      if ((await this.#options.verifyHost(peer)) !== host)
-        link.end(CLOSE.refused, 'the certificate was revoked');
+      if ((await this.#hostOf(peer)) !== host) link.end(CLOSE.refused, 'the certificate was revoked');
     } catch {
       link.end(CLOSE.shutdown, 'the certificate could not be verified');
     }

@@ -64,7 +64,7 @@ const NAME_VERBS: Readonly<Record<string, string>> = {
   'restore describe': 'restores',
 };
 /** Of these, verbs whose second word is a member. */
-const MEMBER_VERBS = new Set(['logs', 'replace', 'move']);
+const MEMBER_VERBS = new Set(['logs', 'replace', 'resync', 'move']);
 
 /** What may come next, for the last word; empty when nothing is known. */
 export async function candidates(

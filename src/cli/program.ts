@@ -9,6 +9,7 @@ import { definePodAgent } from './daemons/podAgent.ts';
 import { apiKeyCommands } from './definitions/apiKeys.ts';
 import { certificateCommand } from './definitions/certificate.ts';
 import { drainCommand } from './definitions/drain.ts';
+import { lostHostCommand } from './definitions/lostHost.ts';
 import { maintenanceVerbs } from './definitions/maintenance.ts';
 import { mcpCommand } from './definitions/mcp.ts';
 import { withNetworkFlags } from './definitions/networkFlags.ts';
@@ -130,6 +131,7 @@ const NAMELESS: ReadonlySet<string> = new Set([
   'connect',
   'host token',
   'host drain',
+  'host lost',
   'certificate issue',
   'token create',
   'console',
@@ -317,11 +319,12 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 // ── let in ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
-  const host = program.command('host').description('add and drain hosts');
+  const host = program.command('host').description('add, drain and give up hosts');
   verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
     (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
   ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
   drainCommand(host, verb);
+  lostHostCommand(host, verb);
   certificateCommand(program, verb);
   mcpCommand(program, verb);
   const token = program.command('token').description('manage API tokens');

@@ -108,10 +108,11 @@ export function wholeNumber(
   error = most === least + 1
     ? `must be ${least} or ${most}`
     : `must be a whole number from ${least} to ${most}`,
+  belowHint = '',
 ): z.ZodInt {
   return z
     .int({ error: (issue) => (issue.input === undefined ? undefined : error) })
-    .min(least, { error })
+    .min(least, { error: error + belowHint })
     .max(most, { error });
 }
 

@@ -52,6 +52,14 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       message: 'the operator creates databases on Kubernetes; apply a mongodb.com/v1 MongoDB with kubectl',
     });
   if (platform === 'zerops') problems.push(...unsupportedOnZerops(spec));
+  if (
+    textAt(spec, 'maintenance', 'autoReplaceAfter') !== undefined &&
+    CAPABILITIES[platform ?? 'hosts'].schedulesMembers
+  )
+    problems.push({
+      path: 'spec.maintenance.autoReplaceAfter',
+      message: `platform ${platform} reschedules members itself; remove this field`,
+    });
   if (isOn('exposure') && spec['platform'] === 'kubernetes')
     problems.push({
       path: 'spec.exposure',

@@ -12,7 +12,8 @@ import type { PbmFacts } from './pbm.ts';
 /** The one process an agent supervises for a service. */
 export type ProcessFacts =
   | { readonly kind: 'absent' }
-  | { readonly kind: 'starting'; readonly pid: number; readonly since: Millis }
+  /** `answered`: the process responded to an earlier agent, so it has finished starting. */
+  | { readonly kind: 'starting'; readonly pid: number; readonly since: Millis; readonly answered?: true }
   | {
       readonly kind: 'running';
       readonly pid: number;
@@ -108,6 +109,8 @@ export type DatabaseFacts =
       readonly config: ReplSetConfig | null;
       /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
       readonly lastAppliedAt?: Millis;
+      /** No sync source has the oplog entries that this member needs. */
+      readonly tooStale?: true;
       /** Initial sync progress in percent while it runs. */
       readonly initialSyncPercent: number | null;
       /** Whether the agent's monitor login works; null: not tried (no users yet). */

@@ -161,7 +161,18 @@ export type DatabaseCommand =
       readonly catchUpSeconds: number;
     };
 
-export type MemberCommand = DatabaseCommand | PbmCommand | DiscardDataCommand;
+/** Commands for a member that may be down. They leave its options and its config version unchanged. */
+export type RepairCommand =
+  /** Kills this process unless it responds. The agent then starts another. */
+  | { readonly kind: 'killProcess'; readonly pid: number }
+  /** Stores the certificate and has a running process load it, by a restart if `restart` is set. */
+  | (Pick<MemberGoalConfig, 'caPem' | 'certificatePem' | 'certificateName'> & {
+      readonly kind: 'installCertificate';
+      readonly as: Login;
+      readonly restart: boolean;
+    });
+
+export type MemberCommand = DatabaseCommand | RepairCommand | PbmCommand | DiscardDataCommand;
 
 /** `unknown` means sent without a reply; observe before retrying. */
 export type CommandOutcome =

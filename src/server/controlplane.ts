@@ -24,7 +24,7 @@ import { type AgentListener, type ListenOptions, listenForAgents } from './auth/
 import { type AuditLog, openAuditLog } from './auth/auditLog.ts';
 import { CaRotation } from './auth/caRotation.ts';
 import { StoredDatabaseCas } from './auth/databaseCas.ts';
-import { authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
+import { authenticateExpired, authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
 import { systemClock } from './clock.ts';
 import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
@@ -117,6 +117,7 @@ async function compose(
     log,
     name: installation,
     verifyHost: (peer) => authenticateHost(store, peer.certificate),
+    verifyExpired: (peer) => authenticateExpired(store, peer.certificate, clock.now()),
     renew: async (host, csrPem, { certificate }) => {
       const storedNotAfter = agents.host(host)?.facts.identity?.notAfter;
       const certificatePem = await renewHost({ store, ca }, { certificate, storedNotAfter }, csrPem);

@@ -152,7 +152,7 @@ async function pauseDatabases(store: Store): Promise<Omit<Restored, 'createdAt'>
     const stored = await store.loadState(uid);
     if (stored === null) continue;
     const value = markRestored(stored.value as State, Date.now());
-    started.add(value.operation?.uid);
+    for (const operation of [value.operation, ...(value.repairs ?? [])]) started.add(operation?.uid);
     await store.commit({ state: { uid, version: stored.version, value } });
   }
   const queued = (await listAll(store, 'Operation')).filter(

@@ -4,6 +4,7 @@
  */
 
 import { CommandQueue } from '../../src/agent/commands/queue.ts';
+import { isRepairCommand, runRepair } from '../../src/agent/commands/repair.ts';
 import { checkSnapshot, runOf } from '../../src/agent/config/snapshotRules.ts';
 import { LAG_CONFIRM } from '../../src/agent/database/lag.ts';
 import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
@@ -461,6 +462,22 @@ export class Agent {
   run(serviceId: string, command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
     return this.#fences.pass(options.fence, (signal) => {
       const member = this.#member(serviceId);
+      if (isRepairCommand(command)) {
+        const { disk, runs } = this.#machine;
+        return runRepair(
+          {
+            config: disk.snapshots.get(serviceId) ?? null,
+            facts: this.#facts(member),
+            publish: (config) => {
+              this.#machine.write(disk.snapshots, serviceId, config);
+              this.#reload(member, true);
+            },
+            kill: () => runs.get(serviceId)?.process.kill(),
+            run: (inner) => new Promise((end) => this.#runNow(member, inner, options, signal, end)),
+          },
+          command,
+        );
+      }
       return member.commands.run(
         options.stepId,
         command.kind,

@@ -217,7 +217,7 @@ export class Stack {
         .catch(() => null);
       return (host?.status as { connected?: boolean } | undefined)?.connected === true;
     }, `agent ${name} connected`);
-    await this.server.api.request('PUT', objectPath('hosts', 'default', name), {
+    await this.server.api.request('PATCH', objectPath('hosts', 'default', name), {
       body: {
         apiVersion: 'belay.dev/v1',
         kind: 'Host',

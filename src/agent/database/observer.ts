@@ -545,6 +545,7 @@ export class Observer {
       primary: knownPrimary(hello, status),
       peers: hello.initiated ? this.#settlePeers(status?.peers ?? []) : [],
       config: seen.config,
+      ...(status?.tooStale && { tooStale: true }),
       initialSyncPercent: status?.initialSyncPercent ?? null,
       ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
       authenticated: seen.authenticated,

@@ -54,6 +54,7 @@ export interface StatusReading {
   readonly peers: readonly PeerFacts[];
   readonly initialSyncPercent: number | null;
   readonly configVersion: number | null;
+  readonly tooStale?: true;
   /** Time of its newest write, while it sees no primary. */
   readonly lastAppliedAt: Millis | null;
 }
@@ -67,6 +68,7 @@ export function readStatus(reply: Document): StatusReading {
     state: STATES[Number(reply['myState'])] ?? null,
     term: typeof reply['term'] === 'number' ? reply['term'] : null,
     peers: members.map((member) => readPeer(member, ahead)),
+    ...(reply['tooStale'] === true && { tooStale: true }),
     initialSyncPercent: percentOf(reply['initialSyncStatus']),
     configVersion: typeof self?.['configVersion'] === 'number' ? self['configVersion'] : null,
     lastAppliedAt: primary === undefined && self !== undefined ? optimeMillis(self) : null,

@@ -46,12 +46,11 @@ export function saveMembership(path: string, membership: Membership): void {
   writeJson(path, membership, PRIVATE);
 }
 
-/** Uses the stored identity. With a join token, joins again if that identity has expired or the control plane rejects it. */
+/** Uses the stored identity. With a join token, joins again if the control plane rejects it. */
 export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
   const stored = loadMembership(options.path);
   if (stored === null) return join(options);
   if (options.joinToken === null) return stored;
-  if (hasEnded(stored.identity.certificatePem, options.clock.now())) return join(options);
   const rejected = await Promise.all(options.urls.map((url) => isRejected(url, stored.identity)));
   if (!rejected.includes(true)) return stored;
   // The token may be left over from the first join, and the rejection temporary.
@@ -108,10 +107,6 @@ function pause(clock: Clock, signal: AbortSignal): Promise<void> {
     });
   });
 }
-
-/** True when the certificate is past its end: no control plane takes it any more. */
-export const hasEnded = (certificatePem: string, now: number): boolean =>
-  Date.parse(new X509Certificate(certificatePem).validTo) <= now;
 
 /** True when so little of the certificate's life is left that a new one should be got. */
 export function needsRenewal(certificatePem: string, now: number): boolean {
@@ -174,7 +169,9 @@ export function keepRenewed(options: {
     later();
   };
   const later = (): void => {
-    cancel = clock.at(clock.now() + RENEW_CHECK, () => void look());
+    const due = needsRenewal(options.membership().identity.certificatePem, clock.now());
+    const awaitsConnection = due && connection.connected().length === 0;
+    cancel = clock.at(clock.now() + (awaitsConnection ? JOIN_RETRY : RENEW_CHECK), () => void look());
   };
   void look();
   return { renew, stop: () => cancel() };

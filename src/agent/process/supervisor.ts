@@ -143,7 +143,7 @@ export class Supervisor {
             adopted: this.#adopted,
             ...(this.#stopping ? { stopping: true } : {}),
           }
-        : { kind: 'starting', pid, since };
+        : { kind: 'starting', pid, since, ...(this.#run.confirmed && { answered: true }) };
     }
     if (!this.#ended) return { kind: 'absent' };
     const { since, exit, message, nextStartAt, code } = this.#ended;

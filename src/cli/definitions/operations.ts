@@ -54,6 +54,19 @@ function memberVerbs(program: Command, operation: MakeOperation): void {
     'belay replace orders orders-2',
   );
   examples(
+    operation(
+      program,
+      'resync <name> <member>',
+      "copy a member's data again from its replica set",
+      (o, [member = '']) => ({
+        type: 'Resync',
+        member,
+        ...(flag(o, 'discardData') && { discardData: true }),
+      }),
+    ).option('--discard-data', "delete the member's data first, if its disk cannot hold two copies"),
+    'belay resync orders orders-2',
+  );
+  examples(
     operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
       type: 'Move',
       member,

@@ -277,7 +277,7 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
     { title: 'UNSCHEDULABLE', wide: true, value: (o) => dash(o.spec['unschedulable'] ?? false) },
     { title: 'EXECUTABLES', wide: true, value: (o) => dash(executables(o)) },
     ageColumn,
-    { title: 'MAINTENANCE', value: (o) => dash(heldBy(o)) },
+    { title: 'MAINTENANCE', value: (o) => (o.spec['lost'] === true ? 'lost' : dash(heldBy(o))) },
   ],
   Event: [
     {

@@ -13,6 +13,12 @@ const hostSpec = z.strictObject({
     .boolean()
     .default(false)
     .describe('Do not schedule new members on this host. Existing members are not affected.'),
+  lost: z
+    .boolean()
+    .optional()
+    .describe(
+      'The host will not return. Its members are replaced, deletions do not wait for it, and its volumes are never deleted.',
+    ),
   firstPort: wholeNumber(1, 65_535)
     .optional()
     .describe('First port for new members of databases that set no spec.port.'),

@@ -142,9 +142,12 @@ const common = {
 } as const;
 
 const replicaSetFields = {
-  members: wholeNumber(1, MAX_MEMBERS).describe(
-    'Number of members, of which 1, 3, 5 or 7 must be voting members.',
-  ),
+  members: wholeNumber(
+    1,
+    MAX_MEMBERS,
+    undefined,
+    '; to stop all members and keep their data, set spec.suspend: true',
+  ).describe('Number of members, of which 1, 3, 5 or 7 must be voting members.'),
   memberConfig: z
     .array(memberConfigSchema)
     .default([])

@@ -1,9 +1,11 @@
 import { z } from 'zod';
+import { DAY, SECOND } from '../../base/units.ts';
 import {
   cidrText,
   cronText,
   type DeepReadonly,
   durationText,
+  durationWithin,
   labelText,
   nameText,
   someText,
@@ -82,6 +84,11 @@ export const maintenanceSchema = z.strictObject({
     .default([])
     .describe(
       'Windows for planned restarts and changes. If empty, they can run at any time. Repairs ignore the windows.',
+    ),
+  autoReplaceAfter: durationWithin({ least: 10 * SECOND, most: 30 * DAY, text: 'must be from 10s to 30d' })
+    .optional()
+    .describe(
+      'Replace a member that neither Belay nor its primary has reached for this long, from 10s to 30d. Needs a spare host, and pauses while many hosts are unreachable. Only on platform hosts.',
     ),
   interruption: z
     .enum(['Never', 'Allowed'])

@@ -34,6 +34,15 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     member,
   }),
   z.strictObject({
+    type: z.literal('Resync').describe(TYPE_TEXT),
+    ...target,
+    member,
+    discardData: z
+      .boolean()
+      .optional()
+      .describe("Delete the member's data before the initial sync instead of after it."),
+  }),
+  z.strictObject({
     type: z.literal('RotateUsers').describe(TYPE_TEXT),
     ...target,
     users: z.array(someText()).default([]).describe('System users to include; all if empty.'),

@@ -13,6 +13,7 @@ import { EXPOSURE_EFFECTS } from './steps/exposure.ts';
 import { MEMBERSHIP_EFFECTS } from './steps/membership.ts';
 import { PROVISIONING_EFFECTS } from './steps/provisioning.ts';
 import { REMOVAL_EFFECTS } from './steps/removal.ts';
+import { REPAIR_EFFECTS } from './steps/repair.ts';
 import { ROLLOUT_EFFECTS } from './steps/rollout.ts';
 import { SHARDING_EFFECTS } from './steps/sharding.ts';
 import { TLS_EFFECTS } from './steps/tls.ts';
@@ -32,6 +33,7 @@ const EFFECTS: EffectTable<Step> = {
   ...SHARDING_EFFECTS,
   ...RESTORE_EFFECTS,
   ...REMOVAL_EFFECTS,
+  ...REPAIR_EFFECTS,
 };
 
 /** Runs one step. The retry class of a thrown BelayError determines the outcome. */

@@ -22,6 +22,7 @@ import {
 } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
+import { isDeclaredLost } from './lostHosts.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
 import { type OperationIndex, requestOf } from './operationObjects.ts';
 import { readPreflights } from './preflight.ts';
@@ -67,7 +68,7 @@ export async function observe(
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();
   const wanted = deps.operationIndex.open(object);
-  const mayPlace = everywhere || wanted.some(needsPlacement);
+  const mayPlace = everywhere || wanted.some(needsPlacement) || mayReplace(deps, cluster);
   const [preflights, platform, users] = await Promise.all([
     checks,
     observePlatform(deps, cluster, { fresh, mayPlace }),
@@ -120,7 +121,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
     parts.push(facts, report?.facts, report?.connected, deps.informer.get(hostKey(host)));
   }
   const asked = deps.operationIndex.open(object);
-  if (asked.some(needsPlacement)) return null;
+  if (asked.some(needsPlacement) || mayReplace(deps, cluster)) return null;
   parts.push(
     ...asked,
     ...certificateInputs(deps, state),
@@ -183,3 +184,12 @@ export function readMember(agents: Agents, member: MemberState): ObservedMember 
 /** These operations check placement before they start. */
 const needsPlacement = ({ spec }: StoredObject): boolean =>
   ['Replace', 'Move'].includes((spec as { readonly type?: string }).type ?? '');
+
+/** Members of lost and absent hosts are replaced without an operation. */
+const mayReplace = ({ agents, informer }: ObserveDeps, { desired, state }: Cluster): boolean =>
+  state.members.some(
+    ({ host }) =>
+      host !== null &&
+      !agents.host(host)?.connected &&
+      (desired.autoReplaceMillis !== undefined || isDeclaredLost(informer.get(hostKey(host)))),
+  );

@@ -19,6 +19,7 @@ import { addBackupReconcilers } from './backup/setup.ts';
 import { Storages } from './backup/storages.ts';
 import { Credentials } from './credentials.ts';
 import type { DatabaseCas } from './databaseCas.ts';
+import { isDeclaredLost, lostHostReconciler } from './lostHosts.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
 import { OperationIndex, operationTarget } from './operationObjects.ts';
 import { orphanedUsers } from './orphans.ts';
@@ -113,6 +114,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const wake = (kind: string, uid: string): void => engine.wake(kind, uid);
   engine.add(orphanedUsers({ store, clock, userSecrets }, { informer, leases, metrics, wake }));
 
+  const stopLostHosts = watchLostHosts(options, places);
   informer.onChange((change) => wakeForUsers(engine, userIndex, change));
   informer.onChange((change) => wakeForOperations(engine, change));
   informer.onChange(({ before, after }) => {
@@ -148,11 +150,26 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     },
     close: () => {
       stopSealed();
+      stopLostHosts();
       stopGate?.();
       stopAgents();
       for (const stop of watches) stop();
     },
   };
+}
+
+/** Requeues a host's clusters when it is declared lost, and the host when it returns. */
+function watchLostHosts(options: ProviderOptions, places: PlacementIndex): () => void {
+  const { engine, agents } = options;
+  engine.add(lostHostReconciler(options, engine));
+  engine.informer.onChange(({ before, after }) => {
+    if (after?.kind !== 'Host' || isDeclaredLost(before) === isDeclaredLost(after)) return;
+    for (const uid of places.touchedBy(after.metadata.name)) engine.wake('MongoDB', uid);
+  });
+  return agents.onChange(({ kind, host: name }) => {
+    const host = kind === 'host' ? engine.informer.get({ kind: 'Host', namespace: 'default', name }) : null;
+    if (host !== null && isDeclaredLost(host)) engine.wake('Host', host.metadata.uid);
+  });
 }
 
 function clustersOf(change: AgentChange, places: PlacementIndex): Iterable<string> {

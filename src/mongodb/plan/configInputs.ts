@@ -78,7 +78,7 @@ export function goalOf(
 ): Goal {
   const initiated = !state.replicaSets.every(isBeforeInitiate);
   const current = initiated
-    ? state.members.flatMap((m) => (m.activated === null ? [] : [m.activated.tlsMode]))
+    ? state.members.flatMap((m) => (m.activated === null || m.excluded ? [] : [m.activated.tlsMode]))
     : [];
   const underWay = settling || state.members.some((m) => m.stage === 'reloading' || m.stage === 'upgrading');
   const together = current.every((mode) => mode === current[0]);
@@ -144,7 +144,8 @@ export function configServerList(state: Pick<State, 'members'>): string | null {
   const servers = stayingMembers(state).filter((m) => m.role === 'configServer');
   const settled = servers.filter(
     (m) =>
-      m.replacement !== undefined ||
+      m.place !== undefined ||
+      m.resync !== undefined ||
       // A member stays listed while its runtime is recreated on its volume.
       ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing'),
   );

@@ -8,6 +8,7 @@ import type { ExposureStep } from './exposure/types.ts';
 import type { MembershipStep } from './membership/types.ts';
 import type { ProvisioningStep } from './provisioning/types.ts';
 import type { RemovalStep } from './removal/types.ts';
+import type { RepairStep } from './repair/types.ts';
 import type { ActiveRestore, RestoreStep } from './restore/types.ts';
 import type { RolloutStep } from './rollout/types.ts';
 import type { ShardingStep } from './sharding/types.ts';
@@ -27,6 +28,7 @@ export type Step =
   | ExposureStep
   | ShardingStep
   | RestoreStep
+  | RepairStep
   | RemovalStep;
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
@@ -62,6 +64,7 @@ export type Reason =
   | 'BalancerSwitched'
   | 'Replacing'
   | 'Moving'
+  | 'Resyncing'
   | 'TlsChanged'
   | 'ExposureChanged'
   | 'VersionChanged'
@@ -119,6 +122,9 @@ export type BlockReason =
   | 'QuorumLost'
   /** The volume is missing from its host. It is never recreated under the same name. */
   | 'VolumeLost'
+  | 'HostLost'
+  | 'TooStale'
+  | 'MemberUnresponsive'
   | 'DiskFull'
   | 'WouldInterrupt'
   | 'FcvTooOld'

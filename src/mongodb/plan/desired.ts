@@ -72,6 +72,7 @@ export function desiredFrom(source: DesiredSource): Desired {
       authenticationRestrictions: r.authenticationRestrictions,
     })),
     interruption: spec.maintenance.interruption === 'Allowed',
+    ...autoReplaceOf(spec),
     windows: spec.maintenance.windows.map(windowOf),
     suspend: spec.suspend,
     paused: spec.paused,
@@ -89,6 +90,11 @@ function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernet
   if (spec.kubernetes === undefined) return {};
   const retained = spec.suspend && metadata.annotations?.['belay.dev/kept-by-delete'] !== undefined;
   return { kubernetes: { ...spec.kubernetes, persistent: spec.persistent, retained } };
+}
+
+function autoReplaceOf({ maintenance }: MongoDBSpec): Pick<Desired, 'autoReplaceMillis'> {
+  const after = parseDuration(maintenance.autoReplaceAfter ?? '');
+  return after.ok ? { autoReplaceMillis: after.value } : {};
 }
 
 function placementOf({

@@ -4,11 +4,14 @@ import { upgradeStep } from '../../model/index.ts';
 import { type Cluster, findView, viewsOfSet } from './cluster.ts';
 import { goalHash, restartToken } from './configInputs.ts';
 import {
+  hasEnded,
   isConfigStale,
   isHealthy,
   isVoterApplyingConfig,
+  type MemberView,
   primaryOf,
   replicaSetIds,
+  runsAssignedConfig,
   views,
 } from './interpret.ts';
 import { isRuntimeBeingDeleted, memberOf, pendingOf } from './state.ts';
@@ -74,9 +77,19 @@ export function guardNoDowngrade(
     : null;
 }
 
+/** The member's replica set has no primary, although a restarted peer runs its new config. */
+export function awaitsStoppedPeers({ member }: MemberView, all: readonly MemberView[]): boolean {
+  const members = all.filter((v) => v.member.replicaSet === member.replicaSet && v.member.role !== 'router');
+  return (
+    primaryOf(members) === null &&
+    members.some((v) => v.member.stage === 'reloading' && runsAssignedConfig(v))
+  );
+}
+
 /** Belay disrupts one member at a time. */
 export function guardNoOtherDisruption({ member }: OnMember, { state, observed }: Cluster): Refusal | null {
   const all = views(state, observed);
+  if (all.some((v) => v.member.name === member && hasEnded(v) && awaitsStoppedPeers(v, all))) return null;
   const other = all.find(
     (v) =>
       v.member.name !== member &&

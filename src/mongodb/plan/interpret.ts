@@ -203,12 +203,23 @@ function isDeposed({ member, database }: MemberView, members: readonly MemberVie
   return members.some(
     ({ member: peer, database: seen }) =>
       seen?.primary != null &&
+      !peer.excluded &&
       (seen.term ?? -1) > term &&
       peer.replicaSet === member.replicaSet &&
       seen.replicaSetId === database?.replicaSetId &&
       seen.primary !== memberHost(member),
   );
 }
+
+/** Excluded members that return together can elect a primary under the configuration from before their exclusion. */
+const isSplitOff = ({ member }: MemberView, members: readonly MemberView[]): boolean =>
+  member.excluded === true &&
+  members.some(
+    ({ member: peer, database }) =>
+      !peer.excluded &&
+      peer.replicaSet === member.replicaSet &&
+      database?.config?.members.every(({ host }) => host !== memberHost(member)),
+  );
 
 /** The member's last report says that it takes writes, but another member has been elected since. */
 export const isStalePrimary = (view: MemberView, all: readonly MemberView[]): boolean =>
@@ -218,7 +229,12 @@ export const isStalePrimary = (view: MemberView, all: readonly MemberView[]): bo
 export function primaryOf(members: readonly MemberView[]): MemberView | null {
   let best: MemberView | null = null;
   for (const candidate of members) {
-    if (!candidate.database?.writablePrimary || isDeposed(candidate, members)) continue;
+    if (
+      !candidate.database?.writablePrimary ||
+      isDeposed(candidate, members) ||
+      isSplitOff(candidate, members)
+    )
+      continue;
     if (best === null || (candidate.database.term ?? -1) > (best.database?.term ?? -1)) best = candidate;
   }
   return best;

@@ -88,6 +88,7 @@ function shownState(view: MemberView, all: readonly MemberView[]): string | null
   if (isStalePrimary(view, all)) return 'UNKNOWN';
   if (database?.state != null) return database.state;
   if (isStopping(view)) return 'STOPPING';
+  if (member.unresponsiveSince !== undefined) return 'UNKNOWN';
   if (facts.process.kind !== 'running') return 'DOWN';
   return isRouter(member) ? 'ROUTER' : 'STARTUP';
 }

@@ -13,8 +13,9 @@ import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
 import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
 import { asMaintenance } from './maintenanceLocks.ts';
-import { planMembership, planRetirement, planUnusedRuntimes } from './membership/membership.ts';
+import { planMembership } from './membership/membership.ts';
 import { planForcedReconfig } from './membership/quorum.ts';
+import { planRetirement, planUnusedRuntimes } from './membership/retirement.ts';
 import { planSuspension } from './operations/suspension.ts';
 import { blocked, type Planner, type PlannerInput } from './planner.ts';
 import {
@@ -30,6 +31,8 @@ import { planOwnership } from './provisioning/ownership.ts';
 import { planResources } from './provisioning/runtimes.ts';
 import { planVolumes } from './provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './removal/removal.ts';
+import { planUrgentRenewals } from './repair/certificates.ts';
+import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planActiveRestore, planQueuedRestore } from './restore/planner.ts';
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
@@ -52,13 +55,15 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['backup cleanup', planBackupCleanup],
   ['routes', planRoutes],
   ['deletion', planDeletion],
+  ['urgent renewals', planUrgentRenewals],
   ['restore', planActiveRestore],
   ['suspension', planSuspension],
   ['suspend', planSuspend],
   ['credentials', planCredentials],
+  ['repairs', planRepairs],
   ['identity', planIdentity],
-  ['ownership', planOwnership],
   ['forced reconfiguration', planForcedReconfig],
+  ['ownership', planOwnership],
   ['volumes', planVolumes],
   ['unused runtimes', planUnusedRuntimes],
   ['resources', planResources],
@@ -85,6 +90,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['balancer', planBalancer],
   ['rollout', planRollout],
   ['health', planHealth],
+  ['damage', planDamageReports],
   ['exposure', planExposureObstacles],
   ['backups', { concurrent: planBackups }],
 ];

@@ -4,6 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { capabilitiesOf } from '../../model/platforms.ts';
 import { domainWarnings, labelWarnings } from './failureDomains.ts';
 import { foreignVolume, REMOVE_BY_HAND } from './provisioning/ownership.ts';
+import { isOnLostHost } from './repair/lostHosts.ts';
 import { groupsOf, isReplacement } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
 
@@ -51,6 +52,7 @@ export function placementWarnings(input: WarningInput): string[] {
 /** Warns about replaced members that cannot be cleaned up now. */
 export function cleanupWarnings({ state, observed }: WarningInput): readonly string[] {
   return (state.retired ?? []).flatMap((m) => {
+    if (isOnLostHost(observed, m)) return [];
     if (!observed.hosts.some((h) => h.name === m.host && h.connected))
       return [
         `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: ${belay(null, 'delete', 'host', m.host ?? '')}`,

@@ -3,6 +3,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
 import type { GuardInput, Refusal } from './guard.ts';
+import { runningWork, withUpdatedOperation } from './operations/running.ts';
 import type { Model } from './preview/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
@@ -153,12 +154,12 @@ export function withWork<K extends OperationWork['kind']>(
   kind: K,
   change: (work: WorkOf<K>) => Partial<WorkOf<K>>,
 ): State {
-  const { operation } = state;
-  if (operation === null || operation.work.kind !== kind) return state;
-  return {
-    ...state,
-    operation: { ...operation, work: { ...operation.work, ...change(operation.work as WorkOf<K>) } },
-  };
+  const operation = runningWork(state, kind);
+  if (operation === undefined) return state;
+  return withUpdatedOperation(state, {
+    ...operation,
+    work: { ...operation.work, ...change(operation.work as WorkOf<K>) },
+  });
 }
 type WorkOf<K> = Extract<OperationWork, { readonly kind: K }>;
 

@@ -10,6 +10,7 @@ import { MEMBERSHIP_STEPS } from './membership/steps.ts';
 import type { Model } from './preview/model.ts';
 import { PROVISIONING_STEPS } from './provisioning/steps.ts';
 import { REMOVAL_STEPS } from './removal/steps.ts';
+import { REPAIR_STEPS } from './repair/steps.ts';
 import { RESTORE_STEPS } from './restore/steps.ts';
 import { ROLLOUT_STEPS } from './rollout/steps.ts';
 import { SHARDING_STEPS } from './sharding/steps.ts';
@@ -31,6 +32,7 @@ export const STEPS: StepTable<Step> = {
   ...SHARDING_STEPS,
   ...RESTORE_STEPS,
   ...REMOVAL_STEPS,
+  ...REPAIR_STEPS,
 };
 
 export const definitionOf = (step: Step): StepDefinition<Step> => STEPS[step.kind] as StepDefinition<Step>;

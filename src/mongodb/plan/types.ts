@@ -13,6 +13,7 @@ import type { CaInfo } from '../../protocol/trust.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
+import type { MemberDamage } from './repair/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './tls/types.ts';
 
@@ -80,6 +81,8 @@ export interface Desired extends DesiredExposure {
   readonly roles: readonly DesiredRole[];
   /** `spec.maintenance.interruption`: a member may restart even if that interrupts the replica set. */
   readonly interruption: boolean;
+  /** `spec.maintenance.autoReplaceAfter`. */
+  readonly autoReplaceMillis?: Millis;
   /** When voluntary disruptions are allowed. Empty means always. */
   readonly windows: readonly DesiredWindow[];
   /** Absent unless enabled. */
@@ -145,7 +148,7 @@ export type MemberStage =
   | 'upgrading'
   | 'removing';
 
-export interface MemberState extends MemberExposure {
+export interface MemberState extends MemberExposure, MemberDamage {
   /** `orders-0`; also the member's service hostname. */
   readonly name: string;
   /** Increases monotonically and is never reused. */
@@ -367,6 +370,8 @@ export interface State extends ExposureState {
   readonly windowOverride?: WindowOverride;
   /** One operation runs at a time; the others queue in creation order. */
   readonly operation: RunningOperation | null;
+  /** Repairs do not queue. These started while `operation` was running. */
+  readonly repairs?: readonly RunningOperation[];
   /** Finished operations whose documents have not been updated yet. */
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
@@ -414,6 +419,9 @@ export type OperationWork =
   /** `told`: a router confirmed the change. */
   | { readonly kind: 'SwitchBalancer'; readonly enabled: boolean; readonly told: boolean }
   | { readonly kind: 'Restart' }
+  /** A Restart of frozen members, with their process ids. */
+  | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
+  | { readonly kind: 'Resync' }
   /** `before`: the members' certificate fingerprints at the start. */
   | { readonly kind: 'RotateTLS'; readonly before: Readonly<Record<string, string | null>> }
   /**
@@ -554,6 +562,8 @@ export interface ObservedHost {
   readonly address: string;
   /** The platform can list and change the services here. On the hosts platform, this needs a connected agent. */
   readonly connected: boolean;
+  /** A user has declared that it will not return. */
+  readonly lost?: true;
   readonly labels?: Readonly<Record<string, string>>;
   readonly failureDomains?: Readonly<Record<string, string>>;
   /** The name or IP address that external clients use, then any other addresses of the host's routes. */

@@ -21,10 +21,12 @@ import {
 } from './interpret.ts';
 import { updateReplacements } from './membership/replacements.ts';
 import { holdsMembership, updateOperations } from './operations/index.ts';
+import { runningWork } from './operations/running.ts';
 import { scaleListedGroup, updatePods } from './pods/members.ts';
 import { isRuntimeLost, recordStrayVolumes } from './provisioning/runtimes.ts';
 import { updateRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
+import { updateRepairs } from './repair/update.ts';
 import { trackRestores } from './restore/progress.ts';
 import { exclusiveRestore } from './restore/state.ts';
 import { adoptRunningConfigs } from './restoredState.ts';
@@ -83,6 +85,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updatePods(next, desired, observed, now);
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
+  next = updateRepairs(next, desired, observed, now);
   next = updateReplacements(next, observed);
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
@@ -219,14 +222,14 @@ function updateJoining(
   return withMember(state, name, { stage: 'syncing', caughtUpSince: since, ...sent });
 }
 
-/** Adds members and shards with new indexes, and marks surplus members from the last position down. */
+/** Adds members and shards with new indexes, and marks surplus members: excluded ones, then from the last position down. */
 function updateScale(state: State, desired: Desired, observed: Observed): State {
   if (exclusiveRestore(state) !== null) return state;
   if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
   if (desired.deleting !== null) return state;
   // Scaling waits for a replacement to finish.
   const replacing =
-    state.operation?.work.kind === 'Replace' ||
+    runningWork(state, 'Replace') !== undefined ||
     state.members.some((m) => m.replacement !== undefined && m.stage !== 'removing');
   if (replacing) return withMoreRouters(state, desired);
   return groupsOf(desired)
@@ -291,7 +294,8 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   // Only a running replica set can remove a member. A cancelled suspension leaves the phase `running`.
   const isThere = (m: MemberState): boolean =>
     m.activated !== null && pendingOf(state, m.name)?.action !== 'deleteRuntime';
-  const runs = state.phase === 'running' && staying.every(isThere);
+  const isOut = (m: MemberState): boolean => m.excluded === true || m.lost === true;
+  const runs = state.phase === 'running' && staying.every((m) => isThere(m) || isOut(m));
   if (!runs && set !== undefined && !isBeforeInitiate(set))
     return withoutUnprovisioned(state, staying, -missing);
   // Let a restart finish first, or a second member could be stopped during it.
@@ -301,7 +305,7 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   );
   const surplus = new Set(
     [...staying]
-      .sort((a, b) => positionOf(b) - positionOf(a))
+      .sort((a, b) => Number(isOut(b)) - Number(isOut(a)) || positionOf(b) - positionOf(a))
       .slice(0, -missing || 0)
       .map((m) => m.name)
       .filter((name) => !busy.has(name)),

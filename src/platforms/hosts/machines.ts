@@ -12,6 +12,7 @@ import type { Machine } from './placement/machine.ts';
 interface HostSpec {
   readonly address?: string;
   readonly unschedulable?: boolean;
+  readonly lost?: boolean;
   readonly firstPort?: number;
   readonly failureDomains?: Readonly<Record<string, string>>;
 }
@@ -24,7 +25,11 @@ export function observeMachines(
   startedAt: Millis,
 ): readonly Machine[] {
   const observe = (report: HostReport): Machine => reported(informer, report, query, services);
-  if (query.placing === null) return query.hosts.flatMap((name) => agents.host(name) ?? []).map(observe);
+  if (query.placing === null)
+    return query.hosts.flatMap((name) => {
+      const report = agents.host(name);
+      return report === null ? [declared(informer, name)].filter(({ lost }) => lost) : observe(report);
+    });
   // Hosts that have not reconnected since startup are unreachable, not gone.
   const unreported = informer
     .all('Host')
@@ -48,7 +53,8 @@ function declared(informer: Informer, name: string, defaultAddress = name): Mach
     name,
     address: spec.address ?? defaultAddress,
     connected: false,
-    schedulable: spec.unschedulable !== true,
+    schedulable: spec.unschedulable !== true && spec.lost !== true,
+    ...(spec.lost === true && { lost: true }),
     firstPort: spec.firstPort ?? null,
     failureDomains: spec.failureDomains ?? {},
     labels: host?.metadata.labels ?? {},

@@ -26,7 +26,7 @@ function refuseHostWithMembers({ membersOn }: Deps, host: string): void {
     `host ${host} runs ${formatCount(members.length, 'member')}: ${members.join(', ')}`,
     {
       retry: 'never',
-      fix: 'move them first (belay move NAME MEMBER); set spec.unschedulable: true to prevent new placements',
+      fix: 'move them first (belay move NAME MEMBER); set spec.unschedulable: true to prevent new placements; if the host will not return, use belay host lost',
     },
   );
 }

@@ -22,6 +22,7 @@ import { diskWarnings } from './disks.ts';
 import { existingNames } from './existingNames.ts';
 import { heldNodeProblems } from './heldNodes.ts';
 import { refuseInUse } from './inUse.ts';
+import { lostHostProblems } from './lostHosts.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblems } from './managed.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
@@ -152,6 +153,7 @@ async function applyOver(
     ...(await nameClashes(deps, document)),
     ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
+    ...(await lostHostProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
   const admitted = admit(document, current, deps.clock.now(), clashes);

@@ -56,6 +56,23 @@ export async function authenticateHost(store: Store, certificate: X509Certificat
   return adopted ? name : null;
 }
 
+/**
+ * Lets a host that was down while its certificate expired connect and renew it. The recorded key identifies the host,
+ * until a day after a successor was issued; that day covers a lost renewal response.
+ */
+export async function authenticateExpired(
+  store: Store,
+  certificate: X509Certificate,
+  now: Millis,
+): Promise<string | null> {
+  const name = subjectField(certificate, 'CN');
+  const host = await store.get(hostKey(name));
+  const keys = host === null ? [] : agentKeysOf(host);
+  const position = keys.findIndex(({ sha256 }) => sha256 === keyOf(certificate).sha256);
+  const superseded = keys.slice(position + 1).some(({ issuedAt }) => now - Date.parse(issuedAt) > DAY);
+  return position < 0 || superseded ? null : name;
+}
+
 /** A certificate that predates the Host, or a recorded key, belongs to an earlier host of that name. */
 function isNewestKey(host: StoredObject, key: AgentKey): boolean {
   return (

@@ -37,6 +37,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
         {item(`Restart ${member}`, { type: 'Restart', members: [member] })}
         {edit && item(`Move ${member}`, { type: 'Move', member })}
         {edit && item(`Replace ${member}`, { type: 'Replace', member })}
+        {edit && item(`Resync ${member}`, { type: 'Resync', member })}
       </Menu.Dropdown>
     </Menu>
   );

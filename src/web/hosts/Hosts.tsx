@@ -115,6 +115,7 @@ function HostList(): ReactNode {
                   </Pill>{' '}
                   {status?.maintenance && <Pill tone="warn">In maintenance</Pill>}{' '}
                   {spec.unschedulable && <Pill>Unschedulable</Pill>}
+                  {spec.lost && <Pill>Lost</Pill>}
                   {!status?.connected && status?.lastSeen && (
                     <div className="muted small">
                       last seen <Ago time={status.lastSeen} />

@@ -31,12 +31,10 @@ export async function publish(
   configVersion: number,
   { certificatesOnline = false, run = 'running', proviso = {} }: PublishOptions = {},
 ): Promise<Effect> {
-  const { desired, state, agents, credentials, clock } = work;
+  const { desired, state, agents, credentials } = work;
   const target = member(work, name);
-  const successor = certificateNeed(state, work.reading, target, clock.now()) !== null;
-  const [certificate, keyFile, logins] = await Promise.all([
-    (await work.certificates.prepare(work, work.reading, target)) ??
-      credentials.certificate(desired, state.uid, target, clock.now(), successor),
+  const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
+    nextCertificate(work, target),
     credentials.keyFile(state.uid),
     agentLogins(work),
   ]);
@@ -44,17 +42,36 @@ export async function publish(
     ...configInputs(state, desired, target, configVersion),
     certificatesOnline,
     run,
-    ...tlsSettings(work, target, certificate),
+    ...settings,
     keyFile,
     ...logins,
   };
   await agents.publish(ref(target), snapshot, work.fence, proviso);
   await credentials.promote(state.uid, name, certificate);
+  return done({ snapshot: assignedConfig(state, desired, name, configVersion, assigned) });
+}
+
+/** The certificate for the member's next config: a new one if it needs one. */
+export async function nextCertificate(
+  work: Work,
+  target: MemberState,
+): Promise<{
+  readonly certificate: MemberCertificate;
+  readonly settings: ReturnType<typeof tlsSettings>;
+  readonly assigned: MemberCertificate['given'];
+}> {
+  const { desired, state, credentials, clock } = work;
+  const successor = certificateNeed(state, work.reading, target, clock.now()) !== null;
+  const certificate =
+    (await work.certificates.prepare(work, work.reading, target)) ??
+    (await credentials.certificate(desired, state.uid, target, clock.now(), successor));
   // The names of a supplied certificate are recorded when it is observed.
   const names = work.reading.certificates === undefined ? certifiedNames(target) : {};
-  return done({
-    snapshot: assignedConfig(state, desired, name, configVersion, { ...certificate.given, ...names }),
-  });
+  return {
+    certificate,
+    settings: tlsSettings(work, target, certificate),
+    assigned: { ...certificate.given, ...names },
+  };
 }
 
 function tlsSettings(

@@ -8,7 +8,6 @@ import {
   isConfigStale,
   isHealthy,
   isOnlyElectable,
-  isOutsideSet,
   type MemberView,
   majority,
   primaryOf,
@@ -18,27 +17,14 @@ import {
 import { CATCH_UP_RECHECK, LAG_LIMIT, MAX_VOTERS } from '../limits.ts';
 import { holderOf } from '../maintenanceLocks.ts';
 import { holdsMembership } from '../operations/index.ts';
-import {
-  act,
-  backingOff,
-  behind,
-  blocked,
-  blockForRetry,
-  type Planner,
-  type PlannerInput,
-  soon,
-  verdict,
-  wait,
-} from '../planner.ts';
-import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
-import { waitingToBeRemoved } from '../removal/removal.ts';
-import { electableSecondary, isUnderWay, needOf } from '../rollout/rollout.ts';
+import { act, backingOff, behind, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
+import { isDamaged } from '../repair/damage.ts';
+import { electableSecondary, isUnderWay } from '../rollout/rollout.ts';
 import { pendingOf } from '../state.ts';
 import {
   configRow,
   isBeingReplaced,
   isReplacement,
-  isRouter,
   memberHost,
   positionOf,
   wantedMember,
@@ -71,7 +57,8 @@ function change(input: PlannerInput, set: ReplicaSetState): readonly Decision[] 
   const config = configOf(members);
   const primary = primaryOf(members);
   if (isConfigStale(set, members)) return [behind(input, set.name)];
-  const work = config === null ? null : workOn(input, members, config);
+  const work =
+    config === null ? null : (repairWork(input, members, config) ?? workOn(input, members, config));
   if (work === null || config === null || primary === null) return [];
   if (work.kind === 'wait') return [work.decision];
   // Checked before a step-down too, to avoid a pointless election.
@@ -89,6 +76,38 @@ function change(input: PlannerInput, set: ReplicaSetState): readonly Decision[] 
     ...(work.copies === undefined ? {} : { copies: work.copies }),
   };
   return [act(work.because, [step], work.change)];
+}
+
+/** The first change of a repair that is safe now. It overtakes other changes and operations, which may be waiting for it. */
+function repairWork(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+  const { state, desired } = input;
+  const held = holdsMembership(state, desired, config._id);
+  const isBroken = (name: string): boolean =>
+    members.every((v) => v.member.name !== name || isDamaged(input, v));
+  const staying = members.filter(({ member }) => member.stage !== 'removing');
+  const substitutes = staying.filter(
+    ({ member: { replacement } }) => replacement && (held || isBroken(replacement.of)),
+  );
+  const rebuilt = staying.filter(
+    ({ member }) => !member.replacement && (member.resync || member.excluded || member.place !== undefined),
+  );
+  const leaving = members.filter(
+    ({ member }) =>
+      rowOf(config, member) !== undefined &&
+      (member.resync?.phase === 'leaving' || (member.stage === 'removing' && member.lost)),
+  );
+  const changes = [
+    ...leaving.map((v) => removal(v, config, v.member.resync ? 'Resyncing' : 'Replacing')),
+    join(input, [...substitutes, ...rebuilt], config),
+    ...substitutes.map((v) => replaceMember(input, members, config, v)),
+    promote(input, rebuilt, config),
+  ];
+  const isSafe = (work: Work | null): boolean =>
+    work !== null &&
+    work.kind !== 'wait' &&
+    votersOf(work.members) <= MAX_VOTERS &&
+    healthyMajorities(state, members, config.members, work.members);
+  return changes.find(isSafe) ?? null;
 }
 
 function workOn(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
@@ -209,6 +228,7 @@ function join(input: PlannerInput, members: readonly MemberView[], config: ReplS
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
+      v.member.resync?.phase !== 'leaving' &&
       !isBeingReplaced(state, v.member) &&
       // A member removed by a forced reconfiguration rejoins like a new one.
       (v.database?.initiated === false || stateOf(v) === 'REMOVED') &&
@@ -224,8 +244,10 @@ function join(input: PlannerInput, members: readonly MemberView[], config: ReplS
     kind: 'reconfig',
     members: withJoined(input, config.members, rows),
     change: `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`,
-    ...copiesFrom(members, config),
-    because: substitute?.member.replacement?.because ?? 'ScaleUp',
+    ...copiesFrom(input.all, config),
+    because:
+      substitute?.member.replacement?.because ??
+      (joining.some((v) => v.member.resync) ? 'Resyncing' : 'ScaleUp'),
   };
 }
 
@@ -305,19 +327,19 @@ function promote(input: PlannerInput, members: readonly MemberView[], config: Re
     // A member that is about to restart must not get a vote.
     .filter((v) => pendingOf(input.state, v.member.name) === null && runsAssignedConfig(v))
     .sort((a, b) => a.member.index - b.member.index);
-  const ready = joined.find((v) => mayVote(input, v, members));
+  const ready = joined.find((v) => mayVote(input, v));
   const next = ready ?? joined[0];
   if (next === undefined) return null;
   if (ready === undefined) return { kind: 'wait', decision: syncing(input, next) };
-  return promotion(input, next, config, 'ScaleUp');
+  return promotion(input, next, config, next.member.resync ? 'Resyncing' : 'ScaleUp');
 }
 
 /** Caught up in two observations, and not under a lock that was granted because it had no vote. */
-const mayVote = (input: PlannerInput, view: MemberView, members: readonly MemberView[]): boolean =>
+const mayVote = (input: PlannerInput, view: MemberView): boolean =>
   holderOf(input.observed, view.member.name) === null &&
   view.member.caughtUpSince !== null &&
   view.member.caughtUpSince !== input.now &&
-  isHealthy(view, members);
+  isHealthy(view, input.all);
 
 function promotion(
   input: PlannerInput,
@@ -369,7 +391,7 @@ function replaceMember(
   const row = rowOf(config, member);
   if (row === undefined || member.stage !== 'syncing') return null; // other planners report its progress
   const settled = pendingOf(input.state, member.name) === null && runsAssignedConfig(view);
-  if (!settled || !mayVote(input, view, members)) return { kind: 'wait', decision: syncing(input, view) };
+  if (!settled || !mayVote(input, view)) return { kind: 'wait', decision: syncing(input, view) };
   const old = members.find((v) => v.member.name === of);
   const oldRow = old === undefined ? undefined : rowOf(config, old.member);
   const first = oldRow !== undefined && row.votes === 0 && isOnlyElectable(config, oldRow, row);
@@ -408,78 +430,4 @@ function majorities(
     soon(input),
     `membership changes are waiting for unavailable members: ${unhealthy.join(', ')}`,
   );
-}
-
-/** Deletes the runtime, then the volume, of members that have left or never joined. */
-export const planRetirement: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
-  const { members, retired = [] } = input.state;
-  const leaving = members.filter((m) => m.stage === 'removing');
-  // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
-  const left = retired
-    .filter((m) => input.observed.hosts.some((h) => h.name === m.host && h.connected))
-    .filter((m) => !isBeingReplaced(input.state, m))
-    .filter((m) => m.serviceId !== null || foreignVolume(input, m) === null);
-  // Finish members without a runtime first; others may be waiting for them.
-  const decisions = [...leaving, ...left]
-    .filter((m) => pendingOf(input.state, m.name) === null && isOutsideSet(input, m))
-    .sort((a, b) => Number(a.serviceId !== null) - Number(b.serviceId !== null))
-    .flatMap(
-      (member) =>
-        awaitLastRouter(input, member) ??
-        takeDown(input, member, left.includes(member) ? 'Replacing' : 'ScaleDown'),
-    );
-  return verdict(decisions, false);
-};
-
-/** Dedicated runtimes are billed, so surplus ones that never started are deleted even while the others cannot start. */
-export const planUnusedRuntimes: Planner = (input) => {
-  const { observed, state } = input;
-  if (!observed.capabilities.dedicatedRuntimes || state.replicaSets.every((set) => set.stage === 'ready'))
-    return null;
-  const decisions = state.members
-    .filter((m) => m.stage === 'removing' && m.deployedVersion === null)
-    .filter((m) => pendingOf(state, m.name) === null && isOutsideSet(input, m))
-    .flatMap((member) => takeDown(input, member, 'ScaleDown'));
-  return verdict(decisions, false);
-};
-
-/** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
-function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Decision[] | null {
-  const { members } = input.state;
-  const staying = members.filter((m) => isRouter(m) && m.stage !== 'removing');
-  const [last, ...others] = staying;
-  const serves = input.all.some((v) => v.member.name === member.name && isHealthy(v, input.all));
-  if (!isRouter(member) || !serves || last === undefined || others.length > 0) return null;
-  // A change of config servers will change the routers' config.
-  const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
-  if (!moving && needOf(input, last) === null) return null;
-  const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
-  return [wait('WaitingForRouter', soon(input), detail, member.name)];
-}
-
-function takeDown(input: PlannerInput, member: MemberState, because: Reason): readonly Decision[] {
-  if (member.serviceId === null && member.volumeId === null) {
-    const detail = `${member.name} will be removed after its hosts confirm that it has no service or volume`;
-    return [wait('ObservationStale', soon(input), detail, member.name)];
-  }
-  const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
-  const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
-  if (strange !== null) return [blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)];
-  const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
-  const help = blockForRetry(input, kind, member.name);
-  if (held !== null) return help === null ? [held] : [held, help];
-  return [
-    act(
-      because,
-      [{ kind, member: member.name }],
-      kind === 'deleteRuntime' ? `stop and remove ${member.name}` : `delete the volume of ${member.name}`,
-    ),
-  ];
-}
-
-function awaitHost(input: PlannerInput, member: MemberState): Decision | null {
-  const host = input.observed.hosts.find((h) => h.name === member.host);
-  if (member.host === null || host === undefined || host.connected) return null;
-  return waitingToBeRemoved(input, member);
 }

@@ -3,6 +3,7 @@ import { manual } from '../../../model/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../interpret.ts';
+import { runningWork } from '../operations/running.ts';
 import {
   act,
   backingOff,
@@ -43,7 +44,9 @@ export function lostQuorum(members: readonly MemberView[]): LostQuorum | null {
 }
 
 const isUp = (view: MemberView): boolean =>
-  view.database?.initiated === true && ['SECONDARY', 'RECOVERING', 'ROLLBACK'].includes(stateOf(view) ?? '');
+  !view.member.excluded &&
+  view.database?.initiated === true &&
+  ['SECONDARY', 'RECOVERING', 'ROLLBACK'].includes(stateOf(view) ?? '');
 
 const byNewestWrite = (a: MemberView, b: MemberView): number =>
   (b.database?.lastAppliedAt ?? 0) - (a.database?.lastAppliedAt ?? 0) || a.member.index - b.member.index;
@@ -101,7 +104,7 @@ export const isReduced = (config: ReplSetConfig | null, keep: readonly string[])
 
 /** Runs a forced reconfiguration, only after a user has acknowledged it. */
 export const planForcedReconfig: Planner = (input) => {
-  const { operation } = input.state;
+  const operation = runningWork(input.state, 'ForceReconfig');
   if (operation?.work.kind !== 'ForceReconfig' || input.desired.deleting !== null || input.desired.suspend)
     return null;
   const { replicaSet, via, keep } = operation.work;
@@ -109,7 +112,7 @@ export const planForcedReconfig: Planner = (input) => {
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
   if (config === null)
-    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)], true);
+    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)], false);
   if (isReduced(config, keep))
     return verdict(
       [

@@ -1,7 +1,7 @@
 /** State updates for member replacement. */
 import { configOf, isOutsideSet, type MemberView, views } from '../interpret.ts';
 import { forgetMembers, pendingOf, retire, unretire, withMember } from '../state.ts';
-import { isRouter, memberHost } from '../topology.ts';
+import { isBeingReplaced, isRouter, memberHost } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
 
 /** Retires the old member, or a cancelled new one, once it is out of the configuration. */
@@ -12,7 +12,18 @@ export function updateReplacements(before: State, observed: Observed): State {
   const out = (member: MemberState): boolean => isOutsideSet({ all, state }, member);
   for (const member of state.members) {
     const { replacement, name, stage } = member;
-    if (replacement === undefined) continue;
+    if (replacement === undefined) {
+      // Scaling down does not wait for the host of an excluded member.
+      if (
+        stage === 'removing' &&
+        member.excluded &&
+        member.process === undefined &&
+        out(member) &&
+        !isBeingReplaced(state, member)
+      )
+        next = retire(next, name);
+      continue;
+    }
     const old = state.members.find((m) => m.name === replacement.of);
     if (stage === 'removing') {
       // Cancelled after the old member left: the replacement must finish.

@@ -4,6 +4,8 @@ import type { StepOf } from '../decisions.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../interpret.ts';
 import { MAX_VOTERS } from '../limits.ts';
+import { holderOf } from '../maintenanceLocks.ts';
+import { runningWork } from '../operations/running.ts';
 import {
   databaseOf,
   type Model,
@@ -13,6 +15,7 @@ import {
   withSetConfig,
 } from '../preview/model.ts';
 import { healthyPeer } from '../preview/recovery.ts';
+import { peerInContact } from '../repair/damage.ts';
 import { withReplicaSet } from '../state.ts';
 import {
   NO_CONFLICTS,
@@ -41,7 +44,7 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
     disruptions: (step, cluster) =>
       removedVoters(step, cluster).map((v) => strongLock(v.member.name, 'removal from the replica set')),
     onIntent: (state, step, { now }) =>
-      step.forcedBy !== undefined && state.operation?.work.kind === 'ForceReconfig'
+      step.forcedBy !== undefined && runningWork(state, 'ForceReconfig') !== undefined
         ? withWork(state, 'ForceReconfig', () => ({ sentAt: now }))
         : withVotesSent(state, step),
     onCancel: withoutVotesSent,
@@ -91,7 +94,7 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
 
 /** The acknowledged operation is running, the majority is still lost, and only lost members are removed. */
 function guardForced(step: Reconfig, cluster: Cluster): Refusal | null {
-  const { work, uid } = cluster.state.operation ?? {};
+  const { work, uid } = runningWork(cluster.state, 'ForceReconfig') ?? {};
   if (uid !== step.forcedBy || work?.kind !== 'ForceReconfig')
     return refuse('NotAcknowledged', 'a forced reconfiguration is no longer requested');
   const members = viewsOfSet(cluster, step.replicaSet);
@@ -123,8 +126,14 @@ function removedVoters({ replicaSet, config }: Reconfig, cluster: Cluster): read
   if (isShrinkingToOneVoter(cluster, replicaSet)) return [];
   const members = viewsOfSet(cluster, replicaSet);
   const voters = votingHosts(configOf(members));
+  // Removing a voter that acknowledges no writes costs nothing, whatever the state of the others.
+  const isUseless = ({ member, database }: MemberView): boolean =>
+    holderOf(cluster.observed, member.name) === null || member.lost
+      ? database?.tooStale === true ||
+        (database === null && peerInContact({ all: members }, member) === undefined)
+      : false;
   return members
-    .filter((v) => v.member.serviceId !== null && !hasEnded(v))
+    .filter((v) => v.member.serviceId !== null && !hasEnded(v) && !isUseless(v))
     .filter(({ member }) => voters.includes(memberHost(member) ?? '') && !contains(config, member));
 }
 

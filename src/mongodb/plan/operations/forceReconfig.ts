@@ -1,11 +1,12 @@
 import { MINUTE, type Millis } from '../../../base/units.ts';
-import { type MemberView, primaryOf } from '../interpret.ts';
+import { hasEnded, type MemberView, primaryOf } from '../interpret.ts';
 import { isReduced, type LostQuorum, lostQuorum } from '../membership/quorum.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withMember } from '../state.ts';
 import { memberHost } from '../topology.ts';
-import type { OperationWork, State } from '../types.ts';
-import type { OperationRule } from './rule.ts';
+import type { MemberStage, OperationWork, State } from '../types.ts';
+import type { OperationRule, Progress } from './rule.ts';
+import { runningWork } from './running.ts';
 
 type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
 
@@ -20,6 +21,7 @@ export const FORCE_RECONFIG: OperationRule = {
       ? 'no replica set is confirmed to have lost its majority; a reconfiguration cannot be forced while a replica set has a primary, can elect one, or is in an unknown state'
       : null,
   waitFor: () => null,
+  isRepair: ({ state }) => runningWork(state, 'ForceReconfig') === undefined,
   begin: (input) => {
     const found = lostSet(input);
     const up = found?.lost.up ?? [];
@@ -36,7 +38,7 @@ export const FORCE_RECONFIG: OperationRule = {
   progress: (input, { work, members }) => {
     if (work.kind !== 'ForceReconfig') return { completed: [], ended: null };
     const config = primaryOf(membersOf(input, work.replicaSet))?.database?.config ?? null;
-    if (config === null) return { completed: [], ended: null };
+    if (config === null) return { completed: [], ended: survivorsChanged(input, work) };
     if (!isReduced(config, work.keep)) {
       if (work.sentAt !== null && input.now - work.sentAt < REPORT_TIMEOUT)
         return { completed: [], ended: null };
@@ -44,14 +46,23 @@ export const FORCE_RECONFIG: OperationRule = {
       return { completed: [], ended: { state: 'Failed', message } };
     }
     const out = leftOut(input.state, work);
-    const who = out.map((m) => m.name).join(', ');
+    const who = out
+      .filter((m) => m.stage !== 'removing')
+      .map((m) => m.name)
+      .join(', ');
     const message = `${work.replicaSet} was reconfigured with ${members.join(', ')}; excluded: ${who}; recover their hosts, or replace them`;
     return {
       completed: members,
       ended: { state: 'Succeeded', message },
       // An excluded member rejoins like a new one, without a vote until it has caught up.
       left: out.reduce(
-        (s, m) => withMember(s, m.name, { stage: 'healthy', caughtUpSince: null }),
+        (s, m) =>
+          withMember(s, m.name, {
+            stage: JOINED.includes(m.stage) ? 'healthy' : m.stage,
+            caughtUpSince: null,
+            voteSent: false,
+            excluded: true,
+          }),
         input.state,
       ),
     };
@@ -62,6 +73,21 @@ export const FORCE_RECONFIG: OperationRule = {
 
 /** If a primary still reports the old configuration after this time, the forced one was not applied. */
 const REPORT_TIMEOUT: Millis = MINUTE;
+
+const JOINED: readonly MemberStage[] = ['syncing', 'active', 'reloading', 'upgrading'];
+
+/** The acknowledgement covered these survivors. Waiting for them would keep any other recovery from starting. */
+function survivorsChanged(input: PlannerInput, { replicaSet, keep, via, sentAt }: Work): Progress['ended'] {
+  if (sentAt !== null && input.now - sentAt < REPORT_TIMEOUT) return null;
+  const members = membersOf(input, replicaSet);
+  const up = lostQuorum(members)?.up.map((v) => memberHost(v.member) ?? '') ?? keep;
+  const failed = members.some((v) => v.member.name === via && (hasEnded(v) || v.member.lost));
+  if (!failed && up.length === keep.length && up.every((host) => keep.includes(host))) return null;
+  return {
+    state: 'Failed',
+    message: `the surviving members of ${replicaSet} have changed; check the status again`,
+  };
+}
 
 const membersOf = (input: PlannerInput, set: string): readonly MemberView[] =>
   input.all.filter((v) => v.member.replicaSet === set);
@@ -76,5 +102,5 @@ function lostSet(input: PlannerInput): { readonly name: string; readonly lost: L
 
 const leftOut = (state: State, { replicaSet, keep }: Work) =>
   state.members.filter(
-    (m) => m.replicaSet === replicaSet && m.stage === 'active' && !keep.includes(memberHost(m) ?? ''),
+    (m) => m.replicaSet === replicaSet && m.host !== null && !keep.includes(memberHost(m) ?? ''),
   );

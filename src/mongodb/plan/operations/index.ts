@@ -1,4 +1,4 @@
-/** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order. */
+/** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order; repairs start at once. */
 
 import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
@@ -24,13 +24,16 @@ import { activeOverride } from '../windows.ts';
 import { START_BALANCER, STOP_BALANCER } from './balancer.ts';
 import { busyText } from './busy.ts';
 import { FORCE_RECONFIG } from './forceReconfig.ts';
+import { frozenTargets, KILL } from './kill.ts';
 import { MOVE } from './move.ts';
 import { RAISE_FCV } from './raiseFcv.ts';
 import { REPLACE } from './replace.ts';
 import { RESTART } from './restart.ts';
+import { RESYNC } from './resync.ts';
 import { ROTATE_TLS } from './rotateTls.ts';
 import { ROTATE_USERS } from './rotateUsers.ts';
 import type { OperationRule } from './rule.ts';
+import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
 import { RESUME, SUSPEND } from './suspension.ts';
 
 const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
@@ -39,6 +42,7 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   RotateUsers: ROTATE_USERS,
   Replace: REPLACE,
   Move: MOVE,
+  Resync: RESYNC,
   RaiseFCV: RAISE_FCV,
   ForceReconfig: FORCE_RECONFIG,
   Suspend: SUSPEND,
@@ -46,6 +50,17 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StartBalancer: START_BALANCER,
   StopBalancer: STOP_BALANCER,
 };
+
+const ruleFor = (input: PlannerInput, request: OperationRequest): OperationRule | undefined =>
+  frozenTargets(input, request) === null ? RULES[request.spec.type] : KILL;
+
+const ruleOf = ({ type, work }: RunningOperation): OperationRule | undefined =>
+  work.kind === 'Kill' ? KILL : RULES[type];
+
+const isRepair = (input: PlannerInput, request: OperationRequest): boolean =>
+  ruleFor(input, request)?.isRepair?.(input, request) === true;
+
+const isRunning = (state: State, uid: string): boolean => runningOperations(state).some((o) => o.uid === uid);
 
 /** Admission rejects other types. */
 export const OPERATION_TYPES: readonly OperationType[] = [
@@ -61,9 +76,10 @@ export function operationRefusal(input: Omit<PlannerInput, 'all'>, request: Oper
     const none = spec.end === true && activeOverride(input.desired, input.state, input.now) === null;
     return none ? 'no maintenance window override is active' : null;
   }
-  const rule = RULES[request.spec.type];
+  const full = { ...input, all: views(input.state, input.observed) };
+  const rule = ruleFor(full, request);
   if (rule === undefined) return 'is not supported in this version of Belay';
-  return rule.refuse({ ...input, all: views(input.state, input.observed) }, request);
+  return rule.refuse(full, request);
 }
 
 /**
@@ -91,7 +107,7 @@ export function operationIdle(input: Omit<PlannerInput, 'all'>, { spec }: Operat
  */
 export const holdsMembership = (state: State, desired: Desired, group: string): boolean =>
   state.operation !== null &&
-  RULES[state.operation.type]?.movesMembers === false &&
+  ruleOf(state.operation)?.movesMembers === false &&
   !growsFromFew(state, desired, group);
 
 /** The smallest group sizes that tolerate one unavailable member. */
@@ -118,8 +134,8 @@ export function updateOperations(state: State, desired: Desired, observed: Obser
   if (desired.deleting !== null) return cancelAll(next, observed, now);
   next = cancelWaiting(next, observed, now);
   next = overrideWindows(next, desired, observed, now);
-  next = advanceRunning(input(next));
-  return next.operation === null ? beginNext(input(next)) : next;
+  for (const operation of runningOperations(next)) next = advanceRunning(input(next), operation);
+  return beginNext(input(next));
 }
 
 /** Drops finished operations from the state once their documents show the result. */
@@ -141,7 +157,9 @@ const endedBeforeStart = (
 
 /** Cancels all operations of a cluster that is being deleted. */
 function cancelAll(state: State, observed: Observed, now: Millis): State {
-  let next = stop(state, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
+  let next = state;
+  for (const operation of runningOperations(state))
+    next = stop(next, operation, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
   for (const { uid } of observed.requests)
     if (!isEnded(next, uid))
       next = end(
@@ -203,7 +221,7 @@ const longer = (before: WindowOverride | undefined, next: WindowOverride): Windo
 function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   let next = state;
   for (const { uid, cancelRequested } of observed.requests) {
-    if (!cancelRequested || uid === state.operation?.uid || isEnded(next, uid)) continue;
+    if (!cancelRequested || isRunning(state, uid) || isEnded(next, uid)) continue;
     next = end(
       next,
       endedBeforeStart(uid, { state: 'Cancelled', message: 'cancelled before it started' }, now),
@@ -212,35 +230,32 @@ function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   return next;
 }
 
-/** Ends the running operation. */
-function stop(state: State, how: Pick<EndedOperation, 'state' | 'message'>, now: Millis): State {
-  const { operation } = state;
-  if (operation === null) return state;
-  const { uid, startedAt, completed } = operation;
-  return end({ ...state, operation: null }, { uid, ...how, startedAt, finishedAt: now, completed });
+function stop(
+  state: State,
+  { uid, startedAt, completed }: RunningOperation,
+  how: Pick<EndedOperation, 'state' | 'message'>,
+  now: Millis,
+): State {
+  const others = runningOperations(state).filter((other) => other.uid !== uid);
+  return end(withOperations(state, others), { uid, ...how, startedAt, finishedAt: now, completed });
 }
 
-function advanceRunning(input: PlannerInput): State {
+function advanceRunning(input: PlannerInput, before: RunningOperation): State {
   const { state, now, observed } = input;
-  const { operation } = state;
-  const rule = operation === null ? undefined : RULES[operation.type];
-  if (operation === null || rule === undefined) return state;
-  const { completed, ended, left: rest } = rule.progress(input, operation);
-  const moved =
-    completed.join() === operation.completed.join()
-      ? state
-      : { ...state, operation: { ...operation, completed } };
-  if (ended !== null)
-    return stop(rest === undefined ? moved : { ...rest, operation: moved.operation }, ended, now);
-  const request = observed.requests.find((r) => r.uid === operation.uid);
+  const rule = ruleOf(before);
+  if (rule === undefined) return state;
+  const { completed, ended, left: rest } = rule.progress(input, before);
+  const operation = { ...before, completed };
+  if (ended !== null) return stop(rest ?? state, operation, ended, now);
   const back = supersededBy(input, operation);
   if (back !== undefined)
-    return stop(moved, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
+    return stop(state, operation, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
+  const moved = completed.join() === before.completed.join() ? state : withUpdatedOperation(state, operation);
   // A deleted document counts as a cancellation.
-  if (request !== undefined && !request.cancelRequested) return moved;
-  const left = rule.cancel({ ...input, state: moved }, moved.operation ?? operation);
+  if (observed.requests.some((r) => r.uid === operation.uid && !r.cancelRequested)) return moved;
+  const left = rule.cancel({ ...input, state: moved }, operation);
   if (typeof left === 'string') return moved;
-  return stop(left, { state: 'Cancelled', message: 'cancelled on request' }, now);
+  return stop(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 
 /** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */
@@ -262,11 +277,11 @@ function supersededBy(
 
 function beginNext(input: PlannerInput): State {
   const { state, observed, now } = input;
-  const open = observed.requests.filter((r) => !isEnded(state, r.uid));
+  const open = observed.requests.filter((r) => !isEnded(state, r.uid) && !isRunning(state, r.uid));
   // Operations that wait for the cluster to resume must not block the Resume.
   const request = input.desired.suspend ? open.find(isSuspension) : nextOf(input, open);
-  if (request === undefined) return state;
-  const rule = RULES[request.spec.type];
+  if (request === undefined || (state.operation !== null && !isRepair(input, request))) return state;
+  const rule = ruleFor(input, request);
   const never = operationRefusal(input, request);
   if (rule === undefined || never !== null)
     return end(state, endedBeforeStart(request.uid, { state: 'Failed', message: never ?? '' }, now));
@@ -280,7 +295,7 @@ function beginNext(input: PlannerInput): State {
     completed: [],
     ...begun,
   };
-  return { ...next, operation };
+  return withOperations(next, [...runningOperations(next), operation]);
 }
 
 /**
@@ -290,16 +305,18 @@ function beginNext(input: PlannerInput): State {
 function nextOf(input: PlannerInput, open: readonly OperationRequest[]): OperationRequest | undefined {
   const [first, ...others] = open;
   if (first === undefined || obstacleOf(input, first) === null) return first;
-  return others.find((r) => REPAIRS.has(r.spec.type) && obstacleOf(input, r) === null) ?? first;
+  return (
+    others.find((r) => (r.spec.type === 'Replace' || isRepair(input, r)) && obstacleOf(input, r) === null) ??
+    first
+  );
 }
-const REPAIRS: ReadonlySet<OperationType> = new Set<OperationType>(['Replace', 'ForceReconfig']);
 
 /** `keeps`: why the operation cannot be cancelled now, or null. */
 export function operationProgress(
   input: PlannerInput,
   operation: RunningOperation,
 ): { readonly current?: string; readonly percent?: number; readonly keeps: string | null } {
-  const rule = RULES[operation.type];
+  const rule = ruleOf(operation);
   if (rule === undefined) return { keeps: null };
   const { current, percent } = rule.progress(input, operation);
   const left = rule.cancel(input, operation);
@@ -325,21 +342,20 @@ export function operationWaitsFor(input: PlannerInput, request: OperationRequest
   return next === undefined || next.uid === request.uid ? null : `queued behind ${next.name}`;
 }
 
-/** Suggests cancelling, because the running operation may be waiting for this repair. */
-const behind = ({ desired }: PlannerInput, { name }: RunningOperation, { spec }: OperationRequest): string =>
-  `waiting for operation ${name} to finish${REPAIRS.has(spec.type) ? `; to cancel it: ${belay(desired.namespace, 'cancel', name)}` : ''}`;
-
 /** Why the operation could not start even if it were first in the queue. */
 function obstacleOf(input: PlannerInput, request: OperationRequest): string | null {
   const { state, desired } = input;
   const { operation } = state;
-  if (operation !== null) return operation.uid === request.uid ? null : behind(input, operation, request);
+  if (isRunning(state, request.uid)) return null;
+  if (operation !== null && !isRepair(input, request))
+    return `waiting for operation ${operation.name} to finish`;
   const restore = exclusiveRestore(state);
   if (restore !== null) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
     return `the cluster is suspended; the operation starts after ${belay(desired.namespace, 'resume', desired.name)}`;
-  return RULES[request.spec.type]?.waitFor(input, request) ?? unsettled(input, request.spec);
+  const rule = ruleFor(input, request);
+  return rule?.waitFor(input, request) ?? (rule?.movesMembers ? null : unsettled(input, request.spec));
 }
 
 /**
@@ -361,13 +377,12 @@ function rotationObstacle(input: PlannerInput): string | null {
 /** Operations start only on a settled cluster. Those that change membership have their own checks. */
 function unsettled(input: PlannerInput, spec: OperationSpec): string | null {
   const { state } = input;
-  if (RULES[spec.type]?.movesMembers) return null;
   const held = spec.type === 'RotateUsers' ? rotationObstacle(input) : null;
   if (held !== null) return held;
   if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not initialized yet';
-  const busy = state.members.filter((m) => m.stage !== 'active');
+  const busy = state.members.filter((m) => m.stage !== 'active' && !m.excluded);
   // Ignore the cleanup of retired members.
-  const pending = state.pending.filter((p) => state.members.some((m) => m.name === p.member));
+  const pending = state.pending.filter((p) => state.members.some((m) => m.name === p.member && !m.excluded));
   if (busy.length === 0 && pending.length === 0) return null;
   const who = busy.map(busyText).join(', ');
   return who === '' ? 'an infrastructure operation is in progress' : who;

@@ -1,5 +1,7 @@
+import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { ConfigMember } from '../../../protocol/facts.ts';
 import { blockText } from '../advice/explain.ts';
+import { findView } from '../cluster.ts';
 import { goalHash } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import {
@@ -8,25 +10,21 @@ import {
   isOnlyElectable,
   type MemberView,
   majority,
-  primaryOf,
   runsAssignedConfig,
 } from '../interpret.ts';
 import { MAX_VOTERS } from '../limits.ts';
+import { ANY_HOST, abandonReplacement, substituteFor, withSubstitute } from '../membership/substitutes.ts';
 import type { PlannerInput } from '../planner.ts';
 import { conflict, foreignVolume } from '../provisioning/ownership.ts';
-import { memberOf, pendingOf, plannedMember, retryOf } from '../state.ts';
-import { isRouter, memberHost, positionOf, wantedMember } from '../topology.ts';
-import type {
-  DesiredMember,
-  MemberState,
-  OperationRequest,
-  Replacement,
-  RunningOperation,
-  State,
-} from '../types.ts';
+import { isDamaged } from '../repair/damage.ts';
+import { isOnLostHost } from '../repair/lostHosts.ts';
+import { memberOf, pendingOf, retryOf } from '../state.ts';
+import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../topology.ts';
+import type { MemberState, OperationRequest, Replacement, RunningOperation, State } from '../types.ts';
 import { busyText } from './busy.ts';
 import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 import type { OperationRule, Progress } from './rule.ts';
+import { runningOperations } from './running.ts';
 
 /** The member to replace, and the placement constraints of the new one. */
 type Intent = Pick<Replacement, 'host' | 'avoidHosts' | 'because'> & { readonly member: string };
@@ -52,17 +50,27 @@ export function replacing(
       const intent = intentOf(input, request);
       return intent === null ? null : obstacle(input, intent);
     },
+    isRepair: (input, request) => {
+      const name = intentOf(input, request)?.member ?? '';
+      const view = findView(input, name);
+      const repeated = runningOperations(input.state).some(
+        ({ work, members }) => work.kind === 'Replace' && members.includes(name),
+      );
+      return view !== undefined && isDamaged(input, view) && !repeated;
+    },
     begin: (input, request) => {
-      const substitute = substituteFor(input, intentOf(input, request) as Intent) as MemberState;
-      const { name, index, replicaSet, replacement } = substitute;
       const { state } = input;
+      const intent = intentOf(input, request) as Intent;
+      const old = memberOf(state, intent.member) as MemberState;
+      // The operation follows a replacement that Belay has started by itself.
+      const started = state.members.find((m) => m.replacement?.of === old.name && m.stage !== 'removing');
+      const substitute = started ?? substituteFor(input, old, intent);
       return {
-        begun: { members: [replacement?.of ?? ''], work: { kind: 'Replace', substitute: name } },
-        state: {
-          ...state,
-          members: [...state.members, substitute],
-          nextMemberIndex: { ...state.nextMemberIndex, [replicaSet]: index + 1 },
+        begun: {
+          members: [substitute.replacement?.of ?? ''],
+          work: { kind: 'Replace', substitute: substitute.name },
         },
+        state: started === undefined ? withSubstitute(state, old, substitute) : state,
       };
     },
     progress,
@@ -73,15 +81,15 @@ export function replacing(
 
 /** Replace: the platform chooses the host, preferring one without a member of this replica set. */
 export const REPLACE: OperationRule = replacing((_, { spec }) =>
-  spec.type === 'Replace' ? { member: spec.member, host: null, avoidHosts: [], because: 'Replacing' } : null,
+  spec.type === 'Replace' ? { member: spec.member, ...ANY_HOST } : null,
 );
 
 // ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 function refusal(input: PlannerInput, intent: Intent): string | null {
   const { state, desired } = input;
-  if (desired.kubernetes !== undefined)
-    return 'pods have fixed names; to move a member, evict its pod, and to resync it, delete its PersistentVolumeClaim and then evict the pod';
+  if (capabilitiesOf(desired).externalRuntimes)
+    return 'pods have fixed names; to move a member, evict its pod, and to copy its data again, use belay resync';
   const member = state.members.find((m) => m.name === intent.member);
   if (member === undefined)
     return memberOf(state, intent.member) === null
@@ -91,8 +99,7 @@ function refusal(input: PlannerInput, intent: Intent): string | null {
   if (wantedMember(state, desired, member) === null) return `${member.name} is no longer part of the spec`;
   if (intent.host !== null && intent.host === member.host)
     return `${member.name} is already on host ${member.host}`;
-  const substitute = substituteFor(input, intent);
-  if (substitute === null) return null;
+  const substitute = substituteFor(input, member, intent);
   const config = configOf(membersOf(input, member));
   const row = config?.members.find((r) => r.host === memberHost(member));
   const voters = config?.members.filter((r) => r.votes === 1).length ?? 0;
@@ -102,45 +109,36 @@ function refusal(input: PlannerInput, intent: Intent): string | null {
   return nowhere?.kind === 'blocked' ? blockText(input, nowhere) : null;
 }
 
-/** The other members must be active, and have a healthy majority without the old one. */
 function obstacle(input: PlannerInput, intent: Intent): string | null {
-  const { state } = input;
-  const member = memberOf(state, intent.member);
+  const member = memberOf(input.state, intent.member);
   if (member === null) return null;
-  if (isRouter(member)) return obstacleOfRouter(input, intent, member);
-  const set = state.replicaSets.find((r) => r.name === member.replicaSet);
-  if (set?.stage !== 'ready') return `${member.replicaSet} is not initialized yet`;
-  const busy = state.members.find((m) => m !== member && m.replicaSet === set.name && m.stage !== 'active');
-  if (busy !== undefined) return busyText(busy);
-  const pending = state.members.find((m) => m !== member && pendingOf(state, m.name) !== null);
-  if (pending !== undefined)
-    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
-  const members = membersOf(input, member);
-  const config = configOf(members);
-  if (config === null || primaryOf(members) === null) return `${set.name} has no primary`;
-  const lack = majorityWithout(members, config.members, memberHost(member)) ?? rejected(input, member);
-  if (lack !== null) return lack;
-  const substitute = substituteFor(input, intent);
-  const nowhere = substitute === null ? null : placement(input, substitute);
-  return nowhere?.kind === 'wait' ? nowhere.detail : null;
+  const nowhere = placement(input, substituteFor(input, member, intent));
+  return removalObstacle(input, member) ?? (nowhere?.kind === 'wait' ? nowhere.detail : null);
 }
 
-/** Routers need no majority check: the new one serves before the old one stops. */
-function obstacleOfRouter(input: PlannerInput, intent: Intent, router: MemberState): string | null {
-  const { state } = input;
-  const others = state.members.filter((m) => m !== router);
-  const busy = others.find((m) => m.replicaSet === router.replicaSet && m.stage !== 'active');
+/** Why the member cannot be rebuilt from its peers now. Routers need no majority: the new one serves before the old one stops. */
+export function removalObstacle(input: PlannerInput, member: MemberState): string | null {
+  const set = input.state.replicaSets.find((r) =>
+    isRouter(member) ? r.role === 'configServer' : r.name === member.replicaSet,
+  );
+  if (set?.stage !== 'ready') return `${set?.name} is not initialized yet`;
+  const busy = otherChange(input, member);
+  if (busy !== null || isRouter(member)) return busy ?? rejected(input, member);
+  const members = membersOf(input, member);
+  const config = configOf(members);
+  if (config === null) return `${set.name} has no primary`;
+  return majorityWithout(members, config.members, memberHost(member)) ?? rejected(input, member);
+}
+
+/** A damaged member waits for no change to another member, and no member waits for a damaged one. */
+function otherChange(input: PlannerInput, member: MemberState): string | null {
+  const intact = input.all.filter((view) => !isDamaged(input, view)).map((view) => view.member);
+  if (!intact.includes(member)) return null;
+  const others = intact.filter((m) => m !== member);
+  const busy = others.find((m) => m.replicaSet === member.replicaSet && m.stage !== 'active');
   if (busy !== undefined) return busyText(busy);
-  const config = state.replicaSets.find((r) => r.role === 'configServer');
-  if (config?.stage !== 'ready') return `${config?.name} is not initialized yet`;
-  const pending = others.find((m) => pendingOf(state, m.name) !== null);
-  if (pending !== undefined)
-    return `${pendingOf(state, pending.name)?.action} of ${pending.name} is in progress`;
-  const bad = rejected(input, router);
-  if (bad !== null) return bad;
-  const substitute = substituteFor(input, intent);
-  const nowhere = substitute === null ? null : placement(input, substitute);
-  return nowhere?.kind === 'wait' ? nowhere.detail : null;
+  const [pending] = others.flatMap((m) => pendingOf(input.state, m.name) ?? []);
+  return pending === undefined ? null : `${pending.action} of ${pending.member} is in progress`;
 }
 
 /**
@@ -179,31 +177,6 @@ function majorityWithout(
     : `the replica set would lose its majority: ${well} of the other ${rest.length} voting members are healthy, and a majority is ${needed}`;
 }
 
-/** The state of the new member; null if the old one does not exist. */
-function substituteFor(input: PlannerInput, intent: Intent): MemberState | null {
-  const { state } = input;
-  const old = state.members.find((m) => m.name === intent.member);
-  if (old === undefined) return null;
-  const { replicaSet: name, role, shardIndex } = old;
-  const index = state.nextMemberIndex[name] ?? 0;
-  const { host, avoidHosts, because } = intent;
-  return {
-    ...plannedMember({ name, role, shardIndex }, index),
-    place: positionOf(old),
-    replacement: { of: old.name, settings: settingsOf(input, old), host, avoidHosts, because },
-  };
-}
-
-/** Prefers the current replica set configuration. Spec changes apply after the replacement. */
-function settingsOf(input: PlannerInput, old: MemberState): DesiredMember {
-  const row = configOf(membersOf(input, old))?.members.find((r) => r.host === memberHost(old));
-  const wanted = wantedMember(input.state, input.desired, old) ?? NON_VOTING;
-  if (row === undefined) return wanted;
-  const { votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} } = row;
-  return { votes, priority, hidden, secondaryDelaySecs, tags };
-}
-const NON_VOTING: DesiredMember = { votes: 0, priority: 0, hidden: false, secondaryDelaySecs: 0, tags: {} };
-
 /** Why the new member cannot be placed now, or null. */
 function placement(
   input: PlannerInput,
@@ -222,7 +195,7 @@ function progress(input: PlannerInput, operation: RunningOperation): Progress {
   const { state } = input;
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
-  if (substitute === null)
+  if (substitute === null || substitute.stage === 'removing' || isBeingReplaced(state, substitute))
     return {
       completed: [],
       ended: { state: 'Failed', message: `the replacement for ${old} no longer exists` },
@@ -269,7 +242,7 @@ const substituteOf = (state: State, { work }: RunningOperation): MemberState | n
  */
 function cleanupStatus({ state, observed, desired }: PlannerInput, old: string): 'goes' | string {
   const left = state.retired?.find((m) => m.name === old);
-  if (left === undefined) return '';
+  if (left === undefined || isOnLostHost(observed, left)) return '';
   if (desired.suspend) return `; cleanup on host ${left.host} finishes when the cluster is resumed`;
   if (!observed.hosts.some((h) => h.name === left.host && h.connected))
     return `; cleanup on host ${left.host} finishes when it reconnects`;
@@ -313,12 +286,6 @@ function placementFailure(input: PlannerInput, substitute: MemberState): string 
   const nowhere = placement(input, substitute);
   return nowhere?.kind === 'blocked' ? blockText(input, nowhere) : null;
 }
-
-/** Marks the new member for removal. Valid only before it has taken over. */
-const abandonReplacement = (state: State, { name }: MemberState): State => ({
-  ...state,
-  members: state.members.map((m) => (m.name === name ? { ...m, stage: 'removing' as const } : m)),
-});
 
 function cancel(input: PlannerInput, operation: RunningOperation): State | string {
   const { state } = input;

@@ -58,9 +58,9 @@ function indispensable(input: PlannerInput, names: readonly string[]): ReturnTyp
 const wanted = ({ spec }: OperationRequest): readonly string[] =>
   spec.type === 'Restart' ? spec.members : [];
 
-/** A removed member needs no restart. */
+/** A removed or excluded member needs no restart. */
 function isRestarted(state: State, operation: RunningOperation, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
-  if (member === undefined || member.stage === 'removing') return true;
+  if (member === undefined || member.stage === 'removing' || member.excluded) return true;
   return member.stage === 'active' && member.activated?.restartToken === restartToken({ operation }, member);
 }

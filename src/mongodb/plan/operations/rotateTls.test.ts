@@ -119,7 +119,7 @@ test('A9.4 one that has run out already waits for no healthy peers, since they r
   given(set, 'A', 40 * DAY);
   set.now = 50 * DAY;
   set.states = ['SECONDARY', 'RECOVERING', 'SECONDARY'];
-  expect(set.pass()).toBe('rotateCertificate orders-2');
+  expect(set.pass()).toBe('renewCertificate orders-0');
 });
 
 test('TLS-05 an authority that ends itself is no reason to renew for ever', () => {

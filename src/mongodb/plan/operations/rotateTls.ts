@@ -31,8 +31,8 @@ export const ROTATE_TLS: OperationRule = {
     const before = work.kind === 'RotateTLS' ? work.before : {};
     const completed = operation.members.filter((name) => {
       const member = state.members.find((m) => m.name === name);
-      // A removed member needs no certificate.
-      if (member === undefined) return true;
+      // A removed or excluded member needs no certificate.
+      if (member === undefined || member.excluded) return true;
       const has = member.activated?.certificate?.fingerprint ?? null;
       // TLS may have been disabled during the rotation.
       return member.stage === 'active' && (has !== before[name] || needsNone(member));

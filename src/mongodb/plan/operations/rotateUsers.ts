@@ -71,10 +71,11 @@ const rotationOf = ({ work }: RunningOperation): Rotation | null =>
 const wanted = ({ spec }: OperationRequest): readonly string[] =>
   spec.type === 'RotateUsers' ? spec.users : [];
 
-/** A removed member needs no passwords. */
+/** A removed member needs no passwords, and an excluded one gets them when it returns. */
 function hasNew(state: State, operation: RunningOperation, work: Rotation, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
-  if (member === undefined || member.activated === null || !work.users.includes(MONITOR)) return true;
+  if (member === undefined || member.activated === null || member.excluded || !work.users.includes(MONITOR))
+    return true;
   return member.activated.loginToken === operation.uid;
 }
 

@@ -23,6 +23,8 @@ export interface OperationRule {
   readonly refuse: (input: PlannerInput, request: OperationRequest) => string | null;
   /** Why the operation must stay Waiting, or null. */
   readonly waitFor: (input: PlannerInput, request: OperationRequest) => string | null;
+  /** The operation repairs damage, so it starts beside a running one. */
+  readonly isRepair?: (input: PlannerInput, request: OperationRequest) => boolean;
   /** Fixes the operation's parameters and returns the updated state. */
   readonly begin: (
     input: PlannerInput,

@@ -4,6 +4,7 @@ import { views } from '../interpret.ts';
 import { type PlannerInput, withoutElapsedTime } from '../planner.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
+import { runningOperations } from './running.ts';
 
 export type OperationStatus = NonNullable<Operation['status']>;
 
@@ -41,7 +42,8 @@ export function operationStatus(
     };
   }
   const seen = { ...input, all: views(state, observed) };
-  if (state.operation?.uid === request.uid) return running(seen, state.operation, common, plan);
+  const operation = runningOperations(state).find(({ uid }) => uid === request.uid);
+  if (operation !== undefined) return running(seen, operation, common, plan);
   const why = operationWaitsFor(seen, request);
   return {
     ...common,

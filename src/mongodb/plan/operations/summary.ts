@@ -1,6 +1,7 @@
 /** Summarizes operations in the cluster's status, from which their start and end events are derived. */
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { EndedOperation, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
+import { runningOperations } from './running.ts';
 
 type OperationSummary = NonNullable<MongoDBStatus['operations']>[number];
 
@@ -9,13 +10,14 @@ type OperationSummary = NonNullable<MongoDBStatus['operations']>[number];
  * updated in the same transaction.
  */
 export function operationSummaries(
-  { operation, ended }: State,
+  state: State,
   { requests }: Observed,
   before: MongoDBStatus | null,
 ): Pick<MongoDBStatus, 'operation' | 'operations'> {
+  const { operation, ended } = state;
   const operations = [
     ...ended.flatMap((over) => endedSummary(over, requests, before) ?? []),
-    ...(operation === null ? [] : [runningSummary(operation, requests)]),
+    ...runningOperations(state).map((one) => runningSummary(one, requests)),
   ];
   if (operations.length === 0) return {};
   return { operations, ...(operation === null ? {} : { operation: operation.name }) };

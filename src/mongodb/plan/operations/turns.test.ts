@@ -51,15 +51,13 @@ test('QRM-03 L1 a lost majority is given up for the survivors though an operatio
   expect(set.state.operation?.uid).toBe('op-2');
 });
 
-test('QRM-03 A13.6 a repair that stands behind an operation that runs says how not to wait for it; others do not', () => {
+test('QRM-03 A13.6 only a repair does not wait for the running operation', () => {
   const set = new Play(desired());
   set.requests = [restart()];
   set.pass();
   const force = { type: 'ForceReconfig', ...ref, acknowledge: 'LoseUnreplicatedWrites' } as const;
   const runs = `waiting for operation ${set.state.operation?.name} to finish`;
-  expect(waitOf(set, asked(force, 2))).toBe(
-    `${runs}; to cancel it: belay cancel ${set.state.operation?.name} -n default`,
-  );
+  expect(waitOf(set, asked(force, 2))).toBeNull();
   expect(waitOf(set, asked({ type: 'RaiseFCV', ...ref }, 2))).toBe(runs);
 });
 
@@ -74,7 +72,7 @@ test('STK-05 L1 of two replacements behind a restart that waits, the one that ca
     asked({ type: 'Replace', ...ref, member: 'orders-2' }, 2),
     asked({ type: 'Replace', ...ref, member: 'orders-1' }, 3),
   ];
-  expect(waitOf(set, set.requests[1] as OperationRequest)).toBe('orders-1 is waiting to be provisioned');
+  expect(waitOf(set, set.requests[1] as OperationRequest)).toContain('would lose its majority');
   for (let pass = 0; pass < 120; pass++) set.pass();
   expect(set.state.ended.map((e) => [e.uid, e.state])).toEqual([
     ['op-3', 'Succeeded'],

@@ -26,7 +26,9 @@ import {
   verdict,
   wait,
 } from '../planner.ts';
+import { autoReplaceNote } from '../repair/autoReplace.ts';
 import { pendingOf, retryOf } from '../state.ts';
+import { hasExpired } from '../tls/certificates.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate, isRouter } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
@@ -190,12 +192,14 @@ export function olderThanData(input: PlannerInput, { name, newestRun }: MemberSt
  */
 export const planFirstPublish: Planner = (input) => {
   const { goal } = input.state;
-  const first = input.state.members.filter((m) => m.stage === 'deployed' && m.activated === null);
+  const first = input.state.members.filter((m) => m.stage === 'deployed' && m.activated === null && !m.lost);
   const stale = joiningMembers(input).filter(
     (m) =>
       m.activated !== null &&
       goal !== null &&
-      (hasUnacknowledgedConfig(m) || m.activated.configHash !== goalHash(goal, m)),
+      (hasUnacknowledgedConfig(m) ||
+        missedConfigs(input.state, m) ||
+        m.activated.configHash !== goalHash(goal, m)),
   );
   const todo = [...first, ...stale];
   if (todo.length === 0 || !wantsRuntime(input)) return null;
@@ -229,6 +233,10 @@ function servesAlone(
   return wait('WaitingForRouter', soon(input), detail, name);
 }
 
+/** Password rotations skip an excluded member. */
+const missedConfigs = ({ configVersion }: State, { excluded, activated }: MemberState): boolean =>
+  excluded === true && (activated?.configVersion ?? 0) < configVersion;
+
 const restartsSoon = ({ member, facts }: MemberView): boolean =>
   member.stage === 'upgrading' ||
   hasUnacknowledgedConfig(member) ||
@@ -236,6 +244,7 @@ const restartsSoon = ({ member, facts }: MemberView): boolean =>
 
 const joiningMembers = (input: PlannerInput): readonly MemberState[] =>
   input.all
+    .filter((v) => v.facts !== null || !(v.member.excluded || v.member.lost))
     .filter((v) => isJoining(v, input.all) && pendingOf(input.state, v.member.name) === null)
     .filter((v) => input.state.replicaSets.find((r) => r.name === v.member.replicaSet)?.stage !== 'bootstrap')
     .map((v) => v.member);
@@ -257,7 +266,7 @@ const wantsRuntime = (input: PlannerInput): boolean =>
   input.desired.deleting === null && !input.desired.suspend;
 
 const free = (input: PlannerInput, stage: MemberState['stage']): readonly MemberState[] =>
-  input.state.members.filter((m) => m.stage === stage && pendingOf(input.state, m.name) === null);
+  input.state.members.filter((m) => m.stage === stage && !m.lost && pendingOf(input.state, m.name) === null);
 
 export const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
@@ -269,15 +278,18 @@ export const planStarting: Planner = (input) =>
     false,
   );
 
-function starting(input: PlannerInput, { member, facts }: MemberView): Decision | null {
+function starting(input: PlannerInput, view: MemberView): Decision | null {
+  const { member, facts } = view;
   const { name, host, serviceId, activated } = member;
-  if (serviceId === null || activated === null) return null;
+  if (serviceId === null || activated === null || member.lost) return null;
   if (facts === null) {
     const where = host === null ? '' : ` on host ${host}`;
-    const detail = `the state of ${name} is unknown: no agent${where} reports it`;
+    const detail = `the state of ${name} is unknown: no agent${where} reports it${autoReplaceNote(input, view)}`;
     return wait('AgentNotConnected', soon(input), detail, name);
   }
   const { configError, process, database } = facts;
+  if (hasExpired(member, input.now) && view.database === null)
+    return wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name);
   if (configError !== null)
     return blocked(
       'SnapshotRejected',
@@ -290,7 +302,8 @@ function starting(input: PlannerInput, { member, facts }: MemberView): Decision 
   if (process.kind === 'exited') return exited(input, member, process);
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
-    const what = unresponsiveText(process, input.now);
+    const what =
+      member.unresponsiveSince === undefined ? unresponsiveText(process, input.now) : NOT_RESPONDING;
     return wait('ProcessStarting', soon(input), `${name} ${what}${what === STOPPING ? '' : why}`, name);
   }
   if (facts.configVersion >= activated.configVersion) return null;
@@ -302,8 +315,9 @@ function starting(input: PlannerInput, { member, facts }: MemberView): Decision 
 function unresponsiveText(process: ProcessFacts, now: Millis): string {
   if (process.kind !== 'running') return 'is starting';
   if (process.stopping === true) return STOPPING;
-  return now - process.since > STARTS_WITHIN ? 'is running but not responding' : 'is starting';
+  return now - process.since > STARTS_WITHIN ? NOT_RESPONDING : 'is starting';
 }
+const NOT_RESPONDING = 'is running but not responding';
 const STOPPING = 'is being stopped';
 /** After this time, an unresponsive process is no longer reported as starting. */
 const STARTS_WITHIN: Millis = MINUTE;

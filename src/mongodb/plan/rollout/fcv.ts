@@ -22,6 +22,7 @@ export function clusterFcv(
 /** Describes the first member that is not known to run this series. */
 export function notOfSeries(all: readonly MemberView[], series: string): string | null {
   for (const { member, facts, database } of all) {
+    if (member.excluded) continue;
     const { name, deployedVersion } = member;
     if (seriesOf(deployedVersion ?? '') !== series)
       return `the deployed version of ${name} is ${deployedVersion ?? 'none'}`;

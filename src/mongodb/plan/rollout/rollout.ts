@@ -4,7 +4,9 @@ import { seriesOf, upgradeStep } from '../../../model/index.ts';
 import { editSpec } from '../../../model/remedy.ts';
 import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
+import { awaitsStoppedPeers } from '../guard.ts';
 import {
+  hasEnded,
   hasUnacknowledgedConfig,
   isConfigStale,
   isHealthy,
@@ -75,7 +77,7 @@ export const planRollout: Planner = (input) => {
   const busy = groups.find((g) =>
     input.state.members.some((m) => m.replicaSet === g.name && isUnderWay(input, m)),
   );
-  if (busy !== undefined) return verdict(roll(input, busy), false);
+  if (busy !== undefined) return verdict([...roll(input, busy), repairBeside(input)], false);
   const dead = input.all.find((v) => needsRepair(input, v));
   for (const group of groups) {
     const decisions = roll(input, group);
@@ -86,6 +88,21 @@ export const planRollout: Planner = (input) => {
   }
   return null;
 };
+
+/** The member in progress may be unable to recover without its peers, so a stopped one does not wait for it. */
+function repairBeside(input: PlannerInput): Decision | null {
+  const { all, state } = input;
+  const stopped = all.find(
+    (v) =>
+      hasEnded(v) &&
+      needsRepair(input, v) &&
+      pendingOf(state, v.member.name) === null &&
+      !isUnderWay(input, v.member),
+  );
+  return stopped === undefined || !awaitsStoppedPeers(stopped, all)
+    ? null
+    : restart(input, stopped, 'reload');
+}
 
 /** A failed member gets its config out of group order, but keeps its binary. Stopping the balancer needs a router. */
 const needsRepair = (input: PlannerInput, view: MemberView): boolean =>

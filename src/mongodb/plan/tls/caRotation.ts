@@ -19,7 +19,7 @@ export interface CertificateHolder {
 /** The members that use an issued certificate. One that is restarting may not have loaded its certificate yet. */
 export function holdersOf(cluster: string, state: Pick<State, 'members'>): readonly CertificateHolder[] {
   return state.members
-    .filter((m) => m.activated !== null && m.activated.tlsMode !== 'disabled')
+    .filter((m) => !m.excluded && m.activated !== null && m.activated.tlsMode !== 'disabled')
     .filter((m) => m.activated?.certificate?.suppliedChain === undefined)
     .map(({ name, stage, activated }) => {
       const settled = stage !== 'reloading' && stage !== 'upgrading';

@@ -46,7 +46,7 @@ const clusterStep = (input: PlannerInput, step: Step, detail: string): ReturnTyp
 function updateNextAgent(input: PlannerInput): Decision | null {
   const logins = agentCredentialPhase(input.state);
   if (logins === null) return null;
-  const running = input.all.filter((v) => v.member.activated !== null);
+  const running = input.all.filter((v) => v.member.activated !== null && !v.member.excluded);
   const has = (v: (typeof running)[number]): boolean => v.member.activated?.loginToken === logins.token;
   // A stopped member loads them from disk when it starts.
   const isDown = (v: (typeof running)[number]): boolean => v.facts?.process.kind === 'exited';

@@ -223,7 +223,7 @@ function explainNoHost(
   const labels = Object.entries(input.desired.hostLabels ?? {}).map((label) => label.join('='));
   const wanted = [...(input.desired.hosts ?? []), ...labels].join(', ') || 'any';
   const hosts = machinesOf(input.observed);
-  const unschedulable = hosts.filter((h) => !h.schedulable && matchesPlacement(input.desired, h));
+  const unschedulable = hosts.filter((h) => !h.schedulable && !h.lost && matchesPlacement(input.desired, h));
   if (replacement === null && unschedulable.length > 0) {
     const who = unschedulable.map((h) => h.name).join(', ');
     const fix = `set spec.unschedulable of ${who} to false`;

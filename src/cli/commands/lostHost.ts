@@ -1,0 +1,29 @@
+/** `belay host lost` sets the Host's `spec.lost`. */
+import { listAt } from '../../model/paths.ts';
+import { confirm } from '../backup/confirm.ts';
+import { type ApiObject, objectPath } from '../connection/client.ts';
+import { type Context, structured } from '../context.ts';
+import { asText, inLine } from '../display/output.ts';
+
+export async function declareLost(
+  context: Context,
+  name: string,
+  { undo, yes }: { readonly undo: boolean; readonly yes: boolean },
+): Promise<void> {
+  const { client, terminal } = context;
+  const path = objectPath('hosts', 'default', name);
+  const members = listAt((await client.get(path)).status, 'members').join(', ');
+  if (!undo && !yes && members !== '')
+    await confirm(
+      context,
+      `gives up the data of ${members} on host ${name}`,
+      'make sure that the host is down, then add --yes',
+    );
+  const host = await client.request<ApiObject>('PATCH', path, {
+    body: { spec: { lost: undo ? null : true } },
+  });
+  const next = members === '' ? '' : `; to be replaced: ${members}`;
+  const format = structured(context);
+  const text = `host ${name} ${undo ? 'is no longer lost' : `is lost${next}`}`;
+  terminal.out(format === null ? inLine(text) : await asText(host, format));
+}

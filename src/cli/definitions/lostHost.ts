@@ -1,0 +1,17 @@
+import type { Command } from 'commander';
+import { examples, flag, type MakeVerb } from './options.ts';
+
+export function lostHostCommand(host: Command, verb: MakeVerb): void {
+  examples(
+    verb(host, 'lost <name>', 'declare a host lost and replace its members', async (c, o, [name = '']) =>
+      (await import('../commands/lostHost.ts')).declareLost(c, name, {
+        undo: flag(o, 'undo'),
+        yes: flag(o, 'yes'),
+      }),
+    )
+      .option('--undo', 'use a host again after it has returned')
+      .option('-y, --yes', 'do not ask for confirmation'),
+    'belay host lost db3',
+    'belay host lost db3 --undo',
+  );
+}

@@ -1,0 +1,86 @@
+import { formatBytes } from '../../../base/units.ts';
+import { findView } from '../cluster.ts';
+import { configOf, configRowOf, isOnlyElectable, type MemberView, primaryOf } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { isDamaged, setMembers, withDamage } from '../repair/damage.ts';
+import { isBeingReplaced, isRouter } from '../topology.ts';
+import type { OperationRequest } from '../types.ts';
+import { removalObstacle } from './replace.ts';
+import type { OperationRule } from './rule.ts';
+
+const nameOf = ({ spec }: OperationRequest): string => (spec.type === 'Resync' ? spec.member : '');
+const discardsData = ({ spec }: OperationRequest): boolean =>
+  spec.type === 'Resync' && spec.discardData === true;
+
+/** Resync: the membership and repair planners act on `MemberState.resync`. */
+export const RESYNC: OperationRule = {
+  refuse: (input, request) => {
+    const view = findView(input, nameOf(request));
+    if (view === undefined) return `member ${nameOf(request)} does not exist`;
+    return refusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
+  },
+  waitFor: (input, request) => {
+    const view = findView(input, nameOf(request));
+    return view === undefined ? null : removalObstacle(input, view.member);
+  },
+  isRepair: (input, request) => {
+    const view = findView(input, nameOf(request));
+    return view !== undefined && view.member.resync?.phase !== 'leaving' && isDamaged(input, view);
+  },
+  begin: (input, request) => {
+    const { member } = findView(input, nameOf(request)) as MemberView;
+    const resync = { id: request.uid, phase: 'leaving', discardData: discardsData(request) } as const;
+    return {
+      begun: { members: [member.name], work: { kind: 'Resync' } },
+      state: withDamage(input.state, member, 'resync', resync),
+    };
+  },
+  progress: (input, { uid, members }) => {
+    const [name = ''] = members;
+    const view = findView(input, name);
+    const resync = view?.member.resync;
+    if (view === undefined || isLeaving(input, view) || (resync !== undefined && resync.id !== uid))
+      return {
+        completed: [],
+        ended: { state: 'Cancelled', message: `another repair of ${name} has taken over` },
+      };
+    if (resync === undefined)
+      return { completed: members, ended: { state: 'Succeeded', message: `${name} was resynced` } };
+    return { completed: [], ended: null, current: name, percent: view.database?.initialSyncPercent ?? 0 };
+  },
+  cancel: (input, { members: [name = ''] }) => {
+    const view = findView(input, name);
+    if (view === undefined) return input.state;
+    return view.member.resync?.phase === 'leaving' && configRowOf(view, input.all) !== null
+      ? withDamage(input.state, view.member, 'resync', undefined)
+      : `${name} may have left the replica set, so the resync must finish`;
+  },
+  movesMembers: true,
+};
+
+const isLeaving = ({ state }: PlannerInput, { member }: MemberView): boolean =>
+  member.stage === 'removing' || member.lost === true || isBeingReplaced(state, member);
+
+function refusal(input: PlannerInput, view: MemberView): string | null {
+  const { member } = view;
+  const { name } = member;
+  if (isRouter(member)) return `${name} is a router and has no data`;
+  if (isLeaving(input, view)) return `${name} is being replaced or removed`;
+  if (view.facts !== null && view.facts.data === undefined)
+    return `the agent on host ${member.host} must be upgraded first`;
+  const members = setMembers(input, member);
+  if (members.length === 1)
+    return `${name} is the only member, so there is nothing to copy from; restore a backup`;
+  const [config, row] = [configOf(members), configRowOf(view, members)];
+  return config !== null && row !== null && isOnlyElectable(config, row)
+    ? `${name} is the only electable member; give another member a vote and a priority above 0 first`
+    : null;
+}
+
+function lackOfSpace(input: PlannerInput, { member, facts }: MemberView): string | null {
+  const needed = primaryOf(setMembers(input, member))?.facts?.volume?.usedBytes ?? 0;
+  const free = facts?.volume?.freeBytes ?? needed;
+  return free >= needed
+    ? null
+    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or pass --discard-data to delete the member's data first`;
+}

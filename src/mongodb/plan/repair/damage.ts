@@ -1,0 +1,96 @@
+/** Recognizes damaged members from the reports of their agents and peers. */
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { isHealthy, isOutsideSet, isStopping, type MemberView, primaryOf } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { retryOf } from '../state.ts';
+import { hasExpired } from '../tls/certificates.ts';
+import { isRouter, memberHost } from '../topology.ts';
+import type { MemberState, State } from '../types.ts';
+import type { MemberDamage } from './types.ts';
+
+/** Longer than an election timeout, so the replica set has given up on the member too. */
+export const UNRESPONSIVE_LIMIT: Millis = 20 * SECOND;
+/** A process that has never answered may be recovering from its journal. */
+const STARTUP_LIMIT: Millis = 15 * MINUTE;
+
+type Members = Pick<PlannerInput, 'state' | 'all'>;
+
+export const setMembers = (
+  { all }: Pick<Members, 'all'>,
+  { replicaSet }: MemberState,
+): readonly MemberView[] => all.filter(({ member }) => member.replicaSet === replicaSet);
+
+/** Sets or removes one field. Returns the same state if it has that value. */
+export function withDamage<K extends keyof MemberDamage>(
+  state: State,
+  member: MemberState,
+  key: K,
+  value: MemberDamage[K] | undefined,
+): State {
+  if (member[key] === value) return state;
+  const changed = ({ [key]: _, ...rest }: MemberState): MemberState =>
+    (value === undefined ? rest : { ...rest, [key]: value }) as MemberState;
+  return { ...state, members: state.members.map((m) => (m.name === member.name ? changed(m) : m)) };
+}
+
+/** A member whose heartbeats this member answers. */
+export const peerInContact = (input: Pick<Members, 'all'>, member: MemberState): MemberView | undefined =>
+  setMembers(input, member).find(({ database }) =>
+    database?.peers.some(({ host, healthy }) => healthy && host === memberHost(member)),
+  );
+
+/** The runtime cannot be recreated, because its volume is gone. */
+export const lacksVolume = (state: State, { name, stage }: MemberState): boolean =>
+  stage === 'planned' && retryOf(state, 'import', name)?.code === 'VolumeNotFound';
+
+/** The member has failed, as opposed to starting, restarting or syncing. */
+export function isDamaged(input: Members, view: MemberView): boolean {
+  const { member, facts, database } = view;
+  if (member.lost || member.excluded || member.unresponsiveSince !== undefined) return true;
+  if (facts === null) return member.activated !== null || lacksVolume(input.state, member);
+  if (facts.process.kind === 'exited' || database?.tooStale) return true;
+  return member.stage === 'active' && !isHealthy(view, input.all);
+}
+
+function isUnresponsive(input: Members, view: MemberView, now: Millis): boolean {
+  const { member, facts } = view;
+  if (facts === null || facts.database?.kind === 'reachable' || isStopping(view) || hasExpired(member, now))
+    return false;
+  const { process } = facts;
+  const started =
+    process.kind === 'running' ||
+    (process.kind === 'starting' && (process.answered === true || now - process.since > STARTUP_LIMIT));
+  if (!started) return false;
+  // A router hangs while its config servers are down.
+  return isRouter(member)
+    ? primaryOf(input.all.filter((v) => v.member.role === 'configServer')) !== null
+    : peerInContact(input, member) === undefined;
+}
+
+/** The id of the member's process if it has been unresponsive for `UNRESPONSIVE_LIMIT`, otherwise null. */
+export function frozenProcess(input: Members, view: MemberView, now: Millis): number | null {
+  const { member, facts } = view;
+  const frozen =
+    now - (member.unresponsiveSince ?? now) >= UNRESPONSIVE_LIMIT && isUnresponsive(input, view, now);
+  return frozen && facts !== null && 'pid' in facts.process ? facts.process.pid : null;
+}
+
+function isExcluded(input: Members, { member, database }: MemberView): boolean {
+  const { stage, excluded, replicaSet, replacement, resync } = member;
+  if (stage === 'syncing' || stage === 'active' || resync?.phase === 'syncing') return false;
+  if (excluded) return true;
+  if (stage !== 'healthy' || database !== null || replacement !== undefined) return false;
+  const ready = input.state.replicaSets.some((set) => set.name === replicaSet && set.stage === 'ready');
+  return ready && isOutsideSet(input, member);
+}
+
+export function trackDamage(input: PlannerInput): State {
+  return input.all.reduce((state, view) => {
+    const { member } = view;
+    const since = isUnresponsive(input, view, input.now)
+      ? (member.unresponsiveSince ?? input.now)
+      : undefined;
+    const timed = withDamage(state, member, 'unresponsiveSince', since);
+    return withDamage(timed, member, 'excluded', isExcluded(input, view) || undefined);
+  }, input.state);
+}

@@ -1,0 +1,91 @@
+/** Runs the repairs of single members, and reports the damage that needs a user's decision. */
+import { formatDuration } from '../../../base/units.ts';
+import type { Decision } from '../decisions.ts';
+import { type MemberView, primaryOf } from '../interpret.ts';
+import { runningOperations } from '../operations/running.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../planner.ts';
+import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
+import { pendingOf } from '../state.ts';
+import { isBeingReplaced } from '../topology.ts';
+import { frozenProcess, setMembers, UNRESPONSIVE_LIMIT } from './damage.ts';
+import { lostMemberDecision } from './lostHosts.ts';
+import { mayResetData } from './resync.ts';
+import type { RepairStep } from './types.ts';
+
+export const planRepairs: Planner = (input) =>
+  verdict(
+    input.all.map((view) => killFrozen(input, view) ?? resync(input, view)),
+    false,
+  );
+
+const run = (input: PlannerInput, step: RepairStep, detail: string): Decision =>
+  backingOff(input, step.kind, step.member) ??
+  act(step.kind === 'killProcess' ? 'RestartRequested' : 'Resyncing', [step], detail);
+
+function killFrozen(input: PlannerInput, view: MemberView): Decision | null {
+  const { name } = view.member;
+  const pid = frozenProcess(input, view, input.now);
+  if (pid === null) return null;
+  const requested = runningOperations(input.state).some(
+    ({ work }) => work.kind === 'Kill' && work.pids[name] === pid,
+  );
+  return requested
+    ? run(
+        input,
+        { kind: 'killProcess', member: name, pid },
+        `kill and restart ${name}, which does not respond`,
+      )
+    : null;
+}
+
+function resync(input: PlannerInput, view: MemberView): Decision | null {
+  const { name, resync: work, activated } = view.member;
+  if (work === undefined) return null;
+  const reachable = view.facts !== null && activated !== null && pendingOf(input.state, name) === null;
+  if (!reachable || !mayResetData(input, view.member))
+    return wait('OperationInProgress', soon(input), `${name} is being resynced`);
+  const detail = `${work.discardData ? 'delete' : 'set aside'} the data of ${name} and start it empty`;
+  const data = { ...emptyDirectory(input.state, view.member, nextEpoch(input)), discard: work.discardData };
+  return run(
+    input,
+    { kind: 'resetData', member: name, configVersion: input.state.configVersion + 1, data },
+    detail,
+  );
+}
+
+export const planDamageReports: Planner = (input) =>
+  verdict(
+    input.all.map((view) => report(input, view)),
+    false,
+  );
+
+function report(input: PlannerInput, view: MemberView): Decision | null {
+  const { member, database } = view;
+  const { name } = member;
+  if (member.lost) return lostMemberDecision(input, member);
+  if (frozenProcess(input, view, input.now) !== null && killFrozen(input, view) === null)
+    return blocked(
+      'MemberUnresponsive',
+      'person',
+      `${name} on host ${member.host} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
+      { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
+    );
+  if (!database?.tooStale || member.resync?.phase === 'leaving' || isBeingReplaced(input.state, member))
+    return null;
+  if (primaryOf(setMembers(input, member)) === null) return null;
+  return blocked(
+    'TooStale',
+    'person',
+    `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
+    { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
+  );
+}

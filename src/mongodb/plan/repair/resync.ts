@@ -1,0 +1,59 @@
+/**
+ * Resyncs a member in place. It leaves the replica set first, because a voter that has forgotten its writes could elect
+ * a primary that lacks them. It then starts empty and joins like a new member. Its old data is kept until it is healthy.
+ */
+import { configRowOf, isHealthy, isOutsideSet, majority } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
+import { pendingOf, withMember, withoutRetry } from '../state.ts';
+import { memberHost } from '../topology.ts';
+import type { MemberState, State } from '../types.ts';
+import { lacksVolume, setMembers, withDamage } from './damage.ts';
+
+type Members = Pick<PlannerInput, 'state' | 'all'>;
+
+/** A majority is healthy and reports a configuration without the member, so a failover cannot give its vote back. */
+export function mayResetData(input: Members, member: MemberState): boolean {
+  if (member.resync?.phase !== 'leaving' || member.stage === 'removing' || !isOutsideSet(input, member))
+    return false;
+  const voters = setMembers(input, member).filter((v) => configRowOf(v, input.all)?.votes === 1);
+  const agreed = voters.filter(
+    (v) =>
+      isHealthy(v, input.all) && v.database?.config?.members.every(({ host }) => host !== memberHost(member)),
+  );
+  return agreed.length >= majority(voters.length);
+}
+
+export const finishResyncs = ({ all, state }: Members): State =>
+  all
+    .filter(
+      (view) =>
+        view.member.resync?.phase === 'syncing' && view.member.stage === 'active' && isHealthy(view, all),
+    )
+    .reduce((next, { member }) => withDamage(next, member, 'resync', undefined), state);
+
+export function withDataReset(state: State, { name, resync, stage }: MemberState): State {
+  if (resync === undefined) return state;
+  const joined = ['syncing', 'active', 'reloading', 'upgrading'].includes(stage);
+  return withMember(state, name, {
+    resync: { ...resync, phase: 'syncing' },
+    stage: joined ? 'healthy' : stage,
+    caughtUpSince: null,
+  });
+}
+
+/** A member without runtime and volume has nothing to set aside, and is provisioned with a new volume. */
+export function recreateLostVolumes(input: PlannerInput): State {
+  const { state } = input;
+  const member = state.members.find(
+    (m) => lacksVolume(state, m) && pendingOf(state, m.name) === null && mayResetData(input, m),
+  );
+  if (member === undefined) return state;
+  const { newestRun: _, ...empty } = {
+    ...member,
+    volumeId: null,
+    data: emptyDirectory(state, member, nextEpoch(input)),
+  };
+  const members = state.members.map((m) => (m === member ? empty : m));
+  return withDataReset(withoutRetry({ ...state, members }, 'import', member.name), empty);
+}

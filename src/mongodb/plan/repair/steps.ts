@@ -1,0 +1,95 @@
+import { findView } from '../cluster.ts';
+import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../configDelivery.ts';
+import { type GuardInput, type Refusal, refuse } from '../guard.ts';
+import { type MemberView, views } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { type Model, updateFacts, withFacts, withStarted } from '../preview/model.ts';
+import { recovered } from '../preview/recovery.ts';
+import { memberOf, withMember } from '../state.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  notDisruptive,
+  type StepTable,
+} from '../stepDefinition.ts';
+import { modelCertificate } from '../tls/certificates.ts';
+import type { MemberState, State } from '../types.ts';
+import { mayRestart, needsRenewal } from './certificates.ts';
+import { frozenProcess, withDamage } from './damage.ts';
+import { mayResetData, withDataReset } from './resync.ts';
+import type { RepairStep } from './types.ts';
+
+const COMMON = {
+  target: memberTarget,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+};
+const ALREADY_DOWN = 'no additional downtime: the member is already down';
+
+/** A guard that repeats the planner's check. */
+const onlyIf =
+  <S extends RepairStep>(holds: (input: PlannerInput, view: MemberView, step: S) => boolean) =>
+  (step: S, input: GuardInput): Refusal | null => {
+    const view = findView(input, step.member);
+    return view !== undefined && holds({ ...input, all: views(input.state, input.observed) }, view, step)
+      ? null
+      : refuse('Stale', `the state of ${step.member} has changed`);
+  };
+
+const updateMember =
+  (change: (state: State, member: MemberState) => State) =>
+  (state: State, step: RepairStep): State => {
+    const member = memberOf(state, step.member);
+    return member === null ? state : change(state, member);
+  };
+
+function predictRunning(model: Model, { member }: RepairStep): Model {
+  if (findView(model, member)?.database) return model;
+  const facts = recovered(model.observed, model.state)?.members.find(({ name }) => name === member)?.facts;
+  return facts?.database?.kind === 'reachable' ? withFacts(model, member, facts) : withStarted(model, member);
+}
+
+export const REPAIR_STEPS: StepTable<RepairStep> = {
+  killProcess: {
+    ...COMMON,
+    guard: onlyIf((input, view, { pid }) => frozenProcess(input, view, input.now) === pid),
+    onSuccess: updateMember((state, member) => withDamage(state, member, 'unresponsiveSince', undefined)),
+    predict: predictRunning,
+    describe: () => ({ impact: ALREADY_DOWN }),
+  },
+  renewCertificate: {
+    ...COMMON,
+    guard: onlyIf(
+      (input, view, { restart }) =>
+        needsRenewal(input, view) && (!restart || mayRestart(view.member, input.now)),
+    ),
+    onSuccess: (state, { member }, { snapshot }) =>
+      snapshot ? withMember(state, member, { activated: snapshot }) : state,
+    predictResult: ({ state, observed }, { member }, { stepId, now }) => {
+      const activated = memberOf(state, member)?.activated;
+      const certificate = modelCertificate(state, observed, member, stepId, now);
+      return activated ? { snapshot: { ...activated, certificate } } : {};
+    },
+    predict: (model, step) =>
+      updateFacts(predictRunning(model, step), step.member, () => ({ certificate: null })),
+    describe: ({ restart }) => ({ impact: restart ? ALREADY_DOWN : NO_IMPACT }),
+  },
+  resetData: {
+    ...COMMON,
+    guard: onlyIf((input, { member }) => mayResetData(input, member)),
+    onIntent: withVersionUsed,
+    // Any config makes the agent switch to `member.data`, so it is recorded only after the guard has passed.
+    onSuccess: (state, step, result) =>
+      updateMember(withDataReset)(
+        withMember(withConfigAccepted(state, step, result), step.member, { data: step.data }),
+        step,
+      ),
+    predictResult: predictConfigResult,
+    predict: (model, { member, data }) =>
+      updateFacts(withStarted(model, member), member, () => ({ data: { ...data, setAside: [] } })),
+    describe: () => ({ impact: 'the member is unavailable until its initial sync ends' }),
+  },
+};

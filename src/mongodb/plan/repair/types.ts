@@ -1,0 +1,37 @@
+import type { Millis } from '../../../base/units.ts';
+import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+
+/** These steps make no member unavailable that is available now, so they need no lock. */
+export type RepairStep =
+  | { readonly kind: 'killProcess'; readonly member: string; readonly pid: number }
+  /** Replaces only the certificate, even if other changes are pending. */
+  | { readonly kind: 'renewCertificate'; readonly member: string; readonly restart: boolean }
+  /** Sets the data directory aside and starts the member on an empty one. */
+  | {
+      readonly kind: 'resetData';
+      readonly member: string;
+      readonly configVersion: number;
+      readonly data: DataGoal;
+    };
+
+/** The part of a member's persisted state that describes damage and its repair. */
+export interface MemberDamage {
+  /** Its host has been declared lost and is not connected. */
+  readonly lost?: true;
+  /** It was dropped from the replica set configuration while it was down, and has not joined again. */
+  readonly excluded?: true;
+  /** Since when neither Belay nor the primary has reached it. Recorded only for automatic replacement. */
+  readonly absentSince?: Millis;
+  /** Since when its running process has answered neither its agent nor its peers. */
+  readonly unresponsiveSince?: Millis;
+  readonly resync?: Resync;
+}
+
+export interface Resync {
+  /** The uid of the operation. */
+  readonly id: string;
+  /** `leaving`: the member still has its data. */
+  readonly phase: 'leaving' | 'syncing';
+  /** The old data is deleted before the initial sync instead of after it. */
+  readonly discardData: boolean;
+}
