@@ -25,26 +25,26 @@ type Action =
 /** The description is an imperative clause that starts with its condition, if any, and contains no command. */
 export type Remedy = Action & { readonly description: string };
 
-/** Whether each action can discard writes that the database has acknowledged. */
-export const LOSES_DATA: Readonly<Record<Remedy['action'], boolean>> = {
-  Manual: false,
-  EditSpec: false,
-  StartAgent: false,
-  FreeDisk: false,
-  AddHost: false,
-  InstallVersion: false,
-  ReadLogs: false,
-  RestartMembers: false,
-  ReplaceMember: false,
-  ResyncMember: false,
-  DeclareHostLost: true,
-  ForceReconfig: true,
-  RestoreBackup: true,
-  UndoRestore: true,
-  CancelOperation: false,
-  CancelBackup: false,
-  RaiseFCV: false,
-  DeleteDatabase: true,
+/** Ranks the actions by how many acknowledged writes they can discard; 0 for none. */
+export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
+  Manual: 0,
+  EditSpec: 0,
+  StartAgent: 0,
+  FreeDisk: 0,
+  AddHost: 0,
+  InstallVersion: 0,
+  ReadLogs: 0,
+  RestartMembers: 0,
+  ReplaceMember: 0,
+  ResyncMember: 0,
+  DeclareHostLost: 1,
+  ForceReconfig: 2,
+  RestoreBackup: 3,
+  UndoRestore: 3,
+  CancelOperation: 0,
+  CancelBackup: 0,
+  RaiseFCV: 0,
+  DeleteDatabase: 4,
 };
 
 export const manual = (description: string): Remedy => ({ action: 'Manual', description });

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type DeepReadonly, timestampText } from '../fields.ts';
 import { commonStatus } from '../meta.ts';
-import { LOSES_DATA } from '../remedy.ts';
+import { DATA_RISK } from '../remedy.ts';
 import { drillSummarySchema } from './drill.ts';
 
 /** Where a member stands in its life (A4.2, A6.3, A6.4, A8.1). */
@@ -150,9 +150,7 @@ const backupSummarySchema = z.strictObject({
 
 const remedySchema = z.strictObject({
   reason: z.string().describe('Reason of the block or wait that the remedy addresses.'),
-  action: z
-    .string()
-    .describe(`What to do: ${Object.keys(LOSES_DATA).join(', ')}. More actions may be added.`),
+  action: z.string().describe(`What to do: ${Object.keys(DATA_RISK).join(', ')}. More actions may be added.`),
   description: z.string().describe('The remedy and when to use it, for people.'),
   command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
   losesData: z.boolean().describe('Whether the remedy can discard acknowledged writes.'),

@@ -5,6 +5,7 @@
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { editSpec, manual } from '../../model/remedy.ts';
+import { hostRecovery } from './advice/recovery.ts';
 import { runningBackup } from './backup/state.ts';
 import type { Advice, Plan, WaitReason } from './decisions.ts';
 import { isHealthy } from './interpret.ts';
@@ -32,12 +33,9 @@ const check =
 const CHECK_AGENTS = check('check that the agents are connected, and read their logs');
 
 const START_AGENT: Adviser = (input, wait) => {
-  const { name, host = null } = memberOf(input.state, wait.member ?? '') ?? {};
-  if (name === undefined || host === null) return CHECK_AGENTS(input, wait);
-  return [
-    { action: 'StartAgent', host, member: name, description: `start the agent of ${name} on host ${host}` },
-    recover(name),
-  ];
+  const member = memberOf(input.state, wait.member ?? '');
+  const remedies = member === null ? [] : hostRecovery(input, member);
+  return remedies.length === 0 ? CHECK_AGENTS(input, wait) : remedies;
 };
 
 /** Concerns the member that the wait names, or else every unhealthy one. */
@@ -154,11 +152,6 @@ export const stalledWaits = (
       detail: `no progress for over ${formatDuration(wait.limit)}: ${withoutElapsedTime(wait.detail)}`,
       advice: wait.advice(input, wait),
     }));
-
-export function adviceOnWait(input: PlannerInput, wait: Wait): readonly Advice[] {
-  const policy = POLICIES[wait.on];
-  return typeof policy === 'string' ? [] : policy.advice(input, wait);
-}
 
 function timedWaits(input: StallInput): readonly TimedWait[] {
   const { plan, observed } = input;

@@ -1,52 +1,173 @@
 /** Chooses the recovery from damage that loses the least data. */
-import type { Remedy } from '../../../model/remedy.ts';
-import { goodBackups, restorableUntil, timeOf } from '../backup/catalog.ts';
-import { type MemberView, primaryOf } from '../interpret.ts';
-import { lostQuorum } from '../membership/quorum.ts';
-import type { PlannerInput } from '../planner.ts';
-import { isRouter } from '../topology.ts';
 
-const membersOf = ({ all }: PlannerInput, set: string): readonly MemberView[] =>
-  all.filter(({ member }) => member.replicaSet === set);
+import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { capabilitiesOf } from '../../../model/platforms.ts';
+import { manual, type Remedy } from '../../../model/remedy.ts';
+import { goodBackups, restorableUntil, timeOf } from '../backup/catalog.ts';
+import { findView, viewsOfSet } from '../cluster.ts';
+import { isHealthy, type MemberView, primaryOf } from '../interpret.ts';
+import { lostQuorum } from '../membership/quorum.ts';
+import { runningWork } from '../operations/running.ts';
+import type { PlannerInput } from '../planner.ts';
+import { EXIT_PORT, isDiskFull, keepsFailing } from '../provisioning/exits.ts';
+import { lacksVolume, peerInContact } from '../repair/damage.ts';
+import { isOnLostHost } from '../repair/lostHosts.ts';
+import { exclusiveRestore } from '../restore/state.ts';
+import { hasExpired } from '../tls/certificates.ts';
+import { isBeingReplaced, isRouter } from '../topology.ts';
+import type { MemberState } from '../types.ts';
+
+/**
+ * The state of a member's copy of the data. `returning`: it needs time, a restart or disk space. `unknown`: its agent
+ * is silent. `unusable`: it is lost, corrupt, empty or outside the replica set.
+ */
+type Copy = 'serving' | 'returning' | 'unknown' | 'unusable';
+
+function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
+  const { member, facts, database } = view;
+  if (member.lost || member.excluded || lacksVolume(state, member)) return 'unusable';
+  if (facts === null) return member.volumeId === null ? 'unusable' : 'unknown';
+  if (database !== null)
+    return database.initiated === false || database.state === 'STARTUP2' || database.state === 'REMOVED'
+      ? 'unusable'
+      : 'serving';
+  const { process } = facts;
+  if (process.kind !== 'exited') return 'returning';
+  if (process.code !== undefined)
+    return process.code === 'VolumeNotFound' || process.code === 'ForeignData' ? 'unusable' : 'returning';
+  const explained =
+    isDiskFull(facts) ||
+    process.exitCode === EXIT_PORT ||
+    facts.configError !== null ||
+    hasExpired(member, now);
+  return keepsFailing(process) && !explained ? 'unusable' : 'returning';
+}
 
 /** A member is rebuilt from its peers if they have a primary. Otherwise its replica set must recover first. */
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
-  const member = input.state.members.find((m) => m.name === name);
-  if (member === undefined || input.desired.deleting !== null) return [];
-  if (!isRouter(member) && primaryOf(membersOf(input, member.replicaSet)) === null)
-    return setRecovery(input, member.replicaSet);
-  return [{ action: 'ReplaceMember', member: name, description: `if ${name} cannot recover, replace it` }];
+  const { state, desired } = input;
+  const view = findView(input, name);
+  if (view === undefined || desired.deleting !== null || exclusiveRestore(state) !== null) return [];
+  const { member, facts } = view;
+  const primary = primaryOf(viewsOfSet(input, member.replicaSet));
+  if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
+  const underRepair =
+    member.lost ||
+    member.stage === 'removing' ||
+    member.resync?.phase === 'leaving' ||
+    isBeingReplaced(state, member);
+  if (
+    underRepair ||
+    isHealthy(view, input.all) ||
+    (peerInContact(input, member) !== undefined && facts === null)
+  )
+    return [];
+  const replace: Remedy = {
+    action: 'ReplaceMember',
+    member: name,
+    description: `if ${name} cannot recover, replace it`,
+  };
+  const inPods = capabilitiesOf(desired).externalRuntimes;
+  if (isRouter(member)) return inPods ? [] : [replace];
+  if (copyOf(input, view) === 'unknown') return [replace];
+  const resync: Remedy = {
+    action: 'ResyncMember',
+    member: name,
+    description: `if the data of ${name} is damaged, copy it again from the other members`,
+  };
+  return [resync, replace];
 }
 
+/** Nothing is discarded while a member that may hold the latest writes can still return. */
 export function setRecovery(input: PlannerInput, set: string): readonly Remedy[] {
-  const members = membersOf(input, set);
-  if (lostQuorum(members) !== null) {
-    const description =
-      'if the missing members are permanently lost, remove them and discard their unreplicated writes';
-    return [{ action: 'ForceReconfig', description }];
-  }
-  const hadData = input.state.replicaSets.some(({ name, stage }) => name === set && stage === 'ready');
-  return hadData && members.every(cannotServeData) ? dataRecovery(input) : [];
+  const members = viewsOfSet(input, set);
+  const copies = members.map((view) => copyOf(input, view));
+  if (copies.includes('returning') || isRecovering(input)) return [];
+  const lost = lostQuorum(members);
+  if (lost === null)
+    return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable') ? dataRecovery(input) : [];
+  const latestWrite = lost.up[0]?.database?.lastAppliedAt ?? input.now;
+  if (latestWrite + TIME_PRECISION < (restorePoint(input)?.time ?? 0) && !copies.includes('unknown'))
+    return dataRecovery(input);
+  const description =
+    'if the missing members are permanently lost, remove them and discard their unreplicated writes';
+  return runningWork(input.state, 'ForceReconfig') ? [] : [{ action: 'ForceReconfig', description }];
 }
 
-const cannotServeData = ({ facts, database }: MemberView): boolean =>
-  facts?.process.kind === 'exited' || database?.initiated === false;
+/** Backup times are whole seconds. */
+const TIME_PRECISION: Millis = SECOND;
 
-/** The newest backup, with all the oplog that follows it. */
+const hasHeldData = ({ state }: PlannerInput, set: string): boolean =>
+  state.replicaSets.some(({ name, stage }) => name === set && stage === 'ready');
+
+const isRecovering = ({ state, desired }: PlannerInput): boolean =>
+  desired.deleting !== null || exclusiveRestore(state) !== null;
+
+interface RestorePoint {
+  readonly backup: string;
+  readonly time: Millis;
+  readonly replaysOplog: boolean;
+}
+
+/** The latest state that a backup and its oplog can restore. */
+const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
+  goodBackups(input)
+    .map((backup) => {
+      const taken = timeOf(backup.status.restoreTo);
+      const time = Math.max(taken, restorableUntil(input, backup) ?? 0);
+      return { backup: backup.name, time, replaysOplog: time > taken };
+    })
+    .sort((a, b) => a.time - b.time)
+    .at(-1);
+
 export function dataRecovery(input: PlannerInput): readonly Remedy[] {
-  const backup = goodBackups(input).at(-1);
-  if (backup === undefined) {
-    const description = 'if there is no backup to restore, delete the database and create it again';
-    return [{ action: 'DeleteDatabase', keepBackups: true, description }];
-  }
-  const until = restorableUntil(input, backup);
-  const time = new Date(until ?? timeOf(backup.status.restoreTo)).toISOString().replace('.000Z', 'Z');
+  const [queued] = (input.observed.restores ?? []).filter(
+    ({ uid }) => !input.state.restore?.ended?.some((ended) => ended.uid === uid),
+  );
+  if (queued !== undefined) return [manual(`wait for restore ${queued.name}`)];
+  const point = restorePoint(input);
+  if (point === undefined)
+    return [
+      manual('import a backup from its storage, and restore it'),
+      {
+        action: 'DeleteDatabase',
+        keepBackups: true,
+        description: 'if the data cannot be recovered, delete the database and create it again',
+      },
+    ];
+  const time = formatMoment(point.time);
   return [
     {
       action: 'RestoreBackup',
-      backup: backup.name,
-      ...(until === null ? {} : { time }),
-      description: `restore the data as of ${time}, which discards later writes`,
+      backup: point.backup,
+      ...(point.replaysOplog ? { time } : {}),
+      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes`,
+    },
+  ];
+}
+
+/** For a member whose agent is silent. A member that its peers still reach needs only that agent. */
+export function hostRecovery(input: PlannerInput, member: MemberState): readonly Remedy[] {
+  const { name, host } = member;
+  if (host === null || isOnLostHost(input.observed, member)) return [];
+  if (capabilitiesOf(input.desired).schedulesMembers)
+    return [
+      {
+        action: 'StartAgent',
+        host,
+        member: name,
+        description: `find out why the agent of ${name} does not run`,
+      },
+      ...memberRecovery(input, name),
+    ];
+  const start: Remedy = { action: 'StartAgent', host, description: `start host ${host} and its agent` };
+  if (peerInContact(input, member) !== undefined) return [start];
+  return [
+    start,
+    {
+      action: 'DeclareHostLost',
+      host,
+      description: `if host ${host} is permanently lost, give up its members`,
     },
   ];
 }

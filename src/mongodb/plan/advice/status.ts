@@ -1,13 +1,15 @@
 /** The Blocked condition and `status.remedies`. */
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/meta.ts';
-import { LOSES_DATA, manual, type Remedy, remedyCommand, remedyText } from '../../../model/remedy.ts';
+import { DATA_RISK, manual, type Remedy, remedyCommand, remedyText } from '../../../model/remedy.ts';
 import { isBackupAction } from '../backup/state.ts';
 import { RETRY_KEEPS_FAILING } from '../limits.ts';
+import { holderOf } from '../maintenanceLocks.ts';
 import { failureText, recover } from '../planner.ts';
-import { adviceOnWait, type StallInput, stalledWaits } from '../stalls.ts';
-import { isUserAction } from '../state.ts';
+import { type StallInput, stalledWaits } from '../stalls.ts';
+import { everyMember, isUserAction } from '../state.ts';
 import { remediesFor, scopeOf } from './explain.ts';
+import { hostRecovery } from './recovery.ts';
 
 interface Problem {
   readonly reason: string;
@@ -60,14 +62,21 @@ export function blockedCondition(
   return { type: 'Blocked', status: 'True', reason, message };
 }
 
-/** Remedies that keep all data come first. An unreachable host is not left without advice until its wait stalls. */
+/** Silent agents get advice at once, also when a restore or a deletion hides their waits. */
+function silentAgents(input: StallInput): readonly Omit<Problem, 'detail'>[] {
+  const { observed, state, desired } = input;
+  return (desired.deleting === null ? state.members : everyMember(state))
+    .filter(
+      ({ name, host }) =>
+        holderOf(observed, name) === null && !observed.hosts.some((h) => h.name === host && h.connected),
+    )
+    .map((member) => ({ reason: 'AgentNotConnected', remedies: hostRecovery(input, member) }));
+}
+
+/** From the least to the most destructive. */
 export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBStatus, 'remedies'> {
-  const blocking = blockingProblems(input);
-  const urgent = blocking.length > 0 || phase === 'Degraded' || phase === 'Deleting';
-  const unreachable = input.plan.waits
-    .filter(({ on }) => urgent && on === 'AgentNotConnected')
-    .map((wait) => ({ reason: wait.on, remedies: remediesFor(input, adviceOnWait(input, wait)) }));
-  const remedies = [...blocking, ...unreachable]
+  const settled = phase === 'Ready' || phase === 'Suspended';
+  const remedies = [...(settled ? [] : silentAgents(input)), ...blockingProblems(input)]
     .flatMap(({ reason, remedies }) =>
       remedies.map((remedy) => {
         const command = remedyCommand(remedy, scopeOf(input.desired));
@@ -75,7 +84,7 @@ export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBSta
           reason,
           ...remedy,
           ...(command === null ? {} : { command }),
-          losesData: LOSES_DATA[remedy.action],
+          losesData: DATA_RISK[remedy.action] > 0,
         };
       }),
     )
@@ -83,6 +92,6 @@ export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBSta
       (one, i, all) =>
         all.findIndex((r) => r.description === one.description && r.command === one.command) === i,
     )
-    .sort((a, b) => Number(a.losesData) - Number(b.losesData));
+    .sort((a, b) => DATA_RISK[a.action] - DATA_RISK[b.action]);
   return remedies.length === 0 ? {} : { remedies };
 }

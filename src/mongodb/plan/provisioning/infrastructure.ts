@@ -33,6 +33,7 @@ import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate, isRouter } from '../topology.ts';
 import type { Desired, MemberState, State } from '../types.ts';
 import { firstVersion } from '../versions.ts';
+import { EXIT_PORT, isDiskFull, keepsFailing } from './exits.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
 export const planCredentials: Planner = (input) => {
@@ -99,8 +100,6 @@ function awaitOwnHost(input: PlannerInput, member: MemberState): Decision | null
   return placed.ok ? null : placed.error;
 }
 
-/** The server's exit code for a port that it cannot open. */
-const EXIT_PORT = 48;
 /** After this many port conflicts the cause is probably elsewhere, so the member blocks. */
 const OTHER_PORTS = 3;
 
@@ -299,7 +298,7 @@ function starting(input: PlannerInput, view: MemberView): Decision | null {
         'correct the reported option or revert the last change; this member is updated first, and the others only after it starts',
       ),
     );
-  if (process.kind === 'exited') return exited(input, member, process);
+  if (process.kind === 'exited') return exited(input, member, process, isDiskFull(facts));
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
@@ -322,12 +321,11 @@ const STOPPING = 'is being stopped';
 /** After this time, an unresponsive process is no longer reported as starting. */
 const STARTS_WITHIN: Millis = MINUTE;
 
-const STARTS_BEFORE_BLOCKED = 3;
-
 function exited(
   input: PlannerInput,
   { name, host, serviceId }: MemberState,
   process: Extract<ProcessFacts, { kind: 'exited' }>,
+  diskFull: boolean,
 ): Decision {
   // The agent retries at least every 30 seconds, so freeing the port is enough.
   if (process.exitCode === EXIT_PORT)
@@ -342,10 +340,9 @@ function exited(
   const help = process.code === undefined ? null : blockForFailure(input, process.code, name, refused);
   if (help !== null) return help;
   const detail = `${name} stopped: ${process.message}`;
-  if (process.failures >= STARTS_BEFORE_BLOCKED || process.nextStartAt === null) {
+  if (keepsFailing(process)) {
     const description = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
-    const volume = input.all.find(({ member }) => member.name === name)?.facts?.volume;
-    return process.diskFull || (volume?.freeBytes === 0 && volume.totalBytes > 0)
+    return diskFull
       ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
       : blocked(
           'ProcessFailing',
@@ -357,7 +354,7 @@ function exited(
   }
   return wait(
     'ProcessStarting',
-    process.nextStartAt > input.now ? process.nextStartAt : soon(input),
+    process.nextStartAt !== null && process.nextStartAt > input.now ? process.nextStartAt : soon(input),
     `${detail}; restarting`,
     name,
   );
