@@ -3,6 +3,7 @@
  * does over sockets happens here by events of the timeline. Clients of it are callbacks: nothing in here is a promise.
  */
 
+import { NO_TERM } from '../../simulator/src/member/config.ts';
 import {
   type Command,
   type Input,
@@ -315,7 +316,10 @@ export class Mongod {
     const { data } = this;
     switch (output.kind) {
       case 'saveConfig':
-        data.config = output.config;
+        // Unlike the state machine, MongoDB gives a forced configuration no term when a member steps up.
+        if (data.config?.term === NO_TERM && data.config.version === output.config.version)
+          this.machine = { ...this.machine, config: data.config };
+        else data.config = output.config;
         return;
       case 'saveVote':
         data.vote = output.vote;

@@ -1,6 +1,6 @@
 /** What an agent reads of its member's database: the facts of the true process, as the real observer would word them. */
 
-import type { ReplicaSetConfig } from '../../simulator/src/member/config.ts';
+import { NO_TERM, type ReplicaSetConfig } from '../../simulator/src/member/config.ts';
 import type { OpTime } from '../../simulator/src/member/optime.ts';
 import { peerOf } from '../../simulator/src/member/turn.ts';
 import { STATES } from '../../simulator/src/member/types.ts';
@@ -115,7 +115,7 @@ export function plainConfig(config: ReplicaSetConfig): ReplSetConfig {
   const plain: ReplSetConfig = {
     _id: setName,
     version,
-    term,
+    ...(term === NO_TERM ? {} : { term }),
     // The server does not show `newlyAdded`.
     members: members.map(({ id, newlyAdded: _, horizons, votes, tags, ...rest }) => ({
       _id: id,

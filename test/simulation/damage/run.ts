@@ -119,6 +119,7 @@ class DamageRun {
     for (const host of HOSTS) await user.create('Host', host, {});
     await user.create('BackupStorage', 'disk', { type: 'Filesystem', path: '/backups' });
     this.world.planes[0]?.start();
+    await this.#wait(5 * SECOND);
     await user.create('MongoDB', DATABASE, {
       ...(sharded
         ? {

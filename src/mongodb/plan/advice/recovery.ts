@@ -48,7 +48,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
   const { state, desired } = input;
   const view = findView(input, name);
   if (view === undefined || desired.deleting !== null || exclusiveRestore(state) !== null) return [];
-  const { member, facts } = view;
+  const { member } = view;
   const primary = primaryOf(viewsOfSet(input, member.replicaSet));
   if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
   const underRepair =
@@ -59,7 +59,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
   if (
     underRepair ||
     isHealthy(view, input.all) ||
-    (peerInContact(input, member) !== undefined && facts === null)
+    (peerInContact(input, member) !== undefined && copyOf(input, view) === 'unknown')
   )
     return [];
   const replace: Remedy = {

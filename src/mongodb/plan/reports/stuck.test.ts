@@ -122,7 +122,7 @@ test('STK-05 S6 a running member that ends without its data is said to have lost
       [
         'VolumeLost',
         'orders-2 on host db3 was not started: volume v-orders-2 is missing or has no readable owner marker',
-        'restore the volume on its host; or if orders-2 cannot recover, replace it: belay replace orders orders-2 -n default',
+        'restore the volume on its host; or if the data of orders-2 is damaged, copy it again from the other members: belay resync orders orders-2 -n default; or if orders-2 cannot recover, replace it: belay replace orders orders-2 -n default',
       ],
     ],
   ]);
