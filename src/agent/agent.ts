@@ -16,8 +16,8 @@ import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { systemClock } from './clock.ts';
 import { Preflights } from './config/preflight.ts';
 import { Tunnels } from './database/tunnels.ts';
-import { readJson, writeJson } from './files.ts';
 import { type Executables, openExecutables } from './host/executables.ts';
+import { fenceFiles } from './host/fenceFiles.ts';
 import { readHostFacts } from './host/hostFacts.ts';
 import {
   type IdentityKeeper,
@@ -30,6 +30,7 @@ import { Inventory } from './host/inventory.ts';
 import { takeLock } from './host/lock.ts';
 import { openJournal } from './host/operationJournal.ts';
 import { Operations } from './host/operations.ts';
+import { keepReserve } from './host/reserve.ts';
 import type { Installer } from './install/installer.ts';
 import { obtainPbm, type PbmBuild } from './install/pbm.ts';
 import { type Layout, openLayout } from './layout.ts';
@@ -141,6 +142,7 @@ class Agent implements LocalAgent {
     this.#clock = options.clock ?? systemClock;
     this.#log = options.log;
     this.#layout = openLayout(options.dataDir);
+    keepReserve(this.#layout.root);
     this.#release = takeLock(this.#layout.lock);
     this.#inventory = new Inventory(this.#layout, options.name);
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
@@ -214,10 +216,7 @@ class Agent implements LocalAgent {
   }
 
   #connect(membership: Membership): void {
-    const fences = new FenceGate({
-      load: () => (readJson(this.#layout.fences) ?? {}) as Record<string, number>,
-      save: (epochs) => writeJson(this.#layout.fences, epochs),
-    });
+    const fences = new FenceGate(fenceFiles(this.#layout, this.#log));
     const urls = [...new Set([...this.#options.urls, ...membership.urls])];
     this.#connection = connectAgent({
       urls,
@@ -390,6 +389,7 @@ class Agent implements LocalAgent {
 
   #tick(): void {
     this.#cancelTick = this.#clock.at(this.#clock.now() + HOUSEKEEPING, () => {
+      keepReserve(this.#layout.root);
       for (const member of this.#members.values()) {
         try {
           member.look();

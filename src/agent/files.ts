@@ -12,10 +12,11 @@ import {
   renameSync,
   statSync,
   unlinkSync,
-  writeSync,
+  writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { BelayError } from '../base/error.ts';
+import { withReserve } from './host/reserve.ts';
 
 /** Only the agent's user may read it. */
 export const PRIVATE = 0o600;
@@ -41,11 +42,19 @@ export function derivedWrite(path: string, data: string, mode: number = PUBLIC):
 type Synced = 'file and name' | 'file' | 'nothing';
 
 function replace(path: string, data: string, mode: number, synced: Synced): void {
+  const write = (): void => writeAndRename(path, data, mode, synced);
+  // Derived files are written before every start, so a crash loop would use up the reserve.
+  if (synced === 'nothing') write();
+  else withReserve(path, write);
+}
+
+function writeAndRename(path: string, data: string, mode: number, synced: Synced): void {
   const aside = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {
     const file = openSync(aside, 'wx', mode);
     try {
-      writeSync(file, data);
+      // Unlike writeSync, this fails when only a part fits on the disk.
+      writeFileSync(file, data);
       if (synced !== 'nothing') fsyncSync(file);
     } finally {
       closeSync(file);

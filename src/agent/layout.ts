@@ -21,6 +21,7 @@ export interface Layout {
   readonly root: string;
   readonly lock: string;
   readonly fences: string;
+  readonly mark: string;
   readonly identity: string;
   readonly operations: string;
   readonly services: string;
@@ -47,6 +48,7 @@ export function layoutOf(dataDir: string): Layout {
     root,
     lock: at('agent.lock'),
     fences: at('fences.json'),
+    mark: at('store-mark'),
     identity: at('identity', 'identity.json'),
     operations: at('operations'),
     services: at('services'),

@@ -55,3 +55,8 @@ export function check(condition: unknown, invariant: string, detail: string): as
 export function unreachable(value: never): never {
   throw new BelayError('InvariantBroken', `unexpected value ${JSON.stringify(value)}`, { retry: 'never' });
 }
+
+const DISK_FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'DiskFull', 'StoreFull']);
+
+export const isDiskFull = (failure: unknown): boolean =>
+  DISK_FULL.has((failure as { code?: unknown } | null)?.code);

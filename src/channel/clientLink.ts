@@ -121,7 +121,7 @@ export class ControlPlaneLink {
   // ── connection ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   #greet(): void {
-    const { state } = this.#options;
+    const { state, fences } = this.#options;
     this.#dirty.clear();
     this.#hostDirty = false;
     this.#ready = true;
@@ -131,6 +131,7 @@ export class ControlPlaneLink {
       session: this.#session,
       host: state.host(),
       members: state.members(),
+      ...(fences.mark !== null && { mark: fences.mark }),
     });
     this.#watch();
   }

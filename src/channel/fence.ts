@@ -6,6 +6,8 @@ import type { Fence } from '../engine/store.ts';
 export interface FenceMemory {
   load(): Readonly<Record<string, number>>;
   save(epochs: Readonly<Record<string, number>>): void;
+  loadMark?(): string | null;
+  saveMark?(mark: string): void;
 }
 
 interface Running {
@@ -19,10 +21,17 @@ export class FenceGate {
   readonly #memory: FenceMemory;
   readonly #epochs: Map<string, number>;
   readonly #running = new Map<string, Set<Running>>();
+  #mark: string | null;
 
   constructor(memory: FenceMemory) {
     this.#memory = memory;
     this.#epochs = new Map(Object.entries(memory.load()));
+    this.#mark = memory.loadMark?.() ?? null;
+  }
+
+  /** The mark of the last admitted request. */
+  get mark(): string | null {
+    return this.#mark;
   }
 
   /** Runs the effect, or throws BelayError `StaleEpoch` (never). The signal aborts when a newer epoch comes. */
@@ -40,6 +49,10 @@ export class FenceGate {
   #admit(fence: Fence): void {
     const seen = this.#epochs.get(fence.lease) ?? 0;
     if (fence.epoch < seen) throw stale(fence.lease, fence.epoch, seen);
+    if (fence.mark !== undefined && fence.mark !== this.#mark) {
+      this.#mark = fence.mark;
+      this.#memory.saveMark?.(fence.mark);
+    }
     if (fence.epoch === seen) return;
     this.#memory.save({ ...Object.fromEntries(this.#epochs), [fence.lease]: fence.epoch });
     this.#epochs.set(fence.lease, fence.epoch);

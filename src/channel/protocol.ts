@@ -48,6 +48,8 @@ export interface Hello {
   readonly session: string;
   readonly host: HostFacts;
   readonly members: readonly MemberItem[];
+  /** The mark of the last fenced request. */
+  readonly mark?: string;
 }
 export type AgentMessage =
   | Hello
@@ -231,7 +233,7 @@ const command = union<MemberCommand>('kind', {
   stepDown: object({ as: login, forSeconds: number, catchUpSeconds: number }),
 });
 
-const fence = object({ lease: text, epoch: number });
+const fence = object({ lease: text, epoch: number, mark: text.exactOptional() });
 const serviceSpec = object({
   hostname: text,
   address: text,
@@ -321,7 +323,13 @@ export function decodeError(error: WireError): BelayError {
 }
 
 const message = union<AgentMessage | ServerMessage, 't'>('t', {
-  hello: object({ v: number, session: text, host: opaque<HostFacts>(), members: list(opaque<MemberItem>()) }),
+  hello: object({
+    v: number,
+    mark: text.exactOptional(),
+    session: text,
+    host: opaque<HostFacts>(),
+    members: list(opaque<MemberItem>()),
+  }),
   report: object({
     host: opaque<HostFacts>().exactOptional(),
     members: list(opaque<MemberItem>()).exactOptional(),

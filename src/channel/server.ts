@@ -71,6 +71,8 @@ export interface AgentServerOptions {
   readonly log: Log;
   /** Name of this control plane, for the agents' logs. */
   readonly name?: string;
+  /** Issues the marks of fenced requests, and checks an agent's last one before its reports are announced. */
+  readonly marks?: { issue(): string | null; check(host: string, mark: string): void };
 }
 
 export interface AgentServer extends Agents {
@@ -255,7 +257,9 @@ class ChannelServer implements AgentServer {
   ): Promise<unknown> {
     const link = this.#entries.get(host)?.link;
     if (!link) return Promise.reject(disconnected(host));
-    const { method, params } = encodeAsk(ask);
+    const fence = 'fence' in ask ? ask.fence : undefined;
+    const mark = fence && this.#options.marks?.issue();
+    const { method, params } = encodeAsk({ ...ask, ...(mark && { fence: { ...fence, mark } }) });
     return link.ask(method, params, options);
   }
 
@@ -338,6 +342,7 @@ class ChannelServer implements AgentServer {
 
   /** A host's newest connection replaces the previous one. */
   #join(host: string, link: AgentLink, state: FullState): readonly AgentChange[] {
+    if (state.mark !== undefined) this.#options.marks?.check(host, state.mark);
     let entry = this.#entries.get(host);
     if (!entry) {
       entry = new HostEntry<AgentLink>(state.host);

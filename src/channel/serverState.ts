@@ -9,6 +9,7 @@ import { protocolError } from './wire.ts';
 
 export interface FullState {
   readonly session: string;
+  readonly mark: string | undefined;
   readonly host: HostFacts;
   readonly members: readonly MemberItem[];
 }
@@ -16,6 +17,7 @@ export interface FullState {
 export function readHello(message: Hello): FullState {
   return {
     session: message.session,
+    mark: message.mark,
     host: readHostFacts(message.host),
     members: message.members.map(readMemberItem),
   };

@@ -458,6 +458,13 @@ function stateCommands(program: Command, io: Io): void {
     '--master-key-file <file>',
     'the master key of the backup (default: DATA/master.key)',
   );
+  state
+    .command('adopt')
+    .description('accept a store that went back in time, and pause its databases')
+    .requiredOption('--data <dir>', 'data directory of the control plane')
+    .addOption(storeOption())
+    .option('--force', 'adopt the store even if no rollback has been detected')
+    .action(async (o) => (await import('./commands/state.ts')).adopt(withStore(o, io), io));
 }
 
 const installing = (command: Command): Command =>
@@ -504,6 +511,10 @@ function processVerbs(program: Command, io: Io): void {
       'serve the API over TLS with this PEM certificate chain, reloaded when it changes',
     )
     .option('--tls-key-file <file>', 'private key for --tls-cert-file')
+    .option(
+      '--tls-san <name...>',
+      'more host names or IP addresses for the certificate of --tls, such as a load balancer',
+    )
     .option(
       '--ops-manager-bootstrap <dir>',
       'create an Ops Manager API key from the files orgId, publicKey and privateKey',

@@ -2,14 +2,14 @@ import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { Informer, needsReconcile } from './informer.ts';
-import { LeaseKeeper } from './leases.ts';
+import { LeaseKeeper, type LeaseOptions } from './leases.ts';
 import { CLOSE_TIMEOUT } from './limits.ts';
 import { type EngineMetrics, newMetrics } from './metrics.ts';
 import type { Reconciler } from './provider.ts';
 import { WorkQueue } from './queue.ts';
 import type { Store } from './store.ts';
 
-export interface EngineOptions {
+export interface EngineOptions extends Pick<LeaseOptions, 'reachability' | 'onHeartbeat'> {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -19,6 +19,8 @@ export interface EngineOptions {
   readonly kinds: readonly string[];
   /** Concurrent reconciles. */
   readonly parallelism?: number;
+  /** A reconcile does not start before the returned promise resolves. */
+  readonly barrier?: () => Promise<void> | null;
 }
 
 export interface EngineParts {
@@ -37,6 +39,9 @@ export class Engine {
   readonly #options: EngineOptions;
   readonly #queue: WorkQueue;
   readonly #reconcilers = new Map<string, Reconciler>();
+  readonly #onGained: (() => void)[] = [];
+  /** Running reconciles by partition. */
+  readonly #running: number[] = [];
 
   constructor(options: EngineOptions) {
     const { store, clock, log } = options;
@@ -49,6 +54,9 @@ export class Engine {
       holder: options.holder,
       onGained: (partitions) => this.#gained(partitions),
       onLost: (partitions) => this.#lost(partitions),
+      isBusy: (partition) => (this.#running[partition] ?? 0) > 0,
+      reachability: options.reachability,
+      onHeartbeat: options.onHeartbeat,
     });
     this.#queue = new WorkQueue({
       clock,
@@ -66,6 +74,11 @@ export class Engine {
   /** Call before `open`. */
   add(reconciler: Reconciler): void {
     this.#reconcilers.set(reconciler.kind, reconciler);
+  }
+
+  /** Notifies when leases are acquired, before their objects are queued. */
+  onLeasesGained(listener: () => void): void {
+    this.#onGained.push(listener);
   }
 
   async open(): Promise<void> {
@@ -111,11 +124,22 @@ export class Engine {
   async #work(key: string): Promise<number | null> {
     const slash = key.indexOf('/');
     const reconciler = this.#reconcilers.get(key.slice(0, slash));
-    return reconciler === undefined ? null : reconciler.reconcile(key.slice(slash + 1));
+    if (reconciler === undefined) return null;
+    const barrier = this.#options.barrier?.();
+    if (barrier) await barrier;
+    const uid = key.slice(slash + 1);
+    const partition = this.leases.partitionOf(uid);
+    this.#running[partition] = (this.#running[partition] ?? 0) + 1;
+    try {
+      return await reconciler.reconcile(uid);
+    } finally {
+      this.#running[partition]--;
+    }
   }
 
   #gained(partitions: ReadonlySet<number>): void {
     this.#options.log.info('leases acquired', { partitions: partitions.size });
+    for (const listener of this.#onGained) listener();
     for (const kind of this.#reconcilers.keys()) {
       for (const object of this.informer.all(kind)) {
         if (partitions.has(this.leases.partitionOf(object.metadata.uid)))
@@ -125,7 +149,6 @@ export class Engine {
   }
 
   #lost(partitions: ReadonlySet<number>): void {
-    this.#options.log.warn('leases lost', { partitions: partitions.size });
     const belongs = (uid: string): boolean => partitions.has(this.leases.partitionOf(uid));
     for (const reconciler of this.#reconcilers.values()) reconciler.drop(belongs);
   }

@@ -379,14 +379,14 @@ test('S9 a control plane that was asleep past its lease can neither write nor ac
   let acquired = false;
   const once = new Proxy(store, {
     get: (_, name) => {
-      if (name !== 'acquireLeases') {
+      if (name !== 'heartbeat') {
         const value = Reflect.get(store, name, store) as unknown;
         return typeof value === 'function' ? value.bind(store) : value;
       }
-      return async (...args: Parameters<Store['acquireLeases']>) => {
+      return async (...args: Parameters<Store['heartbeat']>) => {
         if (acquired) throw new BelayError('StoreUnavailable', 'asleep');
         acquired = true;
-        return store.acquireLeases(...args);
+        return store.heartbeat(...args);
       };
     },
   });

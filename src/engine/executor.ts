@@ -104,6 +104,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       return null;
     }
     const cache = this.#caches.get(uid) ?? (await this.#load(object));
+    // A cache entry made after the lease was lost would be stale when the lease returns.
+    if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
     this.#caches.set(uid, cache);
     const run: Reconcile<State, Step> = { uid, fence, cache, object };
     const later = this.#skipUntil(run);
@@ -264,6 +266,11 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       informer.evict(was);
       return GONE;
     }
+    if (Number(latest.metadata.resourceVersion) < Number(was.metadata.resourceVersion))
+      throw new BelayError(
+        'StoreRolledBack',
+        `the store returned an older version of ${was.kind} ${was.metadata.name}`,
+      );
     run.object = latest;
     informer.upsert(latest);
     const same =

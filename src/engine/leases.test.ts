@@ -4,7 +4,7 @@ import { ManualClock } from '../../test/support/engine/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { openMemoryStore } from '../store/memory.ts';
-import { LeaseKeeper } from './leases.ts';
+import { LeaseKeeper, type LeaseOptions } from './leases.ts';
 import type { Store } from './store.ts';
 
 function scene() {
@@ -13,7 +13,8 @@ function scene() {
   const events: string[] = [];
   const keeper = (
     holder: string,
-    over: Pick<Store, 'acquireLeases' | 'releaseLeases'> = store,
+    over: LeaseOptions['store'] = store,
+    more: Partial<LeaseOptions> = {},
   ): LeaseKeeper =>
     new LeaseKeeper({
       store: over,
@@ -23,6 +24,7 @@ function scene() {
       partitions: 4,
       onGained: (partitions) => events.push(`${holder} gained ${partitions.size}`),
       onLost: (partitions) => events.push(`${holder} lost ${partitions.size}`),
+      ...more,
     });
   return { clock, store, events, keeper };
 }
@@ -30,11 +32,18 @@ function scene() {
 /** A store that can be cut off. */
 function cuttable(store: Store) {
   const state = { down: false };
-  const acquireLeases: Store['acquireLeases'] = async (...args) => {
+  const heartbeat: Store['heartbeat'] = async (...args) => {
     if (state.down) throw new BelayError('StoreUnavailable', 'cut off');
-    return store.acquireLeases(...args);
+    return store.heartbeat(...args);
   };
-  return { state, store: { acquireLeases, releaseLeases: () => Promise.resolve() } };
+  return {
+    state,
+    store: {
+      heartbeat,
+      acquireLeases: store.acquireLeases.bind(store),
+      releaseLeases: () => Promise.resolve(),
+    },
+  };
 }
 
 test('one write renews all leases, and the epoch stays while the holder does', async () => {
@@ -56,7 +65,7 @@ test('S9 a holder that cannot renew stops before anybody else may start', async 
   const two = keeper('two');
   await one.open();
   await two.open();
-  await clock.advance(3 * SECOND);
+  await clock.advance(2 * SECOND);
   cut.state.down = true;
   let gap = 0;
   for (let i = 0; i < 100; i++) {
@@ -87,11 +96,15 @@ test('a short outage of the store costs nothing', async () => {
 test('L1 a lease that lapsed for a moment announces itself again, since wake-ups were turned away meanwhile', async () => {
   const { clock, store, events, keeper } = scene();
   let slow = 0;
-  const acquireLeases: Store['acquireLeases'] = async (...args) => {
+  const heartbeat: Store['heartbeat'] = async (...args) => {
     if (slow > 0) await new Promise<void>((resolve) => clock.at(clock.now() + slow, resolve));
-    return store.acquireLeases(...args);
+    return store.heartbeat(...args);
   };
-  const one = keeper('one', { acquireLeases, releaseLeases: () => Promise.resolve() });
+  const one = keeper('one', {
+    heartbeat,
+    acquireLeases: store.acquireLeases.bind(store),
+    releaseLeases: () => Promise.resolve(),
+  });
   await one.open();
   slow = 3 * SECOND;
   await clock.advance(4 * SECOND);
@@ -137,4 +150,70 @@ test('leases given back are free at once', async () => {
   await two.open();
   expect(two.held).toBe(4);
   expect(events).toEqual(['one gained 4', 'two gained 4']);
+});
+
+test('partitions are shared evenly, follow the agents, and never have two holders', async () => {
+  const { clock, store, keeper } = scene();
+  const reach = [0, 1, 2].map(() => ({ agents: 3, unreachable: [] as number[] }));
+  const keepers = [0, 1, 2].map((i) =>
+    keeper(`p${i}`, store, { partitions: 16, reachability: () => reach[i]! }),
+  );
+  const after = async (seconds: number) => {
+    for (let tick = 0; tick < seconds * 10; tick++) {
+      await clock.advance(100);
+      const held = keepers.flatMap((k) => k.partitions.flatMap((holds, p) => (holds ? [p] : [])));
+      expect(new Set(held).size).toBe(held.length);
+    }
+    return keepers.map((k) => k.held);
+  };
+  for (const each of keepers) await each.open().then(() => after(0.4));
+  expect((await after(15)).sort()).toEqual([5, 5, 6]);
+  const epochs = () => keepers[0]!.last!.leases.map((lease) => lease.epoch);
+  const settled = epochs();
+  reach[0] = { agents: 0, unreachable: [] };
+  await after(2);
+  reach[0] = { agents: 3, unreachable: [] };
+  await after(15);
+  expect(epochs()).toEqual(settled);
+
+  reach[0] = { agents: 0, unreachable: [] };
+  expect(await after(8)).toEqual([0, 8, 8]);
+  expect(keepers.map((k) => k.isolated)).toEqual([true, false, false]);
+
+  // Only the isolated control plane reaches the members of partition 1.
+  reach.splice(
+    0,
+    3,
+    { agents: 1, unreachable: [3] },
+    { agents: 3, unreachable: [1, 1] },
+    { agents: 3, unreachable: [0, 1] },
+  );
+  await after(15);
+  expect(keepers.map((k) => k.partitions.slice(0, 2))).toEqual([
+    [false, true],
+    [false, false],
+    [true, false],
+  ]);
+});
+
+test('balancing waits for running reconciles, with a bound', async () => {
+  const { clock, store, keeper } = scene();
+  const one = keeper('one', store, { isBusy: () => true });
+  await one.open();
+  await keeper('two').open();
+  await clock.advance(50 * SECOND);
+  expect(one.held).toBe(4);
+  await clock.advance(15 * SECOND);
+  expect(one.held).toBe(2);
+});
+
+test('the leases of a release without heartbeats are left alone until they expire', async () => {
+  const { clock, store, keeper } = scene();
+  await store.acquireLeases(['clusters/0', 'clusters/1'], 'old', 60 * SECOND, clock.now());
+  const one = keeper('one');
+  await one.open();
+  await clock.advance(59 * SECOND);
+  expect(one.partitions).toEqual([false, false, true, true]);
+  await clock.advance(3 * SECOND);
+  expect(one.held).toBe(4);
 });

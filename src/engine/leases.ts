@@ -1,20 +1,30 @@
 /**
- * Objects are partitioned over a few leases, all renewed in one write.
+ * Objects are partitioned over a few leases, which the control planes share. One heartbeat renews them all.
  * - The holder stops LEASE_MARGIN before expiry, counted on the monotonic clock from before the renewal was sent.
  * - Writes and commands carry the epoch, so late ones are rejected.
  * - Acquiring a lease, or renewing a lapsed one, requeues its partition.
  */
 
 import type { Clock } from '../base/clock.ts';
-import { asBelayError } from '../base/error.ts';
+import { asBelayError, type BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
-import { LEASE_MARGIN, LEASE_PARTITIONS, LEASE_RENEW, LEASE_TTL } from './limits.ts';
-import type { Fence, Lease, Store } from './store.ts';
+import { assignPartitions, candidatesFor, isIsolated } from './assignment.ts';
+import {
+  CLAIM_AFTER_BEATS,
+  FAIL_OVER_AFTER_BEATS,
+  INTERRUPT_AFTER_BEATS,
+  LEASE_MARGIN,
+  LEASE_PARTITIONS,
+  LEASE_RENEW,
+  LEASE_TTL,
+  MOVE_AFTER_BEATS,
+} from './limits.ts';
+import type { Fence, HeartbeatReply, Lease, Peer, Store } from './store.ts';
 
 export interface LeaseOptions {
-  readonly store: Pick<Store, 'acquireLeases' | 'releaseLeases'>;
+  readonly store: Pick<Store, 'heartbeat' | 'acquireLeases' | 'releaseLeases'>;
   readonly clock: Clock;
   readonly log: Log;
   /** Unique per process and start. */
@@ -22,6 +32,11 @@ export interface LeaseOptions {
   readonly onGained: (partitions: ReadonlySet<number>) => void;
   readonly onLost: (partitions: ReadonlySet<number>) => void;
   readonly partitions?: number;
+  /** Whether moving the partition would interrupt a reconcile. */
+  readonly isBusy?: (partition: number) => boolean;
+  readonly reachability?: (() => Omit<Peer, 'holder'>) | undefined;
+  /** Called after every heartbeat, whether or not it succeeded. */
+  readonly onHeartbeat?: (() => void) | undefined;
 }
 
 interface Held {
@@ -33,9 +48,23 @@ interface Held {
 export class LeaseKeeper {
   /** Renewals since startup: an idle process's only writes. */
   renewals = 0;
+  /** The last successful heartbeat. */
+  last: (HeartbeatReply & { readonly beat: number }) | null = null;
+  /** Why the latest heartbeat failed. */
+  failure: BelayError | null = null;
   readonly #options: LeaseOptions;
   readonly #names: readonly string[];
-  #leases = new Map<number, Held>();
+  readonly #leases = new Map<number, Held>();
+  /** By partition, the consecutive heartbeats at which it was held here but assigned elsewhere. */
+  readonly #misplaced: number[] = [];
+  /** By partition, the consecutive heartbeats at which it was free. */
+  readonly #free: number[] = [];
+  /** The leases that the next heartbeat releases. */
+  #release: string[] = [];
+  #beats = 0;
+  /** The first heartbeat after the last change of an object. Losing only later ones is harmless. */
+  #requiredBeat = 0;
+  #acquiring: Promise<void> | null = null;
   #cancel: () => void = () => {};
   #stopped = false;
   #closed = false;
@@ -50,6 +79,7 @@ export class LeaseKeeper {
   /** Acquires free leases and starts renewing. Store errors are retried in the background. */
   async open(): Promise<void> {
     await this.#renew();
+    await this.#acquiring;
   }
 
   partitionOf(uid: string): number {
@@ -76,7 +106,23 @@ export class LeaseKeeper {
 
   /** Partitions held now. */
   get held(): number {
-    return [...this.#leases.values()].filter((h) => this.#monotonic() < h.until).length;
+    return this.partitions.filter(Boolean).length;
+  }
+
+  /** For each partition, whether it is held now. */
+  get partitions(): readonly boolean[] {
+    return this.#names.map(
+      (_, partition) => this.#monotonic() < (this.#leases.get(partition)?.until ?? -Infinity),
+    );
+  }
+
+  get rolledBack(): boolean {
+    return this.last?.rolledBack === true || this.failure?.code === 'StoreRolledBack';
+  }
+
+  get isolated(): boolean {
+    const peers = this.last?.peers ?? [];
+    return peers.some((peer) => peer.holder === this.#options.holder && isIsolated(peer, peers));
   }
 
   /** Releases the leases for immediate failover. Call after effects have ended. */
@@ -84,6 +130,7 @@ export class LeaseKeeper {
     this.#closed = true;
     this.#cancel();
     await this.#renewing;
+    await this.#acquiring;
     this.#leases.clear();
     await this.#options.store.releaseLeases(this.#options.holder).catch(() => undefined);
   }
@@ -94,54 +141,128 @@ export class LeaseKeeper {
   }
 
   async #renew(): Promise<void> {
-    const { store, clock, holder, log } = this.#options;
-    const sentAt = this.#monotonic();
+    const { clock, log } = this.#options;
     try {
-      const leases = await store.acquireLeases(this.#names, holder, LEASE_TTL, clock.now());
-      this.renewals++;
-      if (!this.#closed) this.#take(leases, sentAt + LEASE_TTL - LEASE_MARGIN);
+      await this.#heartbeat();
+      this.failure = null;
     } catch (failure) {
       const error = asBelayError(failure);
       log.warn('failed to renew leases', { code: error.code, error: error.message });
-      this.#expire();
+      this.failure = error;
+      const now = error.code === 'StoreRolledBack' ? Infinity : this.#monotonic();
+      this.#drop([...this.#leases].filter(([, held]) => held.until <= now).map(([partition]) => partition));
     }
     if (this.#closed) return;
-    this.#cancel = clock.at(clock.now() + LEASE_RENEW, () => {
+    this.#options.onHeartbeat?.();
+    this.#cancel = clock.at(clock.now() + (this.#release.length > 0 ? 0 : LEASE_RENEW), () => {
       this.#renewing = this.#renew();
     });
   }
 
-  #take(leases: readonly Lease[], until: Millis): void {
-    const before = this.#leases;
-    const after = new Map<number, Held>();
-    for (const lease of leases) {
-      if (lease.holder !== this.#options.holder) continue;
-      const partition = this.#names.indexOf(lease.name);
-      if (partition >= 0) after.set(partition, { fence: { lease: lease.name, epoch: lease.epoch }, until });
+  async #heartbeat(): Promise<void> {
+    const { store, clock, holder, log, reachability } = this.#options;
+    const until = this.#monotonic() + LEASE_TTL - LEASE_MARGIN;
+    const renew = [...this.#leases.values()].map(({ fence }) => fence.lease);
+    const beat = ++this.#beats;
+    const reply = await store.heartbeat(
+      {
+        agents: 0,
+        unreachable: [],
+        ...reachability?.(),
+        holder,
+        beat,
+        requiredBeat: this.#requiredBeat,
+        renew,
+        release: this.#release.splice(0),
+        ttl: LEASE_TTL,
+      },
+      clock.now(),
+    );
+    this.renewals++;
+    if (reply.version !== this.last?.version) this.#requiredBeat = beat;
+    const wasIsolated = this.isolated;
+    this.last = { ...reply, beat };
+    if (this.#closed) return;
+    if (this.isolated && !wasIsolated)
+      log.warn('this control plane is isolated: another one reaches far more agents');
+    const kept = reply.leases.filter(
+      (lease) => !reply.rolledBack && lease.holder === holder && renew.includes(lease.name),
+    );
+    this.#drop(
+      renew
+        .filter((name) => !kept.some((lease) => lease.name === name))
+        .map((name) => this.#names.indexOf(name)),
+    );
+    this.#hold(kept, until);
+    if (!reply.rolledBack && !this.#stopped) this.#rebalance(reply, until);
+  }
+
+  #rebalance({ leases, peers, now }: HeartbeatReply, until: Millis): void {
+    const { holder, log } = this.#options;
+    const holders = this.#names.map(
+      (name) => leases.find((lease) => lease.name === name && lease.expiresAt > now)?.holder ?? null,
+    );
+    const assigned = assignPartitions(holders, peers);
+    const wanted = this.#names.filter((_, partition) => {
+      const free = !this.#leases.has(partition) && (holders[partition] ?? holder) === holder;
+      const beats = countStreak(this.#free, partition, free);
+      return free && (assigned[partition] === holder || beats >= CLAIM_AFTER_BEATS);
+    });
+    const leaving = [...this.#names.keys()].filter((partition) => {
+      const misplaced = this.#leases.has(partition) && assigned[partition] !== holder;
+      const beats = countStreak(this.#misplaced, partition, misplaced);
+      return misplaced && beats >= this.#beatsBeforeMove(partition, peers);
+    });
+    if (leaving.length > 0)
+      log.info('leases released to another control plane', { partitions: leaving.length });
+    this.#release = this.#names.filter((_, partition) => leaving.includes(partition));
+    this.#forget(leaving);
+    // Acquiring waits for the store's write lock, which must not delay the next heartbeat.
+    if (wanted.length > 0)
+      this.#acquiring ??= this.#acquire(wanted, now, until).finally(() => {
+        this.#acquiring = null;
+      });
+  }
+
+  #beatsBeforeMove(partition: number, peers: readonly Peer[]): number {
+    const { holder, isBusy } = this.#options;
+    if (!isBusy?.(partition)) return MOVE_AFTER_BEATS;
+    return candidatesFor(partition, peers).includes(holder) ? INTERRUPT_AFTER_BEATS : FAIL_OVER_AFTER_BEATS;
+  }
+
+  async #acquire(names: readonly string[], now: Millis, until: Millis): Promise<void> {
+    const { store, holder, log } = this.#options;
+    try {
+      const leases = await store.acquireLeases(names, holder, LEASE_TTL, now);
+      if (!this.#closed) this.#hold(leases, until);
+    } catch (failure) {
+      const { code, message } = asBelayError(failure);
+      log.warn('failed to acquire leases', { code, error: message });
     }
-    this.#leases = after;
-    const now = this.#monotonic();
-    const same = (p: number): boolean => before.get(p)?.fence.epoch === after.get(p)?.fence.epoch;
-    const lapsed = (p: number): boolean => (before.get(p)?.until ?? 0) <= now;
-    this.#announce(
-      [...before.keys()].filter((p) => !same(p)),
-      this.#options.onLost,
-    );
-    this.#announce(
-      [...after.keys()].filter((p) => !same(p) || lapsed(p)),
-      this.#options.onGained,
-    );
   }
 
-  /** Drops expired leases after a failed renewal. */
-  #expire(): void {
-    const now = this.#monotonic();
-    const lost = [...this.#leases].filter(([, held]) => held.until <= now).map(([partition]) => partition);
-    for (const partition of lost) this.#leases.delete(partition);
-    this.#announce(lost, this.#options.onLost);
+  #hold(leases: readonly Lease[], until: Millis): void {
+    const gained = new Set<number>();
+    for (const { name, epoch } of leases) {
+      const partition = this.#names.indexOf(name);
+      if ((this.#leases.get(partition)?.until ?? -Infinity) <= this.#monotonic()) gained.add(partition);
+      this.#leases.set(partition, { fence: { lease: name, epoch }, until });
+    }
+    if (gained.size > 0) this.#options.onGained(gained);
   }
 
-  #announce(partitions: readonly number[], notify: (partitions: ReadonlySet<number>) => void): void {
-    if (partitions.length > 0) notify(new Set(partitions));
+  #drop(partitions: readonly number[]): void {
+    if (partitions.length > 0) this.#options.log.warn('leases lost', { partitions: partitions.length });
+    this.#forget(partitions);
   }
+
+  #forget(partitions: readonly number[]): void {
+    for (const partition of partitions) this.#leases.delete(partition);
+    if (partitions.length > 0) this.#options.onLost(new Set(partitions));
+  }
+}
+
+function countStreak(streaks: number[], partition: number, continues: boolean): number {
+  streaks[partition] = continues ? (streaks[partition] ?? 0) + 1 : 0;
+  return streaks[partition];
 }

@@ -1,4 +1,4 @@
-import { MINUTE, type Millis, SECOND } from '../base/units.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../base/units.ts';
 
 /** Concurrent reconciles, excluding slow ones. They mostly wait for I/O, so this bounds memory. */
 export const RECONCILE_PARALLELISM = 32;
@@ -33,6 +33,16 @@ export const LEASE_RENEW: Millis = 1_500;
 /** Allows for clock drift and writes in flight. */
 export const LEASE_MARGIN: Millis = 1 * SECOND;
 export const LEASE_PARTITIONS = 16;
+/** Heartbeats for which another control plane must be the better holder before an idle partition moves. */
+export const MOVE_AFTER_BEATS = 3;
+/** The same for a partition with running reconciles, if the other control plane reaches more of its agents. */
+export const FAIL_OVER_AFTER_BEATS = 5;
+/** The same if the move only balances the load. */
+export const INTERRUPT_AFTER_BEATS = 40;
+/** Heartbeats after which any control plane takes a lease that its assignee has left free. */
+export const CLAIM_AFTER_BEATS = 5;
+/** How long the last heartbeat of a past control plane is kept, to detect a rollback of the store. */
+export const HEARTBEAT_RETENTION: Millis = 730 * DAY;
 /** Delay before restarting a failed watch. */
 export const WATCH_RETRY: Millis = 1 * SECOND;
 /** Effects still running after this stay open intents for the next lease holder. */

@@ -151,15 +151,19 @@ test('S9 a lease counts from when it was asked for, not from when the answer cam
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   let asked = 0;
-  const slow = async (...args: Parameters<Store['acquireLeases']>) => {
+  const slow = async (...args: Parameters<Store['heartbeat']>) => {
     // Only the first question is answered, and late.
     if (asked++ > 0) throw new BelayError('StoreUnavailable', 'cut off');
-    const leases = await store.acquireLeases(...args);
+    const leases = await store.heartbeat(...args);
     await new Promise<void>((resolve) => clock.at(clock.now() + LEASE_MARGIN, resolve));
     return leases;
   };
   const keeper = new LeaseKeeper({
-    store: { acquireLeases: slow, releaseLeases: () => Promise.resolve() },
+    store: {
+      heartbeat: slow,
+      acquireLeases: store.acquireLeases.bind(store),
+      releaseLeases: () => Promise.resolve(),
+    },
     clock,
     log: silentLog,
     holder: 'one',

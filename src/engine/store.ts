@@ -80,7 +80,44 @@ export interface Lease {
 export interface Fence {
   readonly lease: string;
   readonly epoch: number;
+  /** Only on the agent channel: a signed position in the store's history, which the agent presents when it connects. */
+  readonly mark?: string;
 }
+
+/** A running control plane, as of its last heartbeat. */
+export interface Peer {
+  readonly holder: string;
+  /** The number of agents that it reaches. */
+  readonly agents: number;
+  /** By partition, the number of members whose agent it does not reach. */
+  readonly unreachable: readonly number[];
+}
+export interface Heartbeat extends Peer {
+  /** Counts this holder's heartbeats. */
+  readonly beat: number;
+  /** An acknowledged heartbeat that the store must still have; 0 for none. */
+  readonly requiredBeat: number;
+  /** The leases to extend, if they are still this holder's. Its other leases run out. */
+  readonly renew: readonly string[];
+  /** The leases to expire now. */
+  readonly release: readonly string[];
+  readonly ttl: Millis;
+}
+export interface HeartbeatReply {
+  /** The time by which leases expire. */
+  readonly now: Millis;
+  readonly leases: readonly Lease[];
+  /** Includes the caller. */
+  readonly peers: readonly Peer[];
+  /** The newest resource version. */
+  readonly version: number;
+  readonly timeline: number;
+  readonly rolledBack: boolean;
+}
+/** A setting that exists from the detection of a rollback until the store is adopted. */
+export const ROLLBACK_SETTING = 'rollback';
+/** A setting whose number increases whenever an older copy of the store is adopted or restored. */
+export const TIMELINE_SETTING = 'timeline';
 
 export interface JournalIntent {
   /** The step id. */
@@ -180,14 +217,19 @@ export interface Store {
   // engine
   commit(batch: Batch): Promise<{ readonly stateVersion: number | null; readonly wrote: boolean }>;
   loadState(uid: string): Promise<{ readonly version: number; readonly value: unknown } | null>;
-  /** Acquires or renews leases in one write and returns those held. */
+  /** Acquires leases in one write and returns those held. `now` comes from a heartbeat. */
   acquireLeases(
     names: readonly string[],
     holder: string,
     ttl: Millis,
     now: Millis,
   ): Promise<readonly Lease[]>;
+  /** Also removes the holder from the peers. */
   releaseLeases(holder: string): Promise<void>;
+  /** PostgreSQL uses its own time instead of `now`, and does not wait for writers. Throws `StoreRolledBack`. */
+  heartbeat(heartbeat: Heartbeat, now: Millis): Promise<HeartbeatReply>;
+  /** The last heartbeat of a running or past holder; 0 if there is none. */
+  lastBeat(holder: string): Promise<number>;
   openIntents(clusterUid: string): Promise<readonly JournalEntry[]>;
   journal(query: { readonly clusterUid: string; readonly limit: number }): Promise<readonly JournalEntry[]>;
   events(query: {

@@ -2,6 +2,7 @@ import { type DestinationStream, destination as fileDestination, pino } from 'pi
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { Secret } from '../base/secret.ts';
+import { type Bytes, MIB } from '../base/units.ts';
 
 export interface LogOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -30,10 +31,7 @@ const HIDDEN_FIELDS = [
 /** JSON lines, one per message, with `time` in ISO 8601. */
 export function makeLog(options: LogOptions): Log {
   const { level, destination, base = {} } = options;
-  const stream =
-    typeof destination === 'object'
-      ? destination
-      : fileDestination({ dest: destination ?? 2, sync: true, mkdir: true, mode: 0o600 });
+  const stream = typeof destination === 'object' ? destination : lossyDestination(destination ?? 2);
   const paths = HIDDEN_FIELDS.flatMap((name) => [name, `*.${name}`, `*.*.${name}`]);
   const logger = pino(
     {
@@ -49,6 +47,28 @@ export function makeLog(options: LogOptions): Log {
     info: (message, fields) => logger.info(plain(fields), message),
     warn: (message, fields) => logger.warn(plain(fields), message),
     error: (message, fields) => logger.error(plain(fields), message),
+  };
+}
+
+/** Unwritten lines are kept up to this size. */
+const BACKLOG: Bytes = 1 * MIB;
+
+/** While the log cannot be written, as on a full disk, lines are buffered and then dropped. */
+function lossyDestination(dest: string | number): DestinationStream {
+  const stream = fileDestination({ dest, sync: true, mkdir: true, mode: 0o600, maxLength: BACKLOG });
+  let failed = false;
+  stream.on('error', () => {
+    failed = true;
+  });
+  return {
+    write: (line) => {
+      // A dropped line does not make the stream retry, but an empty one does.
+      if (failed) {
+        failed = false;
+        stream.write('');
+      }
+      stream.write(line);
+    },
   };
 }
 

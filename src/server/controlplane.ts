@@ -6,6 +6,7 @@ import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { type AgentServer, createAgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
+import { LEASE_TTL } from '../engine/limits.ts';
 import type { Store } from '../engine/store.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../maintenance/service/index.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
@@ -18,6 +19,7 @@ import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openTokens, type Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
+import { StoreClock } from '../store/clock.ts';
 import { openStore } from '../store/open.ts';
 import { resolveStoredVersions } from './admission/versions.ts';
 import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
@@ -31,6 +33,10 @@ import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
 import { PROJECT_KIND } from './opsmanager/projects.ts';
 import { Pods } from './pods/pods.ts';
+import { trackReachability } from './reachability.ts';
+import { type Readiness, readinessOf } from './readiness.ts';
+import { RollbackGuard } from './rollback/guard.ts';
+import { openMarks } from './rollback/marks.ts';
 import type { ZeropsOptions } from './zerops.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
@@ -65,7 +71,7 @@ export interface ControlPlane {
   readonly agents: AgentServer;
   readonly engine: Engine;
   readonly provider: RunningProvider;
-  readonly clock: Clock;
+  readonly clock: StoreClock;
   readonly log: Log;
   /** Identity of this installation. */
   readonly installation: string;
@@ -73,8 +79,7 @@ export interface ControlPlane {
   readonly agentUrls: readonly string[];
   /** `sha256:<hex>` of the CA, pinned by joining agents. */
   readonly caFingerprint: string;
-  /** The store is reachable and this process is active or on standby. */
-  ready(): Promise<boolean>;
+  readiness(): Promise<Readiness>;
   /** Stops reconciling and releases leases. Members keep running. */
   close(): Promise<void>;
 }
@@ -94,9 +99,12 @@ async function compose(
   options: ControlPlaneOptions,
   undo: (() => Promise<void> | void)[],
 ): Promise<ControlPlane> {
-  const { log, clock = systemClock, organization = 'Belay' } = options;
+  const { log, organization = 'Belay' } = options;
+  const clock = new StoreClock(options.clock ?? systemClock);
   const store = await openStore(options.storeUrl, { clock });
   undo.push(() => store.close());
+  if (Math.abs(clock.skew) > LEASE_TTL)
+    log.warn("the local clock differs from PostgreSQL's, which Belay follows", { skewMillis: clock.skew });
   const secrets = observable(await openSecrets(store, options.masterKey));
   const ca = await openCertificateAuthority(secrets, clock, { organization });
   const installation = await store.initSetting('installation', randomUUID());
@@ -105,7 +113,27 @@ async function compose(
   undo.push(() => folder.release());
 
   const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill', PROJECT_KIND])];
-  const engine = new Engine({ store, clock, log, holder: folder.holder, kinds });
+  const { holder } = folder;
+  const engine: Engine = new Engine({
+    store,
+    clock,
+    log,
+    holder,
+    kinds,
+    reachability: () => reachability(),
+    barrier: () => rollbacks.barrier(),
+    onHeartbeat: () => rollbacks.onHeartbeat(),
+  });
+  const rollbacks: RollbackGuard = new RollbackGuard({
+    store,
+    clock,
+    log,
+    holder,
+    leases: engine.leases,
+    marks: await openMarks(store),
+    maintenance: () => maintenance,
+  });
+  undo.push(() => rollbacks.close());
   const databaseCas = new StoredDatabaseCas({
     secrets,
     clock,
@@ -116,6 +144,7 @@ async function compose(
     clock,
     log,
     name: installation,
+    marks: rollbacks,
     verifyHost: (peer) => authenticateHost(store, peer.certificate),
     verifyExpired: (peer) => authenticateExpired(store, peer.certificate, clock.now()),
     renew: async (host, csrPem, { certificate }) => {
@@ -125,6 +154,7 @@ async function compose(
     },
   });
   undo.push(() => agents.close());
+  const reachability = trackReachability(engine, agents, clock);
   const listener = await listenForAgents(options, { store, ca, tokens, agents, clock, log });
   undo.push(() => listener.close());
   const zerops =
@@ -194,6 +224,8 @@ async function compose(
   undo.push(() => maintenance.close());
   const pods = new Pods({ ...common, maintenance, informer: engine.informer, agentUrls: listener.urls });
   undo.push(() => pods.close());
+  // Reading reloads the locks, including those that the previous holder took and this one must release.
+  engine.onLeasesGained(() => void maintenance.switchState().catch(() => undefined));
   await engine.open();
   await pods.disruptions.open();
   return {
@@ -209,13 +241,10 @@ async function compose(
     get caFingerprint() {
       return `sha256:${ca.authority.issuer}`;
     },
-    ready: () =>
-      store.getSetting('installation').then(
-        (value) => value === installation,
-        () => false,
-      ),
+    readiness: () => readinessOf(store, installation, engine.leases),
     close: () =>
       closeAll({
+        rollbacks,
         engine,
         provider,
         agents,
@@ -235,6 +264,7 @@ async function compose(
 
 /** Order: engine, agent connections, store. */
 async function closeAll(parts: {
+  readonly rollbacks: RollbackGuard;
   readonly engine: Engine;
   readonly provider: RunningProvider;
   readonly agents: AgentServer;
@@ -254,6 +284,7 @@ async function closeAll(parts: {
   parts.pods.close();
   parts.caRotation.close();
   await parts.engine.close();
+  parts.rollbacks.close();
   parts.zerops?.close();
   parts.provider.close();
   await parts.maintenance.close();

@@ -13,6 +13,7 @@ import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
 import type { McpInstallation } from './mcp/installation.ts';
 import type { Pods } from './pods/pods.ts';
+import type { Readiness } from './readiness.ts';
 
 export type { Identity };
 
@@ -53,8 +54,7 @@ export interface ApiDeps {
   readonly metrics: () => Promise<string>;
   /** Null selects all namespaces. */
   readonly databaseMetrics: (namespaces: readonly string[] | null) => AsyncIterable<string>;
-  /** Whether the store and engine are ready. */
-  readonly ready: () => Promise<boolean>;
+  readonly readiness: () => Promise<Readiness>;
   readonly version: string;
   /** Records a completed request by its route pattern. */
   readonly counted?: (method: string, route: string, status: number, millis: number) => void;

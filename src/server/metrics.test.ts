@@ -5,7 +5,8 @@ import { makeMetrics } from './metrics.ts';
 test('counters and histograms in seconds are exported beside the released gauges', async () => {
   const metrics = newMetrics();
   const { text, counted } = makeMetrics({
-    engine: { metrics, informer: { all: () => [] }, leases: { renewals: 0 } },
+    engine: { metrics, informer: { all: () => [] }, leases: { renewals: 0, partitions: [true, false] } },
+    clock: { skew: -1500 },
     agents: { hosts: () => [] },
     store: { writes: 7 },
   } as never);
@@ -19,6 +20,9 @@ test('counters and histograms in seconds are exported beside the released gauges
     'belay_store_writes_total 7',
     'belay_store_writes 7',
     'belay_hosts 0',
+    'belay_lease_held{partition="0"} 1',
+    'belay_lease_held{partition="1"} 0',
+    'belay_store_clock_skew_seconds -1.5',
     'belay_clusters{phase="Ready"} 0',
     'belay_engine_effects_total{outcome="failed"} 0',
     'belay_engine_step_millis{step="reconfig"} 1500',

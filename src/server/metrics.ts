@@ -20,9 +20,8 @@ const BUCKETS = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
 type Read = () => number | Iterable<readonly [string, number]>;
 
 export function makeMetrics(parts: {
-  readonly engine: Pick<Engine, 'metrics' | 'informer'> & {
-    readonly leases: Pick<Engine['leases'], 'renewals'>;
-  };
+  readonly engine: Pick<Engine, 'metrics' | 'informer' | 'leases'>;
+  readonly clock: { readonly skew: Millis };
   readonly agents: Agents;
   readonly store: Store;
 }): Metrics {
@@ -72,6 +71,20 @@ export function makeMetrics(parts: {
   gauge('belay_clusters', 'Databases by phase', () => phases(engine.informer), 'phase');
   gauge('belay_hosts', 'Hosts seen since start', () => agents.hosts().length);
   gauge('belay_hosts_connected', 'Connected hosts', () => agents.hosts().filter((h) => h.connected).length);
+  const { leases } = engine;
+  gauge(
+    'belay_lease_held',
+    '1 if this control plane holds the lease',
+    () => leases.partitions.map((held, partition) => [String(partition), Number(held)] as const),
+    'partition',
+  );
+  gauge('belay_control_planes', 'Running control planes', () => leases.last?.peers.length ?? 0);
+  gauge('belay_control_plane_isolated', '1 if another control plane reaches over twice as many agents', () =>
+    Number(leases.isolated),
+  );
+  gauge('belay_store_writable', '1 if the last heartbeat was stored', () => Number(leases.failure === null));
+  gauge('belay_store_rolled_back', '1 until belay state adopt', () => Number(leases.rolledBack));
+  gauge('belay_store_clock_skew_seconds', "Local time minus PostgreSQL's", () => parts.clock.skew / SECOND);
   gauge('belay_api_streams', 'Open watches', openStreams);
 
   const reconcileTime = histogram('belay_engine_pass_duration_seconds', 'Reconcile duration');

@@ -49,6 +49,8 @@ export interface ServerOptions {
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
   readonly tls: boolean;
+  /** More names for that certificate. */
+  readonly tlsNames?: readonly string[];
   /** With `tls`, the REST and gRPC listeners serve this certificate instead. */
   readonly certificate?: CertificateFiles;
   readonly signIn?: SignInOptions | undefined;
@@ -134,8 +136,7 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
   await atomicWriteFile(caFile, caPem, 0o644);
   // Keep the file current for local clients during a CA rotation.
   const leave = controlPlane.ca.onChange(() => void atomicWriteFile(caFile, controlPlane.ca.caPem, 0o644));
-  // API clients use the same host names as agents.
-  const names = [listen.host, ...namesOf(options.publicUrls ?? [])];
+  const names = [listen.host, ...apiNames(options)];
   const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
   const own = options.tls
     ? (supplied ??
@@ -200,17 +201,24 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
   };
 }
 
+/** The names under which clients reach the API, besides the machine's own. */
+const apiNames = ({ publicUrls = [], tlsNames = [], signIn }: ServerOptions): readonly string[] => [
+  ...namesOf(publicUrls.concat(signIn?.consoleUrl ?? [])),
+  ...tlsNames,
+];
+
 async function maintenanceEndpoint(
-  { maintenance, tls, certificate, publicUrls }: ServerOptions,
+  options: ServerOptions,
   controlPlane: ControlPlane,
 ): Promise<Endpoint | null> {
+  const { maintenance, tls, certificate } = options;
   if (maintenance === undefined) return null;
   const { openMaintenanceEndpoint } = await import('./grpc/maintenanceEndpoint.ts');
   return openMaintenanceEndpoint(controlPlane, {
     ...maintenance,
     tls,
     certificate,
-    names: namesOf(publicUrls ?? []),
+    names: apiNames(options),
   });
 }
 
@@ -219,7 +227,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     controlPlane;
   const members = new HostMembers(engine.informer);
   const databaseMetrics = new DatabaseMetrics({ informer: engine.informer, agents, clock });
-  const metrics = makeMetrics({ engine, agents, store });
+  const metrics = makeMetrics({ engine, agents, store, clock });
   return {
     store,
     secrets,
@@ -242,7 +250,12 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
       await databaseCas.read(uid);
       if (databaseCas.cached(uid)?.authority.issuer !== ca.authority.issuer) return [];
       const listeners = [options.listen, options.agentListen, options.maintenance];
-      return [hostname(), ...namesOf(agentUrls), ...listeners.flatMap((at) => at?.host ?? [])];
+      return [
+        hostname(),
+        ...namesOf(agentUrls),
+        ...apiNames(options),
+        ...listeners.flatMap((at) => at?.host ?? []),
+      ];
     },
     provider: provider.provider,
     signIn: options.signIn,
@@ -263,7 +276,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
     metrics: () => metrics.text(),
     databaseMetrics: (namespaces) => databaseMetrics.scrape(namespaces),
     counted: metrics.counted,
-    ready: () => controlPlane.ready(),
+    readiness: () => controlPlane.readiness(),
     version: options.version,
   };
 }

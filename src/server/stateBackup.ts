@@ -5,15 +5,17 @@ import { dirname, join } from 'node:path';
 import { sql } from 'kysely';
 import { BelayError } from '../base/error.ts';
 import { keyOf } from '../engine/informer.ts';
-import type { Store, StoredObject } from '../engine/store.ts';
+import { listAll } from '../engine/listAll.ts';
+import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
 import type { MongoDBSpec } from '../model/index.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
+import { isRestoreOpen } from '../mongodb/effects/restore/objects.ts';
 import type { State } from '../mongodb/plan/index.ts';
 import { markRestored } from '../mongodb/plan/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
-import { advanceCounters, copyStore } from '../store/copy.ts';
+import { advanceCounters, copyStore, startTimeline } from '../store/copy.ts';
 import type { Dialect } from '../store/dialect.ts';
 import { storeDamaged } from '../store/errors.ts';
 import { dialectOf, openStore } from '../store/open.ts';
@@ -47,31 +49,25 @@ async function withTemporaryFile<T>(parent: string, work: (file: string) => Prom
 const copy = (from: string, to: string): Promise<void> =>
   withDialect(from, (source) => withDialect(to, (target) => copyStore(source, target)));
 
-async function listAll(store: Store, kind: string): Promise<readonly StoredObject[]> {
-  let page = await store.list({ kind });
-  const objects = [...page.items];
-  while (page.continue) {
-    page = await store.list({ kind, continue: page.continue });
-    objects.push(...page.items);
-  }
-  return objects;
-}
-
 const nameOf = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
 const isUnfinished = ({ status }: StoredObject): boolean =>
   !/^(Succeeded|Failed|Cancelled|Unknown)$/.test((status as { state?: string } | null)?.state ?? '');
 const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });
 
-/** `file` is an absolute path. It appears complete or not at all, and is never overwritten. */
-export async function backUpState(storeUrl: string, file: string): Promise<void> {
-  if (existsSync(file)) throw usage(`${file} already exists`, 'choose another file name');
+function requireStore(storeUrl: string): void {
   const path = storeUrl.replace(/^(sqlite|file):(\/\/)?/, '');
   if (!/^[a-z][a-z0-9+]*:/.test(path) && !existsSync(path))
     throw usage(
       `there is no store at ${path}`,
       'name the data directory of belay server, DATA/server for belay up, or a PostgreSQL URL with --store',
     );
+}
+
+/** `file` is an absolute path. It appears complete or not at all, and is never overwritten. */
+export async function backUpState(storeUrl: string, file: string): Promise<void> {
+  if (existsSync(file)) throw usage(`${file} already exists`, 'choose another file name');
+  requireStore(storeUrl);
   await withTemporaryFile(dirname(file), async (temporary) => {
     await copy(storeUrl, temporary);
     await withStore(temporary, async (store) => {
@@ -113,15 +109,63 @@ export async function restoreState(
     const createdAt = await openBackup(file, temporary);
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
-      // A session may have been signed out, or a link used, after the backup.
-      for (const kind of ['session', 'link'] as const)
-        for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
+      await endSessions(store);
       return pauseDatabases(store);
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
+    await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
     await copy(temporary, target.storeUrl);
     return { createdAt, ...changes };
   });
+}
+
+/** Treats a store that was restored by other means like a restored state backup. Repeat it after an interruption. */
+export async function adoptState(
+  storeUrl: string,
+  force: boolean,
+): Promise<Omit<Restored, 'createdAt'> & { readonly abandonedRestores: readonly string[] }> {
+  requireStore(storeUrl);
+  return withStore(storeUrl, async (store) => {
+    if (!force && (await store.getSetting(ROLLBACK_SETTING)) === null)
+      throw usage(
+        'no rollback of this store has been detected',
+        'if it is an older copy, add --force; this pauses every database',
+      );
+    await store.initSetting(ROLLBACK_SETTING, 'belay state adopt has not finished');
+    await withDialect(storeUrl, (dialect) => advanceCounters(dialect, Date.now()));
+    await endSessions(store);
+    const changes = await pauseDatabases(store);
+    const abandonedRestores = await abandonRestores(store);
+    await withDialect(storeUrl, (dialect) => startTimeline(dialect, Date.now()));
+    return { ...changes, abandonedRestores };
+  });
+}
+
+/** A session may have been signed out, or a link used, after the copy was made. */
+async function endSessions(store: Store): Promise<void> {
+  for (const kind of ['session', 'link'] as const)
+    for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
+}
+
+/** A restore or clone that the copy shows as unfinished has probably run, and must not run again over newer data. */
+async function abandonRestores(store: Store): Promise<readonly string[]> {
+  for (const {
+    metadata: { uid },
+    spec,
+  } of await listAll(store, 'MongoDB')) {
+    const stored = await store.loadState(uid);
+    const state = stored?.value as State | undefined;
+    const isClone = (spec as MongoDBSpec).dataSource !== undefined;
+    if (!stored || !state || !(state.restore?.active || isClone)) continue;
+    const value: State = {
+      ...state,
+      restore: { ...state.restore, active: undefined, ...(isClone && { initialRestore: 'proven' }) },
+    };
+    await store.commit({ state: { uid, version: stored.version, value } });
+  }
+  const restores = (await listAll(store, 'Restore')).filter(isRestoreOpen);
+  for (const restore of restores) await store.update(keyOf(restore), { delete: true, finalizers: [] });
+  return restores.map(nameOf);
 }
 
 /** Copies and checks a backup, and returns its time. */

@@ -2,14 +2,15 @@
 import { sql } from 'kysely';
 import { BelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
+import { ROLLBACK_SETTING, TIMELINE_SETTING } from '../engine/store.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
 import { storeNewer } from './errors.ts';
 import { MIGRATIONS, migrate } from './migrations.ts';
 import { FREE } from './rules.ts';
 import type { Tables } from './schema.ts';
 
-/** A unique column of each table. The change feed is not copied: watchers list again. */
-const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes'>, string>> = {
+/** A unique column of each table. Heartbeats and the change feed are not copied; watchers list again. */
+const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes' | 'heartbeats'>, string>> = {
   sequence: 'id',
   objects: 'uid',
   states: 'uid',
@@ -91,4 +92,18 @@ export async function advanceCounters({ db }: Dialect, now: Millis): Promise<voi
     .updateTable('sequence')
     .set({ version: atLeast('version', now), kept: atLeast('version', now) })
     .execute();
+}
+
+/** Makes this copy the valid history: agents' evidence of lost writes no longer counts, and reconciliation resumes. */
+export async function startTimeline({ db }: Dialect, now: Millis): Promise<void> {
+  await db.transaction().execute(async (tx) => {
+    const old = await tx
+      .deleteFrom('settings')
+      .where('name', '=', TIMELINE_SETTING)
+      .returning('value')
+      .executeTakeFirst();
+    const value = String(Math.max(now, Number(old?.value ?? 0) + 1));
+    await tx.insertInto('settings').values({ name: TIMELINE_SETTING, value }).execute();
+    await tx.deleteFrom('settings').where('name', '=', ROLLBACK_SETTING).execute();
+  });
 }

@@ -16,6 +16,8 @@ export interface Dialect {
    * databases behave alike: no serialisation failures and no deadlocks to reason about.
    */
   readonly db: Db;
+  /** A database server's clock, and a connection for heartbeats that never queues behind writers. */
+  readonly server?: { readonly db: Db; now(): Promise<number> };
   readonly types: ColumnTypes;
   /** Put beside the new number when changes are written; wakes watchers of other processes on commit. */
   readonly announce: RawBuilder<unknown>;

@@ -118,3 +118,9 @@ export function invalidStoreUrl(why: string): BelayError {
     fix: 'Use sqlite:/var/lib/belay/belay.db or postgres://user:password@host:5432/database.',
   });
 }
+
+export const storeRolledBack = (): BelayError =>
+  new BelayError('StoreRolledBack', 'the store has lost writes that this control plane has seen', {
+    retry: 'never',
+    fix: 'Restart this control plane, then run belay state adopt.',
+  });

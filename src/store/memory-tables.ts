@@ -1,5 +1,6 @@
 import type { StoredAuditRecord } from '../engine/audit.ts';
 import type {
+  Heartbeat,
   JournalEntry,
   Lease,
   ObjectEvent,
@@ -25,6 +26,7 @@ export interface MemoryDisk {
   readonly journal: Map<string, { readonly seq: number; readonly entry: JournalEntry }>;
   readonly events: Map<string, MemoryEvent>;
   readonly leases: Map<string, Lease>;
+  readonly heartbeats: Map<string, Heartbeat & { readonly expiresAt: number }>;
   readonly sealed: Map<string, SealedRow>;
   readonly tokens: Map<string, TokenRow>;
   readonly settings: Map<string, string>;
@@ -56,6 +58,7 @@ export const memoryDisk = (): MemoryDisk => ({
   journal: new Map(),
   events: new Map(),
   leases: new Map(),
+  heartbeats: new Map(),
   sealed: new Map(),
   tokens: new Map(),
   settings: new Map(),

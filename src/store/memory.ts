@@ -5,6 +5,8 @@ import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit
 import type {
   Batch,
   Fence,
+  Heartbeat,
+  HeartbeatReply,
   JournalEntry,
   JournalIntent,
   JournalOutcome,
@@ -22,6 +24,7 @@ import type {
   StoredObject,
   TokenRow,
 } from '../engine/store.ts';
+import { ROLLBACK_SETTING, TIMELINE_SETTING } from '../engine/store.ts';
 import { filterAudit, trimMemoryAudit } from './audit.ts';
 import * as errors from './errors.ts';
 import { Feed } from './feed.ts';
@@ -162,7 +165,38 @@ class MemoryStore implements Store {
       for (const lease of [...leases.values()].filter((item) => item.holder === holder)) {
         write.set(leases, lease.name, { ...lease, holder: rules.FREE, expiresAt: 0 });
       }
+      const last = write.disk.heartbeats.get(holder);
+      if (last) write.disk.heartbeats.set(holder, { ...last, expiresAt: 0 });
     });
+  }
+
+  async heartbeat(heartbeat: Heartbeat, now: number): Promise<HeartbeatReply> {
+    return this.#write((write) => {
+      const { leases, heartbeats, settings, version } = write.disk;
+      const expiresAt = now + heartbeat.ttl;
+      if ((heartbeats.get(heartbeat.holder)?.beat ?? 0) < heartbeat.requiredBeat)
+        throw errors.storeRolledBack();
+      write.set(heartbeats, heartbeat.holder, { ...heartbeat, expiresAt });
+      for (const [name, lease] of leases) {
+        if (lease.holder !== heartbeat.holder) continue;
+        if (heartbeat.renew.includes(name)) leases.set(name, { ...lease, expiresAt });
+        if (heartbeat.release.includes(name)) leases.set(name, { ...lease, expiresAt: 0 });
+      }
+      return {
+        now,
+        version,
+        leases: [...leases.values()],
+        peers: [...heartbeats.values()]
+          .filter((peer) => peer.expiresAt > now)
+          .map(({ holder, agents, unreachable }) => ({ holder, agents, unreachable })),
+        timeline: Number(settings.get(TIMELINE_SETTING) ?? 0),
+        rolledBack: settings.has(ROLLBACK_SETTING),
+      };
+    });
+  }
+
+  async lastBeat(holder: string): Promise<number> {
+    return this.#open().heartbeats.get(holder)?.beat ?? 0;
   }
 
   async openIntents(clusterUid: string): Promise<readonly JournalEntry[]> {

@@ -38,6 +38,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { version: 1, what: 'objects, engine, secrets and tokens', up: createEverything },
   { version: 2, what: 'how long steps were held back', up: addHeldBack },
   { version: 3, what: 'sessions and the audit log', up: addAccess },
+  { version: 4, what: 'heartbeats of control planes', up: addHeartbeats },
 ];
 
 async function createEverything(tx: Tx, types: ColumnTypes): Promise<void> {
@@ -107,4 +108,13 @@ async function addAccess(tx: Tx, { text, bigint, serial }: ColumnTypes): Promise
     target ${text} not null, detail ${text} not null)`.execute(tx);
   await sql`create index audit_type on audit (type, seq)`.execute(tx);
   await sql`create index audit_namespace on audit (namespace, seq)`.execute(tx);
+}
+
+/** The table can exist already: `pg_restore --clean` of an older dump does not drop it. */
+async function addHeartbeats(tx: Tx, { text, bigint }: ColumnTypes): Promise<void> {
+  await sql`drop table if exists heartbeats`.execute(tx);
+  await sql`create table heartbeats (
+    holder ${text} primary key, beat ${bigint} not null, expires_at ${bigint} not null,
+    agents ${bigint} not null, unreachable ${text} not null)`.execute(tx);
+  await sql`create index heartbeats_expiry on heartbeats (expires_at)`.execute(tx);
 }

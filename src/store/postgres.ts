@@ -5,6 +5,7 @@ import { BelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Dialect } from './dialect.ts';
 import { invalidStoreUrl, storeFull, storeLocked } from './errors.ts';
+import { refusesTransport, tlsFix, tlsVariants } from './postgres-tls.ts';
 import type { Tables } from './schema.ts';
 
 /** Connections for reads and for writers in line. Writers go one at a time, so more would only wait inside the database. */
@@ -32,21 +33,22 @@ const INT8_OID = 20;
  * survive a transaction pool. `StoreUnavailable` (later), `StoreRefused` (never).
  */
 export async function openPostgres(url: string, options: { readonly clock: Clock }): Promise<Dialect> {
-  const target = parseUrl(url);
-  const pool = new pg.Pool({ ...target.client, max: POOL_SIZE, idleTimeoutMillis: 60 * SECOND });
-  // A connection that dies, idle or in use, is replaced at the next use; without listeners it would end the process.
-  pool.on('error', () => undefined);
-  pool.on('connect', (client) => void client.on('error', () => undefined));
-  try {
-    await makeSchema(pool, target.schema);
-  } catch (failure) {
-    await pool.end();
-    throw translate(failure, target.where, false);
-  }
+  const { target, pool } = await connect(parseUrl(url));
+  const heartbeats = new Kysely<Tables>({
+    dialect: new PostgresDialect({
+      pool: async () => openPool(target, 1),
+      onCreateConnection: (connection) => setUp(connection, target.schema),
+    }),
+  });
+  const now = sql<number>`floor(extract(epoch from clock_timestamp()) * 1000)::bigint`.as('now');
   return {
     name: 'postgres',
     where: target.where,
     db: new Kysely<Tables>({ dialect: new WriteLockDialect(pool, target.schema) }),
+    server: {
+      db: heartbeats,
+      now: async () => (await heartbeats.selectNoFrom(now).executeTakeFirstOrThrow()).now,
+    },
     types: {
       text: sql`text collate "C"`,
       bigint: sql`bigint`,
@@ -60,13 +62,38 @@ export async function openPostgres(url: string, options: { readonly clock: Clock
   };
 }
 
+function openPool({ client }: Target, max: number): pg.Pool {
+  const pool = new pg.Pool({ ...client, max, idleTimeoutMillis: 60 * SECOND });
+  // A connection that dies, idle or in use, is replaced at the next use; without listeners it would end the process.
+  pool.on('error', () => undefined);
+  pool.on('connect', (connection) => void connection.on('error', () => undefined));
+  return pool;
+}
+
+/** Uses the first target that the server accepts. */
+async function connect(targets: readonly Target[]): Promise<{ target: Target; pool: pg.Pool }> {
+  let error: BelayError | undefined;
+  for (const target of targets) {
+    const pool = openPool(target, POOL_SIZE);
+    try {
+      await makeSchema(pool, target.schema);
+      return { target, pool };
+    } catch (failure) {
+      await pool.end();
+      error = translate(failure, target.where, false);
+      if (!refusesTransport(failure)) break;
+    }
+  }
+  throw error;
+}
+
 interface Target {
   readonly client: pg.ClientConfig;
   readonly schema: string;
   readonly where: string;
 }
 
-function parseUrl(text: string): Target {
+function parseUrl(text: string): readonly Target[] {
   let url: URL;
   try {
     url = new URL(text);
@@ -77,9 +104,9 @@ function parseUrl(text: string): Target {
   if (!/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) throw invalidStoreUrl('the schema must be a lower-case name');
   url.searchParams.delete('schema');
   const host = url.searchParams.get('host') ?? url.hostname;
-  return {
+  return tlsVariants(url, process.env).map((connectionString) => ({
     client: {
-      connectionString: url.toString(),
+      connectionString,
       application_name: 'belay',
       connectionTimeoutMillis: CONNECT_PATIENCE,
       keepAlive: true,
@@ -87,7 +114,7 @@ function parseUrl(text: string): Target {
     },
     schema,
     where: `postgres ${host === '' ? 'local' : host}${url.port === '' ? '' : `:${url.port}`}${url.pathname}`,
-  };
+  }));
 }
 
 /** 64-bit integers as numbers, as SQLite gives them: versions, counts and times stay below 2^53. */
@@ -256,6 +283,9 @@ function translate(failure: unknown, where: string, committing: boolean): BelayE
   const message = failure instanceof Error && failure.message !== '' ? failure.message : code;
   if (code === '53100') return storeFull(where, failure);
   if (code === '57014' || code === '55P03') return storeLocked(where, failure);
+  const fix = tlsFix(code, message);
+  if (fix !== null)
+    return new BelayError('StoreFailed', `${where}: ${message}`, { retry: 'never', fix, cause: failure });
   if (REFUSED.test(code)) {
     return new BelayError('StoreRefused', `${where} denied access: ${message}`, {
       retry: 'never',

@@ -15,6 +15,8 @@ export interface Tables {
   journal: JournalTable;
   events: EventsTable;
   leases: { name: string; holder: string; epoch: number; expires_at: number };
+  /** One row per start of a control plane. */
+  heartbeats: { holder: string; beat: number; expires_at: number; agents: number; unreachable: string };
   sealed: { name: string; sealed: Buffer; version: number };
   tokens: TokensTable;
   audit: AuditRecord & { seq: Generated<number> };

@@ -1,13 +1,11 @@
-/** What the engine remembers, in SQL: states, journal, events, leases, and the batch that joins them. */
+/** What the engine remembers, in SQL: states, journal, events, and the batch that joins them. */
 
 import { equalValues } from '../base/equal.ts';
 import type {
   Batch,
-  Fence,
   JournalEntry,
   JournalIntent,
   JournalOutcome,
-  Lease,
   NewEvent,
   ObjectKey,
   Store,
@@ -15,25 +13,16 @@ import type {
   StoredObject,
 } from '../engine/store.ts';
 import type { Db, Tx } from './dialect.ts';
-import { alreadyExists, leaseLost, notFound, stateConflict } from './errors.ts';
+import { alreadyExists, notFound, stateConflict } from './errors.ts';
 import { encodeJson } from './json.ts';
 import { rowByKey } from './lookup.ts';
-import {
-  applyRelease,
-  applyStatus,
-  decideLeases,
-  FREE,
-  fenceBroken,
-  normalEvent,
-  settles,
-  subjectOf,
-} from './rules.ts';
+import { applyRelease, applyStatus, normalEvent, settles, subjectOf } from './rules.ts';
 import type { EventsTable, JournalTable } from './schema.ts';
+import { checkFence } from './sql-leases.ts';
 import { readObject, settle } from './sql-objects.ts';
 import { deleteSealedRows } from './sql-security.ts';
 import { chunks, type Write } from './write.ts';
 
-const leaseRow = rowByKey('leases', 'name');
 const stateRow = rowByKey('states', 'uid');
 
 /** Everything of a batch, or nothing. `LeaseLost`, `StateConflict`, `AlreadyExists`, `NotFound` (never). */
@@ -65,65 +54,6 @@ async function change(
   const current = await readObject(write.tx, key);
   if (current !== null && current.metadata.uid === uid) await settle(write, current, rule(current));
 }
-
-// ── leases ─────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-async function checkFence({ tx }: Write, fence: Fence): Promise<void> {
-  const row = await leaseRow(tx, fence.lease);
-  const broken = fenceBroken(row === undefined ? undefined : decodeLease(row), fence.epoch);
-  if (broken !== null) throw leaseLost(fence.lease, fence.epoch, broken);
-}
-
-/** Takes and renews, all in this one transaction. */
-export async function takeLeases(
-  write: Write,
-  names: readonly string[],
-  ask: { readonly holder: string; readonly expiresAt: number; readonly now: number },
-): Promise<readonly Lease[]> {
-  const rows: Lease[] = [];
-  for (const some of chunks([...new Set(names)])) {
-    const found = await write.tx.selectFrom('leases').selectAll().where('name', 'in', some).execute();
-    rows.push(...found.map(decodeLease));
-  }
-  const held = decideLeases(rows, names, ask);
-  const values = held.map(({ name, holder, epoch, expiresAt }) => ({
-    name,
-    holder,
-    epoch,
-    expires_at: expiresAt,
-  }));
-  for (const some of chunks(values)) {
-    const insert = write.tx.insertInto('leases').values([...some]);
-    await insert
-      .onConflict((on) =>
-        on.column('name').doUpdateSet((eb) => ({
-          holder: eb.ref('excluded.holder'),
-          epoch: eb.ref('excluded.epoch'),
-          expires_at: eb.ref('excluded.expires_at'),
-        })),
-      )
-      .execute();
-    write.count(some.length);
-  }
-  return held;
-}
-
-/** Gives back; the epoch stays, so that the next holder gets a higher one. */
-export async function giveLeasesBack(write: Write, holder: string): Promise<void> {
-  const { numUpdatedRows } = await write.tx
-    .updateTable('leases')
-    .set({ holder: FREE, expires_at: 0 })
-    .where('holder', '=', holder)
-    .executeTakeFirst();
-  write.count(numUpdatedRows);
-}
-
-const decodeLease = (row: { name: string; holder: string; epoch: number; expires_at: number }): Lease => ({
-  name: row.name,
-  holder: row.holder,
-  epoch: row.epoch,
-  expiresAt: row.expires_at,
-});
 
 // ── state ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

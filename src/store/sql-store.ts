@@ -3,6 +3,8 @@ import type { Clock } from '../base/clock.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
 import type {
   Batch,
+  Heartbeat,
+  HeartbeatReply,
   JournalEntry,
   Lease,
   ListQuery,
@@ -19,6 +21,7 @@ import type {
   TokenRow,
 } from '../engine/store.ts';
 import { readAudit } from './audit.ts';
+import { StoreClock } from './clock.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
 import { storeClosed } from './errors.ts';
 import { Feed } from './feed.ts';
@@ -26,6 +29,7 @@ import { WriteGroups } from './group.ts';
 import type { StoreLimits } from './limits.ts';
 import { migrate } from './migrations.ts';
 import * as engine from './sql-engine.ts';
+import * as leases from './sql-leases.ts';
 import * as objects from './sql-objects.ts';
 import * as security from './sql-security.ts';
 import { watchChanges } from './watch.ts';
@@ -69,10 +73,12 @@ export class SqlStore implements Store {
     const store = new SqlStore(dialect, clock, limits);
     try {
       await migrate(dialect);
+      if (dialect.server) await store.#serverTime(dialect.server);
       store.#stopListening = await dialect.listen(() => store.#feed.wake());
       return store;
     } catch (failure) {
       await dialect.db.destroy().catch(() => undefined);
+      await dialect.server?.db.destroy().catch(() => undefined);
       throw dialect.translate(failure, false);
     }
   }
@@ -92,6 +98,7 @@ export class SqlStore implements Store {
     await Promise.allSettled(this.#inFlight);
     await this.#stopListening();
     await this.#dialect.db.destroy();
+    await this.#dialect.server?.db.destroy();
   }
 
   // objects
@@ -138,11 +145,34 @@ export class SqlStore implements Store {
     now: number,
   ): Promise<readonly Lease[]> {
     const ask = { holder, expiresAt: Math.trunc(now + ttl), now: Math.trunc(now) };
-    return this.#write((write) => engine.takeLeases(write, names, ask));
+    return this.#write((write) => leases.acquireLeases(write, names, ask));
   }
 
   releaseLeases(holder: string): Promise<void> {
-    return this.#write((write) => engine.giveLeasesBack(write, holder));
+    return this.#write((write) => leases.releaseLeases(write, holder));
+  }
+
+  async heartbeat(heartbeat: Heartbeat, now: number): Promise<HeartbeatReply> {
+    const { server } = this.#dialect;
+    if (server === undefined)
+      return this.#write((write) => {
+        write.count(1);
+        return leases.heartbeat(write.tx, heartbeat, Math.trunc(now));
+      });
+    // A heartbeat is idempotent, so it is retried like a read.
+    const reply = await this.#read(async () =>
+      leases.heartbeat(server.db, heartbeat, await this.#serverTime(server)),
+    );
+    this.#writes += 1;
+    return reply;
+  }
+
+  #serverTime({ now }: NonNullable<Dialect['server']>): Promise<number> {
+    return this.#clock instanceof StoreClock ? this.#clock.align(now) : now();
+  }
+
+  lastBeat(holder: string): Promise<number> {
+    return this.#read((db) => leases.readLastBeat(db, holder));
   }
 
   openIntents(clusterUid: string): Promise<readonly JournalEntry[]> {

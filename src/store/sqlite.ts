@@ -78,10 +78,12 @@ export async function openSqlite(path: string, options: SqliteOptions): Promise<
 }
 
 async function openDatabase(path: string, options: SqliteOptions): Promise<Database> {
+  let opened: Database | undefined;
   try {
     if (path !== ':memory:') prepareFile(path);
     // No waiting inside SQLite: that would stop the whole process. `patiently` waits without holding the loop.
     const database = new SqliteDatabase(path, { timeout: 0 });
+    opened = database;
     await patiently(() => database.pragma('journal_mode = WAL'), options.lockPatience ?? LOCK_PATIENCE);
     // An acknowledged write must survive a power cut, too: the log is synced at every commit.
     database.pragma('synchronous = FULL');
@@ -93,6 +95,7 @@ async function openDatabase(path: string, options: SqliteOptions): Promise<Datab
     if (options.maxPages !== undefined) database.pragma(`max_page_count = ${options.maxPages}`);
     return database;
   } catch (failure) {
+    opened?.close();
     throw translate(failure, path);
   }
 }
@@ -233,7 +236,8 @@ function translate(failure: unknown, where: string, committing = false): BelayEr
   const code = codeOf(failure);
   const message = failure instanceof Error ? failure.message : String(failure);
   if (isBusy(failure)) return storeLocked(where, failure);
-  if (code === 'SQLITE_FULL' || code === 'ENOSPC' || code === 'EDQUOT') return storeFull(where, failure);
+  if (['SQLITE_FULL', 'SQLITE_IOERR_SHMSIZE', 'ENOSPC', 'EDQUOT'].includes(code))
+    return storeFull(where, failure);
   if (code === 'SQLITE_NOTADB' || code.startsWith('SQLITE_CORRUPT')) return storeDamaged(where, failure);
   if (message === 'The database connection is not open') {
     return new BelayError('StoreUnavailable', 'the store was closed', { retry: 'never', cause: failure });

@@ -35,6 +35,7 @@ export interface ServerStart {
   readonly storeUrl?: string;
   readonly ports?: { readonly api: number; readonly agents: number };
   readonly args?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 export interface StackOptions {
@@ -145,7 +146,7 @@ export class Stack {
     ];
     const storeUrl = options.storeUrl ?? this.#options.storeUrl;
     if (storeUrl !== undefined) args.push('--store', storeUrl);
-    const child = this.spawn(args);
+    const child = this.spawn(args, options.env);
     const line = await lineOf(child, 'control plane ready');
     const ready = JSON.parse(line) as { url: string; agents: string[]; tokenFile: string };
     this.#ports.set(name, {

@@ -1,17 +1,16 @@
 /** One agent per data folder: two would fight over the same processes. */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { BelayError } from '../../base/error.ts';
 import { readJson, removeQuietly } from '../files.ts';
 import { identify, isAlive, type ProcessIdentity } from '../process/procfs.ts';
+import { withReserve } from './reserve.ts';
 
 /** Takes the lock or throws BelayError `AlreadyRunning` (never). A lock of a dead process is taken over. Gives its release. */
 export function takeLock(path: string): () => void {
   const own = identify(process.pid) ?? { pid: process.pid, startTicks: '', bootId: '' };
   for (let tries = 0; tries < 3; tries++) {
     try {
-      const file = openSync(path, 'wx', 0o600);
-      writeSync(file, JSON.stringify(own));
-      closeSync(file);
+      withReserve(path, () => create(path, own));
       return () => removeQuietly(path);
     } catch (failure) {
       if ((failure as NodeJS.ErrnoException).code !== 'EEXIST') throw failure;
@@ -32,4 +31,16 @@ export function takeLock(path: string): () => void {
   throw new BelayError('AlreadyRunning', 'another agent is starting on this data directory', {
     retry: 'later',
   });
+}
+
+function create(path: string, holder: ProcessIdentity): void {
+  const file = openSync(path, 'wx', 0o600);
+  try {
+    writeFileSync(file, JSON.stringify(holder));
+  } catch (failure) {
+    removeQuietly(path);
+    throw failure;
+  } finally {
+    closeSync(file);
+  }
 }

@@ -1,5 +1,6 @@
 /** Checks the control plane's TLS and sign-in flags. */
 
+import { isIP } from 'node:net';
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
@@ -14,6 +15,7 @@ const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });
 
 export interface TlsFlags {
+  readonly tlsSan?: readonly string[];
   readonly tls?: boolean;
   readonly tlsCertFile?: string;
   readonly tlsKeyFile?: string;
@@ -21,9 +23,23 @@ export interface TlsFlags {
 
 export function tlsOf({
   tls = false,
+  tlsSan,
   tlsCertFile: certFile,
   tlsKeyFile: keyFile,
-}: TlsFlags): Pick<ServerOptions, 'tls' | 'certificate'> {
+}: TlsFlags): Pick<ServerOptions, 'tls' | 'certificate' | 'tlsNames'> {
+  if (tlsSan !== undefined) {
+    if (!tls || certFile !== undefined || keyFile !== undefined)
+      throw usage(
+        '--tls-san applies only to the certificate that --tls issues',
+        'add --tls and remove --tls-cert-file, or remove --tls-san',
+      );
+    const invalid = tlsSan.find(
+      (name) => isIP(name) === 0 && !/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i.test(name),
+    );
+    if (invalid !== undefined)
+      throw usage(`--tls-san ${invalid} is not a host name or IP address`, 'omit the scheme and port');
+    return { tls, tlsNames: tlsSan };
+  }
   if (certFile === undefined && keyFile === undefined) return { tls };
   if (certFile === undefined || keyFile === undefined)
     throw usage(

@@ -1,8 +1,8 @@
-/** `belay state backup` and `belay state restore`. They open the store directly. */
+/** The `belay state` subcommands. They open the store directly. */
 import { resolve } from 'node:path';
 import { loadMasterKey } from '../../security/master-key.ts';
 import { masterKeyFile, storeUrlOf } from '../../server/auth/masterKey.ts';
-import { backUpState, restoreState } from '../../server/stateBackup.ts';
+import { adoptState, backUpState, restoreState } from '../../server/stateBackup.ts';
 import type { Io } from '../io.ts';
 
 interface Options {
@@ -33,4 +33,17 @@ export async function restore(file: string, options: Options, io: Io): Promise<v
   io.out(
     'next: start the control plane with the same master key, then plan and apply your current documents\n',
   );
+}
+
+export async function adopt(
+  { data, store, force }: Options & { readonly force?: boolean },
+  io: Io,
+): Promise<void> {
+  const adopted = await adoptState(store ?? storeUrlOf(data), force === true);
+  io.out('adopted the store\n');
+  for (const name of adopted.paused) io.out(`paused mongodb ${name}\n`);
+  for (const name of adopted.droppedOperations) io.out(`dropped queued operation ${name}\n`);
+  for (const name of adopted.abandonedRestores)
+    io.out(`dropped restore ${name}, whose outcome is unknown: check the data\n`);
+  io.out('next: plan and apply your current documents, which ends the pause\n');
 }

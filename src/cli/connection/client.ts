@@ -226,7 +226,10 @@ function unreachable(url: string, failure: unknown): BelayError {
     const [why = ''] = (cause?.message ?? '').split(';');
     return new BelayError('ServerUntrusted', `the certificate of ${url} is not trusted: ${why}`, {
       retry: 'never',
-      fix: "copy ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
+      fix:
+        cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
+          ? `use a name in the certificate, or start the control planes with --tls-san ${new URL(url).hostname}`
+          : "copy ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
       cause: failure,
     });
   }

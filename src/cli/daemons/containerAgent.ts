@@ -7,6 +7,7 @@ import { pbmInstaller } from '../../agent/install/pbm.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { makeLog } from '../../security/log.ts';
+import { surviveFullDisk } from './fullDisk.ts';
 
 const log = makeLog({ level: 'info' });
 
@@ -22,18 +23,20 @@ try {
   const dataDir = variable('BELAY_DATA_DIR');
   const container = { serviceId: variable('BELAY_SERVICE_ID'), volumeId: variable('BELAY_VOLUME_ID') };
   takeOverVolume(dataDir, container.serviceId);
-  const agent = await runAgent({
-    dataDir,
-    container,
-    name: variable('BELAY_HOST'),
-    address: variable('BELAY_ADDRESS'),
-    urls: variable('BELAY_AGENT_URLS').split(' '),
-    caFingerprint: variable('BELAY_CA_FINGERPRINT'),
-    joinToken: token ? new Secret(token) : null,
-    installer: mongodbInstaller({}, process.env, dataDir),
-    pbmInstaller: pbmInstaller({}, process.env, dataDir),
-    log,
-  });
+  const agent = await surviveFullDisk(log, () =>
+    runAgent({
+      dataDir,
+      container,
+      name: variable('BELAY_HOST'),
+      address: variable('BELAY_ADDRESS'),
+      urls: variable('BELAY_AGENT_URLS').split(' '),
+      caFingerprint: variable('BELAY_CA_FINGERPRINT'),
+      joinToken: token ? new Secret(token) : null,
+      installer: mongodbInstaller({}, process.env, dataDir),
+      pbmInstaller: pbmInstaller({}, process.env, dataDir),
+      log,
+    }),
+  );
   writeFileSync(variable('BELAY_READY_FILE'), String(process.pid));
   // The agent's own timers do not keep the process alive while it is disconnected.
   setInterval(() => {}, 60_000);

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import type { InstallFlags } from '../../agent/install/settings.ts';
 import type { PodAgentOptions } from '../../agent/pod/podAgent.ts';
 import { BelayError } from '../../base/error.ts';
+import { surviveFullDisk } from './fullDisk.ts';
 
 type Flags = InstallFlags &
   Omit<PodAgentOptions, 'dataDir' | 'log'> & { readonly data: string; readonly probePort: string };
@@ -45,14 +46,17 @@ async function run(flags: Flags): Promise<void> {
     import('../../agent/install/pbm.ts'),
     import('../../security/log.ts'),
   ]);
-  const agent = await runPodAgent({
-    ...flags,
-    dataDir: flags.data,
-    probes: { port },
-    installer: mongodbInstaller(flags, process.env, flags.data),
-    pbmInstaller: pbmInstaller(flags, process.env, flags.data),
-    log: makeLog({ level: 'info' }),
-  });
+  const log = makeLog({ level: 'info' });
+  const agent = await surviveFullDisk(log, () =>
+    runPodAgent({
+      ...flags,
+      dataDir: flags.data,
+      probes: { port },
+      installer: mongodbInstaller(flags, process.env, flags.data),
+      pbmInstaller: pbmInstaller(flags, process.env, flags.data),
+      log,
+    }),
+  );
   await stopped;
   await agent.close();
 }

@@ -14,6 +14,7 @@ import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from '../access/serv
 import { mcpInstaller } from '../commands/mcpInstaller.ts';
 import { type ZeropsFlags, zeropsOf } from '../definitions/zeropsFlags.ts';
 import { ownVersion } from '../version.ts';
+import { surviveFullDisk } from './fullDisk.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './signals.ts';
 
@@ -35,22 +36,24 @@ export interface ServerVerbOptions
 /** The control plane until a signal. */
 export async function server(options: ServerVerbOptions): Promise<void> {
   const log = makeLog({ level: 'info' });
-  const running = await startServer({
-    dataDir: options.data,
-    ...(options.store === undefined ? {} : { storeUrl: options.store }),
-    listen: parseAddress(options.listen),
-    agentListen: parseAddress(options.agentListen),
-    ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
-    ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
-    opsManagerBootstrap: options.opsManagerBootstrap,
-    zerops: zeropsOf(options),
-    ...maintenanceOf(options),
-    ...tlsOf(options),
-    signIn: signInOf(options, process.env),
-    mcpInstaller: mcpInstaller(options, process.env, options.data),
-    version: ownVersion(),
-    log,
-  });
+  const running = await surviveFullDisk(log, () =>
+    startServer({
+      dataDir: options.data,
+      ...(options.store === undefined ? {} : { storeUrl: options.store }),
+      listen: parseAddress(options.listen),
+      agentListen: parseAddress(options.agentListen),
+      ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
+      ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
+      opsManagerBootstrap: options.opsManagerBootstrap,
+      zerops: zeropsOf(options),
+      ...maintenanceOf(options),
+      ...tlsOf(options),
+      signIn: signInOf(options, process.env),
+      mcpInstaller: mcpInstaller(options, process.env, options.data),
+      version: ownVersion(),
+      log,
+    }),
+  );
   log.info('control plane ready', {
     url: running.url,
     agents: running.agentUrls,
@@ -77,20 +80,22 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
   delete process.env['BELAY_JOIN_TOKEN'];
   const log = makeLog({ level: 'info' });
   for (const warning of networkWarnings(options)) log.warn(warning);
-  const running = await runAgent({
-    dataDir: options.data,
-    name: options.name ?? os.hostname(),
-    address: options.address ?? os.hostname(),
-    ...networkOptions(options, options.address ?? os.hostname()),
-    urls: options.server ?? [],
-    ...(token === undefined ? {} : { joinToken: new Secret(token) }),
-    ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
-    ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
-    installer: mongodbInstaller(options, process.env, options.data),
-    pbmInstaller: pbmInstaller(options, process.env, options.data),
-    labels: labelsOf(options.label),
-    log,
-  });
+  const running = await surviveFullDisk(log, () =>
+    runAgent({
+      dataDir: options.data,
+      name: options.name ?? os.hostname(),
+      address: options.address ?? os.hostname(),
+      ...networkOptions(options, options.address ?? os.hostname()),
+      urls: options.server ?? [],
+      ...(token === undefined ? {} : { joinToken: new Secret(token) }),
+      ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
+      ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
+      installer: mongodbInstaller(options, process.env, options.data),
+      pbmInstaller: pbmInstaller(options, process.env, options.data),
+      labels: labelsOf(options.label),
+      log,
+    }),
+  );
   await untilSignal().stopped;
   await running.close();
 }

@@ -9,7 +9,7 @@ import type { Installer } from '../../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
 import { type NetworkFlags, networkOptions, networkWarnings } from '../../agent/routes/settings.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, isDiskFull } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { CATALOG } from '../../model/index.ts';
 import { makeLog } from '../../security/log.ts';
@@ -22,6 +22,7 @@ import { type Terminal, terminalOf } from '../display/output.ts';
 import type { Io } from '../io.ts';
 import { packageFile } from '../packageFile.ts';
 import { ownVersion } from '../version.ts';
+import { surviveFullDisk } from './fullDisk.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './signals.ts';
 
@@ -197,23 +198,32 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   );
   const signIn = signInOf(options, process.env);
   for (const warning of networkWarnings(options)) terminal.err(`warning: ${warning}`);
-  const binaries = await chooseBinaries(options, dataDir, io.env, terminal);
+  let attempts = 0;
+  // A failed start closes the installers, so each attempt needs its own.
+  const binaries = () =>
+    chooseBinaries(options, dataDir, io.env, attempts++ === 0 ? terminal : { ...terminal, err: () => {} });
   const { listen, agentListen, store, address } = options;
   const logFile = path.join(dataDir, 'belay.log');
-  const local = await startLocal({
-    network: networkOptions(options, options.address),
-    dataDir,
-    listen,
-    agentListen,
-    store,
-    ...binaries,
-    address,
-    logFile,
-    signIn,
-    ...maintenanceOf(options),
-  });
+  const local = await surviveFullDisk(
+    { error: (message, fields) => terminal.err(`warning: ${message}: ${fields?.['error']}`) },
+    async () =>
+      startLocal({
+        network: networkOptions(options, options.address),
+        dataDir,
+        listen,
+        agentListen,
+        store,
+        ...(await binaries()),
+        address,
+        logFile,
+        signIn,
+        ...maintenanceOf(options),
+      }),
+  );
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
-  const link = await local.server.createSignInLink();
+  const link = await local.server
+    .createSignInLink()
+    .catch((failure) => (isDiskFull(failure) ? url : Promise.reject(failure)));
   const tls = url.startsWith('https:');
   offerProfile({ server: url, tokenFile, ...(tls ? { caFile } : {}) }, io.env, terminal);
   terminal.out(`control plane   ${url}`);

@@ -9,11 +9,11 @@ import type { Gate } from '../../engine/gate.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
 import { needsReconcile } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
-import type { Store } from '../../engine/store.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
 import type { Platforms } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
-import { type Desired, everyMember, type State } from '../plan/index.ts';
+import { type Desired, everyMember, knownStatus, type State } from '../plan/index.ts';
 import { BackupIndex } from './backup/objects.ts';
 import { addBackupReconcilers } from './backup/setup.ts';
 import { Storages } from './backup/storages.ts';
@@ -121,6 +121,9 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     if (after !== null || before?.kind !== 'MongoDB') return;
     places.forget(before.metadata.uid);
     certificates.forget(before.metadata.uid);
+  });
+  informer.onChange(({ after }) => {
+    if (after?.kind === 'MongoDB' && leases.fence(after.metadata.uid) === null) places.learnStatus(after);
   });
   const secretChanged = (name: string): void => {
     userSecrets.changed(name);
@@ -231,6 +234,21 @@ class PlacementIndex {
           .filter((host) => host !== null),
       ),
     ].sort();
+    this.#place(uid, hosts);
+  }
+
+  /** For a database that another control plane reconciles. Its ports stay reserved here too. */
+  learnStatus({ metadata: { uid, namespace }, status }: StoredObject): void {
+    const members = (knownStatus(status)?.members ?? []).map(({ hostName = null, port = null, name }) => ({
+      host: hostName,
+      port,
+      name: `${namespace}/${name}`,
+    }));
+    this.#members.set(uid, members);
+    this.#place(uid, [...new Set(members.flatMap(({ host }) => host ?? []))].sort());
+  }
+
+  #place(uid: string, hosts: readonly string[]): void {
     if (hosts.join() === this.#hosts.get(uid)?.join()) return;
     this.#unplace(uid);
     this.#hosts.set(uid, hosts);

@@ -24,7 +24,7 @@ import { monitorRoutes } from './monitorRoutes.ts';
 import { objectRoutes } from './objectRoutes.ts';
 import { openApiDocument } from './openapi.ts';
 import { sendProblem } from './problem.ts';
-import { addRoute, type Route } from './routes.ts';
+import { addRoute, query, type Route } from './routes.ts';
 import { securityHeaders } from './securityHeaders.ts';
 import { SIGN_IN_RATE } from './sessionRoutes.ts';
 
@@ -130,10 +130,12 @@ function openRoutes(deps: ApiDeps, description: () => unknown): readonly Route[]
       path: '/readyz',
       id: 'ready',
       summary: 'Readiness check',
+      parameters: [query('exclude', '`agents`: be ready even while isolated from the agents')],
       answers: { 200: { description: 'Ready' }, 503: { description: 'Not ready' } },
-      handle: async ({ reply }) => {
-        const ready = await deps.ready();
-        return reply.status(ready ? 200 : 503).send({ status: ready ? 'ok' : 'not ready' });
+      handle: async ({ reply, query: { exclude } }) => {
+        const readiness = await deps.readiness();
+        const ready = readiness.store === 'ok' && (readiness.agents === 'ok' || exclude === 'agents');
+        return reply.status(ready ? 200 : 503).send({ status: ready ? 'ok' : 'not ready', ...readiness });
       },
     },
     {

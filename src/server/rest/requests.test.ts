@@ -140,7 +140,15 @@ test('/openapi.json is 3.1, every reference leads somewhere, every route of the 
 
 test('health, readiness and metrics need no token', async () => {
   let ready = true;
-  const { call } = await api(() => ({ ready: async () => ready }));
+  const { call } = await api(() => ({
+    readiness: async () => ({
+      store: ready ? 'ok' : 'StoreFull',
+      agents: 'ok',
+      rolledBack: false,
+      leases: 16,
+      controlPlanes: 1,
+    }),
+  }));
   expect((await call('GET', '/healthz', { as: null })).body).toEqual({ status: 'ok' });
   expect((await call('GET', '/readyz', { as: null })).status).toBe(200);
   ready = false;

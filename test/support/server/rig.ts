@@ -117,7 +117,7 @@ export async function makeApi(
       new DatabaseMetrics({ informer: control.engine.informer, agents: rig.fleet, clock: rig.clock }).scrape(
         namespaces,
       ),
-    ready: async () => true,
+    readiness: async () => ({ store: 'ok', agents: 'ok', rolledBack: false, leases: 16, controlPlanes: 1 }),
     version: '1.2.3',
   };
   const deps = { ...base, ...change(base) };

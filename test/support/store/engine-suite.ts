@@ -133,6 +133,40 @@ export function leaseTests(at: Bench): void {
     expect(await at.store.acquireLeases(['p1'], 'one', 10_000, now + 15_001)).toEqual([]);
   });
 
+  test('a heartbeat renews and releases only its own leases, and lists the running control planes', async () => {
+    const beat = (holder: string, more = {}) =>
+      at.store.heartbeat(
+        {
+          holder,
+          agents: 2,
+          unreachable: [0, 1],
+          beat: 1,
+          requiredBeat: 0,
+          renew: [],
+          release: [],
+          ttl: 600_000,
+          ...more,
+        },
+        at.clock.now(),
+      );
+    const { now } = await beat('two');
+    await at.store.acquireLeases(['p1', 'p2'], 'one', 10, now);
+    await at.store.acquireLeases(['p3', 'p4'], 'two', 10, now);
+    const reply = await beat('one', { renew: ['p1', 'p3'], release: ['p2', 'p4'] });
+    expect(Object.fromEntries(reply.leases.map((lease) => [lease.name, lease.expiresAt]))).toEqual({
+      p1: reply.now + 600_000,
+      p2: 0,
+      p3: now + 10,
+      p4: now + 10,
+    });
+    expect(reply.peers).toContainEqual({ holder: 'two', agents: 2, unreachable: [0, 1] });
+    await beat('two', { ttl: 5_000 });
+    await at.store.releaseLeases('two');
+    expect((await beat('one')).peers.map((peer) => peer.holder)).toEqual(['one']);
+    expect(await codeOf(beat('one', { beat: 3, requiredBeat: 2 }))).toBe('StoreRolledBack');
+    expect([await at.store.lastBeat('one'), await at.store.lastBeat('two')]).toEqual([1, 1]);
+  });
+
   test('many leases are taken and renewed in one write', async () => {
     const names = Array.from({ length: 1_200 }, (_, i) => `p${i}`);
     const now = at.clock.now();

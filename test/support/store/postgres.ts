@@ -27,6 +27,8 @@ const ROOT = '/usr/lib/postgresql';
 export interface TestPostgres {
   /** `postgres://…` with a superuser. */
   readonly url: string;
+  /** The directory of `psql` and `pg_dump`. */
+  readonly bin: string;
   stop(): Promise<void>;
 }
 
@@ -43,7 +45,7 @@ function binFolder(): string | undefined {
 }
 
 /** Starts one in a temporary folder, on a free port of loopback, without fsync. It never runs as root. */
-export async function startPostgres(): Promise<TestPostgres> {
+export async function startPostgres(tlsPem?: string): Promise<TestPostgres> {
   const bin = binFolder();
   if (bin === undefined)
     throw new Error(`BELAY_REQUIRE_POSTGRES is set, but there is no PostgreSQL below ${ROOT}`);
@@ -68,8 +70,15 @@ export async function startPostgres(): Promise<TestPostgres> {
     '-N',
   ];
   await serverCommand(join(bin, 'initdb'), initdb);
+  for (const name of tlsPem ? ['server.crt', 'server.key'] : []) {
+    writeFileSync(join(data, name), tlsPem ?? '', { mode: 0o600 });
+    giveToServerUser(join(data, name));
+  }
   const options = `-p ${port} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${folder} -c fsync=off
-    -c full_page_writes=off -c shared_buffers=16MB -c max_connections=80`.replaceAll('\n', ' ');
+    -c full_page_writes=off -c shared_buffers=16MB -c max_connections=80 -c ssl=${tlsPem ? 'on' : 'off'}`.replaceAll(
+    '\n',
+    ' ',
+  );
   await serverCommand(join(bin, 'pg_ctl'), [
     '-D',
     data,
@@ -89,6 +98,7 @@ export async function startPostgres(): Promise<TestPostgres> {
   process.once('exit', stop);
   return {
     url: `postgres://belay:${password}@127.0.0.1:${port}/postgres`,
+    bin,
     stop: async () => {
       process.removeListener('exit', stop);
       stop();

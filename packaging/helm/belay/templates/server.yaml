@@ -76,7 +76,7 @@ spec:
             {{- include "belay.items" $server.env | nindent 12 }}
           ports: [{name: api, containerPort: 7717}, {name: agents, containerPort: 7718}]
           startupProbe: {tcpSocket: {port: api}, periodSeconds: 1, failureThreshold: 600}
-          readinessProbe: {httpGet: {scheme: HTTPS, port: api, path: /readyz}, periodSeconds: 5, timeoutSeconds: 10}
+          readinessProbe: {httpGet: {scheme: HTTPS, port: api, path: "/readyz?exclude=agents"}, periodSeconds: 5, timeoutSeconds: 10}
           livenessProbe: {httpGet: {scheme: HTTPS, port: api, path: /healthz}, periodSeconds: 30, timeoutSeconds: 20}
           volumeMounts:
             - {name: data, mountPath: /data}
