@@ -89,7 +89,11 @@ isolated('a full disk ends no Belay process', import.meta.filename, () => {
     async () => {
       const { stack, dir, fill } = await smallDisk('agent-local', '1100m');
       const agent = await stack.startAgent('local');
-      const db = await Database.create(stack, 'orders', { members: 1, storage: { size: '1Gi' } });
+      const db = await Database.create(stack, 'orders', {
+        type: 'ReplicaSet',
+        members: 1,
+        storage: { size: '1Gi' },
+      });
       await stop(agent);
       await stop(stack.server.process);
       for (const pid of stack.mongods()) kill(pid);

@@ -31,6 +31,7 @@ test.skipIf(postgresMissing() !== undefined)(
     const adopt = ['state', 'adopt', '--data', join(stack.dir, 'server'), '--store', postgres.url];
 
     const db = await Database.create(stack, 'orders', {
+      type: 'ReplicaSet',
       members: 1,
       maintenance: { interruption: 'Allowed' },
       ...slowOps(101),
