@@ -164,6 +164,8 @@ class Agent implements LocalAgent {
       clock: this.#clock,
       log: this.#log,
       prepare: async (operation, progress) => {
+        const member = operation.kind === 'deploy' && this.#members.get(operation.serviceId);
+        if (member) member.shutdownTimeoutMillis = operation.spec.shutdownTimeoutMillis;
         if ('spec' in operation) await this.#install(operation.spec, progress);
       },
       runningPid: (serviceId) => this.#members.get(serviceId)?.pid ?? null,

@@ -8,8 +8,8 @@ export const RESTART_CAP: Millis = 30 * SECOND;
 /** A process that ran at least this long was not a failed start: its next end begins the waits anew. */
 export const RAN_WELL: Millis = 10 * SECOND;
 /**
- * SIGTERM to SIGKILL. The server steps down (up to 15 s), then serves a quiesce period (15 s): a shorter limit kills
- * every healthy member, and the next start recovers from its journal.
+ * SIGTERM to SIGKILL for a router or an unresponsive mongod; a working one gets `spec.timing.shutdownTimeout`. It covers
+ * a step-down and the quiesce period, 15 s each.
  */
 export const STOP_TIMEOUT: Millis = 45 * SECOND;
 /** A process of an earlier agent gives no exit event: it is looked at this often. */

@@ -9,6 +9,7 @@ import type { Log } from '../base/log.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
+import { DEFAULT_TIMING } from '../model/kinds/timing.ts';
 import type { MemberFacts, VolumeFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -71,6 +72,8 @@ export interface MemberOptions {
 
 export class Member {
   readonly sampler: Sampler;
+  /** From the latest config or deployment; undefined for the default. */
+  shutdownTimeoutMillis: Millis | undefined;
   readonly #options: MemberOptions;
   readonly #supervisor: Supervisor;
   readonly #observer: Observer;
@@ -107,6 +110,10 @@ export class Member {
       changed: () => this.#processChanged(),
       redact: (message) => this.#redact(message),
       portHolder: () => this.#portHolder(),
+      shutdownTimeout: () =>
+        this.#snapshot?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
+          ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
+          : null,
       beforeRestart: () =>
         this.#outgoing !== null && this.#ownsPort(this.#outgoing)
           ? this.#data.shutDown(this.#outgoing)
@@ -183,6 +190,7 @@ export class Member {
       newestRun: this.#newestRun,
       ...this.#assigned,
       ...this.#pbm.facts,
+      ...this.#supervisor.killed,
       data: this.#data.facts,
       ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
@@ -273,6 +281,7 @@ export class Member {
 
   #keep(snapshot: MemberGoalConfig): void {
     this.#snapshot = snapshot;
+    this.shutdownTimeoutMillis = snapshot.shutdownTimeoutMillis;
   }
 
   /** The service record or snapshot changed: the process follows. */

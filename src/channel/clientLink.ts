@@ -228,8 +228,15 @@ export class ControlPlaneLink {
           handlers.storage?.(ask.command, ask.timeoutMillis, signal);
         return ask.fence === undefined ? run() : fences.pass(ask.fence, run);
       }
-      case 'observe':
-        return handlers.observe(ask.serviceId);
+      case 'observe': {
+        const facts = await handlers.observe(ask.serviceId);
+        // The report goes first, so that a guard that runs after the reply sees what was observed.
+        if (this.#dirty.has(ask.serviceId)) {
+          this.#cancelFlush();
+          this.#flush();
+        }
+        return facts;
+      }
       case 'monitor':
         return handlers.monitor?.(ask.query);
       case 'tunnel':

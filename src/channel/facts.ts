@@ -74,6 +74,7 @@ const database = union<DatabaseFacts>('kind', {
     initialSyncPercent: number.nullable(),
     authenticated: flag.nullable(),
     usersExist: flag.nullable(),
+    indexBuilds: list(object({ namespace: text, indexes: list(text) })).exactOptional(),
   }),
 });
 
@@ -99,6 +100,7 @@ const member = object({
     cacheGb: number,
     restartToken: text.nullable(),
   }).exactOptional(),
+  killed: object({ at: number.min(0).max(8e15), timeoutMillis: number, responsive: flag }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
   data: object({
     epoch: number,

@@ -145,6 +145,7 @@ const snapshotInputs = object({
   hash: text,
   restartToken: text.nullable().default(null),
   certificatesOnline: flag.default(false),
+  shutdownTimeoutMillis: number.exactOptional(),
   data: object({
     epoch: z.int(),
     directory: z.int(),
@@ -239,6 +240,7 @@ const serviceSpec = object({
   address: text,
   port,
   portFixed: flag,
+  shutdownTimeoutMillis: number.exactOptional(),
   owner,
   product: z.enum(['mongod', 'mongos']),
   environment: z.record(text, text),

@@ -218,7 +218,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (idle.object !== object && needsReconcile({ before: idle.object, after: object })) return null;
     cache.idle = { ...idle, object };
     const inputs = provider.cachedInputs?.(this.#subject(run)) ?? null;
-    return inputs !== null && sameReferences(inputs, idle.inputs) ? now + requeueInterval(run.uid) : null;
+    return inputs !== null && sameReferences(inputs, idle.inputs) ? now + this.#interval(run, true) : null;
   }
 
   #countConverged({ uid, cache }: Reconcile<State, Step>, converged: boolean): void {
@@ -301,8 +301,17 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     return { at: this.#requeueTime(run, plan, now) };
   }
 
+  /** After convergence, less a stable jitter per object. */
+  #interval({ uid, object }: Reconcile<State, Step>, converged: boolean): Millis {
+    const { provider } = this.#options;
+    const intervals = provider.intervals?.(provider.desired(object));
+    if (!converged) return intervals?.pendingInterval ?? REQUEUE_PENDING;
+    const jitter = (REQUEUE_JITTER * (hash(uid) % 1_000)) / 1_000;
+    return Math.round((intervals?.convergedInterval ?? REQUEUE_CONVERGED) * (1 - jitter));
+  }
+
   #requeueTime(run: Reconcile<State, Step>, plan: AnyPlan<Step>, now: Millis): Millis {
-    const times = [now + (plan.converged ? requeueInterval(run.uid) : REQUEUE_PENDING)];
+    const times = [now + this.#interval(run, plan.converged)];
     if (plan.retryAt !== undefined) times.push(plan.retryAt);
     for (const wait of plan.waits) if (wait.until > now) times.push(wait.until);
     for (const step of plan.act?.steps ?? []) times.push(this.#notBefore(run, step));
@@ -474,10 +483,6 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     return forget;
   }
 }
-
-/** REQUEUE_CONVERGED, less a stable jitter per object. */
-const requeueInterval = (uid: string): Millis =>
-  Math.round(REQUEUE_CONVERGED * (1 - (REQUEUE_JITTER * (hash(uid) % 1_000)) / 1_000));
 
 /** The plan with its steps replaced by lock waits. */
 const waiting = <Step extends AnyStep>(

@@ -63,6 +63,8 @@ export interface Provider<Desired, State, Observed, Step extends AnyStep, Result
   initialState(object: StoredObject, desired: Desired): Promise<State>;
   /** Converts persisted state, possibly from an earlier release, to the current shape. */
   migrateState?(value: unknown): State;
+  /** Overrides REQUEUE_PENDING and REQUEUE_CONVERGED. */
+  intervals?(desired: Desired): { readonly pendingInterval: Millis; readonly convergedInterval: Millis };
   /** Defers reconciling, for example while agents reconnect after startup. */
   deferUntil?(subject: Subject<Desired, State>): Millis | null;
   /** The cached inputs of `observe`, compared by reference to skip an unchanged reconcile. Null: do not skip. */

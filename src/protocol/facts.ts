@@ -117,9 +117,24 @@ export type DatabaseFacts =
       readonly authenticated: boolean | null;
       /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
       readonly usersExist: boolean | null;
+      /** Absent if there are none, and for older agents. */
+      readonly indexBuilds?: readonly IndexBuild[];
       /** Present only for a mongos. */
       readonly router?: RouterFacts;
     };
+
+export interface IndexBuild {
+  readonly namespace: string;
+  readonly indexes: readonly string[];
+}
+
+/** The agent killed a process that did not shut down in time. */
+export interface KillFacts {
+  readonly at: Millis;
+  readonly timeoutMillis: Millis;
+  /** It was a working mongod when its shutdown began. */
+  readonly responsive: boolean;
+}
 
 /** The status of a mongos. The replica set fields of its `DatabaseFacts` are empty. */
 export interface RouterFacts {
@@ -185,6 +200,8 @@ export interface MemberFacts {
     readonly cacheGb: number;
     readonly restartToken: string | null;
   };
+  /** How the previous process ended, if it was killed. */
+  readonly killed?: KillFacts;
   readonly pbm?: PbmFacts;
   /** Absent for older agents, which cannot switch data directories. */
   readonly data?: DataFacts;

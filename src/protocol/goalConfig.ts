@@ -57,6 +57,8 @@ export interface MemberGoalConfig {
   readonly restartToken: string | null;
   /** Changed certificates are loaded with `rotateCertificates` instead of a restart. */
   readonly certificatesOnline: boolean;
+  /** Absent for the default. It applies to the restart that this config causes. */
+  readonly shutdownTimeoutMillis?: number;
   readonly data?: DataGoal;
 }
 
@@ -198,6 +200,8 @@ export interface MemberSpec {
   readonly product: 'mongod' | 'mongos';
   readonly version: string;
   readonly environment: Readonly<Record<string, string>>;
+  /** As in `MemberGoalConfig`. */
+  readonly shutdownTimeoutMillis?: number;
   /** `id` is set when the member already has a volume, and `hasData` once a server has run on it. */
   readonly volume: { readonly sizeBytes: Bytes | null; readonly id: string | null; readonly hasData?: true };
   readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };

@@ -99,8 +99,12 @@ isolated('a full disk ends no Belay process', import.meta.filename, () => {
       for (const pid of stack.mongods()) kill(pid);
       stack.server = await stack.startServer('server');
       fill();
+      // A starting mongod frees its preallocated journal files.
+      const refill = setInterval(fill, 100);
+      onTestFinished(() => clearInterval(refill));
       await stack.startAgent('local');
       await db.blocked('DiskFull');
+      clearInterval(refill);
       fill();
       await db.delete();
       expect(readdirSync(join(dir, 'volumes'))).toEqual([]);

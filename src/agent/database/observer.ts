@@ -11,6 +11,7 @@ import type { Millis } from '../../base/units.ts';
 import { seriesOf } from '../../model/index.ts';
 import {
   type DatabaseFacts,
+  type IndexBuild,
   type PeerFacts,
   type ReplSetConfig,
   ROUTER_UNREACHED,
@@ -30,6 +31,7 @@ import {
   STATUS_CAP,
   STATUS_FIRST,
 } from '../limits.ts';
+import { readIndexBuilds } from './indexBuilds.ts';
 import { LAG_CONFIRM, type LagMemory, settleLag } from './lag.ts';
 import { codeOf, dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
 import {
@@ -68,6 +70,7 @@ interface Seen {
   authenticated: boolean | null;
   usersExist: boolean | null;
   router: RouterFacts | null;
+  indexBuilds?: readonly IndexBuild[];
 }
 
 /** A client and the newest hello its monitor got. */
@@ -490,6 +493,7 @@ export class Observer {
       }
       seen.status = status;
       await this.#readFcv(seen, client);
+      seen.indexBuilds = await this.#bounded(readIndexBuilds(client)).catch(() => seen.indexBuilds ?? []);
     } catch (failure) {
       const code = codeOf(failure);
       if (code === null) throw failure;
@@ -550,6 +554,7 @@ export class Observer {
       ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
       authenticated: seen.authenticated,
       usersExist: seen.usersExist,
+      ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
       ...(seen.router === null ? {} : { router: seen.router }),
     });
   }

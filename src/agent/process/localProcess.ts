@@ -25,7 +25,11 @@ export function localProcess(serviceId: string, paths: ServicePaths): ProcessCon
     isAlive,
     // The record is written before every start, so without one there is nothing to find.
     findStray: () => (existsSync(run) ? (findByConfig(new Set([config])).get(config) ?? null) : null),
-    signal,
+    signal: (pid, name) => {
+      signal(pid, name);
+      // A stopped process handles SIGTERM only once it continues.
+      if (name === 'SIGTERM') signal(pid, 'SIGCONT');
+    },
     tail: () => ({ log: readTail(log, LOG_TAIL), output: readTail(output, LOG_TAIL) }),
   };
 }

@@ -36,7 +36,7 @@ afterEach(() => {
 });
 
 function supervise(
-  options: { stopTimeoutMillis?: number; redact?: (text: string) => string } = {},
+  options: { shutdownTimeout?: () => number | null; redact?: (text: string) => string } = {},
 ): Supervisor {
   const supervisor = new Supervisor({
     serviceId: 's1',
@@ -386,4 +386,27 @@ test('A2.4 A14.2 what is stopped for good is not started again, whatever is want
   await supervisor.converge();
   // A child that the killed shell had just forked bears its arguments for a moment.
   await until(() => expect(findByConfig(new Set([servicePaths(box.path).config])).size).toBe(0));
+});
+
+test('a working mongod keeps its shutdown timeout across a restart of the agent, and its kill is reported', async () => {
+  const server = box.script('mongod', `trap "" TERM; : > ${box.path}/ready; while :; do sleep 0.05; done`);
+  const first = supervise({ shutdownTimeout: () => 600_000 });
+  first.setGoal(run(server), true);
+  await until(() => expect(existsSync(join(box.path, 'ready'))).toBe(true));
+  first.confirm();
+  const changed = run(server, { configVersion: 2, inputs: 'b' });
+  first.setGoal(changed, true);
+  first.close();
+
+  const second = supervise({ shutdownTimeout: () => null });
+  second.adopt();
+  const { pid } = second;
+  second.setGoal(changed, false);
+  clock.advance(599_000);
+  expect([second.pid, second.killed]).toEqual([pid, {}]);
+  await until(() => {
+    clock.advance(1_000);
+    expect([pid, null]).not.toContain(second.pid);
+  });
+  expect(second.killed).toMatchObject({ killed: { timeoutMillis: 600_000, responsive: true } });
 });

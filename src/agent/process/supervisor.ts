@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
-import type { ProcessFacts } from '../../protocol/facts.ts';
+import type { KillFacts, ProcessFacts } from '../../protocol/facts.ts';
 import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
 import { EXIT_PORT, type Exit, judgeExit, namesFullDisk } from './exits.ts';
 import type { ProcessIdentity } from './procfs.ts';
@@ -52,6 +52,10 @@ export interface RunRecord extends ProcessIdentity {
   readonly certificates?: string;
   /** It answered once with this snapshot. */
   readonly confirmed: boolean;
+  /** Set when the shutdown of a working mongod begins, so that a restarted agent does not take it for frozen. */
+  readonly shutdownTimeout?: Millis;
+  /** How its predecessor ended. */
+  readonly killed?: KillFacts;
 }
 
 const UNKNOWN_RUN: Omit<RunRecord, 'since'> = {
@@ -96,7 +100,8 @@ export interface SupervisorOptions {
   readonly portHolder?: () => string | null;
   /** Awaited before a process is stopped for a restart; must be bounded. */
   readonly beforeRestart?: () => Promise<void>;
-  readonly stopTimeoutMillis?: Millis;
+  /** The time to allow for a shutdown that begins now; null unless the process is a working mongod. */
+  readonly shutdownTimeout?: () => Millis | null;
 }
 
 interface Ended {
@@ -118,6 +123,7 @@ export class Supervisor {
   #configError: string | null = null;
   #takenOver = 0;
   #stopping = false;
+  #killed: KillFacts | undefined;
   #closed = false;
   #busy: Promise<void> | null = null;
   #turning = false;
@@ -174,6 +180,10 @@ export class Supervisor {
     return this.#configError;
   }
 
+  get killed(): { readonly killed?: KillFacts } {
+    return this.#killed ? { killed: this.#killed } : {};
+  }
+
   get pid(): number | null {
     return this.#run?.pid ?? null;
   }
@@ -184,6 +194,7 @@ export class Supervisor {
   adopt(): void {
     const { control } = this.#options;
     const record = control.readRecord();
+    this.#killed = record?.killed;
     if (record && control.isAlive(record)) {
       this.#take(record);
       return;
@@ -361,7 +372,7 @@ export class Supervisor {
     if (this.#closed) return;
     const { version, configVersion, inputs, certificates } = plan;
     const what = { executable, version, configVersion, inputs, certificates };
-    const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what };
+    const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what, ...this.killed };
     control.writeRecord(intent);
     const child = control.launch(executable, plan, {
       exit: (exit) => {
@@ -447,6 +458,9 @@ export class Supervisor {
   async #stop(): Promise<void> {
     const run = this.#run;
     if (!run) return;
+    const shutdownTimeout = run.shutdownTimeout ?? this.#options.shutdownTimeout?.() ?? null;
+    if (shutdownTimeout !== null) this.#noteRunning({ ...run, shutdownTimeout });
+    this.#killed = undefined;
     this.#stopping = true;
     this.#options.changed();
     const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
@@ -454,8 +468,18 @@ export class Supervisor {
     if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
     if (this.#closed) return;
     const timers: (() => void)[] = [];
-    const { clock, control, stopTimeoutMillis = STOP_TIMEOUT } = this.#options;
-    timers.push(clock.at(clock.now() + stopTimeoutMillis, () => control.signal(run.pid, 'SIGKILL')));
+    const { clock, control, log, serviceId } = this.#options;
+    const timeoutMillis = shutdownTimeout ?? STOP_TIMEOUT;
+    const kill = (): void => {
+      this.#killed = { at: clock.now(), timeoutMillis, responsive: shutdownTimeout !== null };
+      log.warn('killing a process that did not shut down in time', {
+        service: serviceId,
+        pid: run.pid,
+        timeoutMillis,
+      });
+      control.signal(run.pid, 'SIGKILL');
+    };
+    timers.push(clock.at(clock.now() + timeoutMillis, kill));
     const poll = (): void => {
       this.look();
       if (this.#run) timers.push(clock.at(clock.now() + STOP_POLL, poll));

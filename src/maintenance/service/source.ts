@@ -5,6 +5,7 @@ import type { Agents } from '../../channel/agents.ts';
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus, Topology } from '../../model/index.ts';
+import { timingFrom } from '../../model/kinds/timing.ts';
 import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../availability/index.ts';
 import type { FleetSource } from './ports.ts';
@@ -87,7 +88,7 @@ export class InformerFleet implements FleetSource {
           : this.#agents.observe({ host, serviceId }).catch(() => null),
       ),
     );
-    return freshHealth(members, facts);
+    return freshHealth(members, facts, timingFrom((object?.spec as MongoDBSpec | undefined)?.timing));
   }
 
   #hosts(): FleetSpec {

@@ -16,6 +16,7 @@ import {
 import { mongodbStatusSchema } from './mongodbStatus.ts';
 import { securitySchema } from './security.ts';
 import { MAX_SHARDS } from './shards.ts';
+import { timingSchema } from './timing.ts';
 
 /** Default port of a member. */
 export const DEFAULT_PORT = 27017;
@@ -131,6 +132,9 @@ const common = {
     .prefault({})
     .describe('Hosts that members can be scheduled on, and how members are spread across them.'),
   maintenance: maintenanceSchema.prefault({}).describe('Maintenance windows and downtime policy.'),
+  timing: timingSchema
+    .optional()
+    .describe('Timeouts, limits and intervals. Changing them restarts no member.'),
   backup: backupSchema.optional().describe('Scheduled backups and point-in-time recovery.'),
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
   dataAccess: dataAccessSchema.optional().describe('Data access for assistants through mongodb-mcp-server.'),

@@ -97,6 +97,9 @@ export const memberStatusSchema = z.strictObject({
     .optional()
     .describe('Maintenance lock on the member. Downtime is expected while it is locked.'),
   progressPercent: z.number().optional().describe('Progress of an initial sync, 0 to 100.'),
+  killedAt: timestampText()
+    .optional()
+    .describe('When the agent last killed this member because it did not shut down in time.'),
   lastSeen: timestampText().optional().describe('When the agent last reported this member.'),
 });
 export type MemberStatus = DeepReadonly<z.output<typeof memberStatusSchema>>;

@@ -9,11 +9,11 @@ import { remembered } from '../../base/memo.ts';
 import type { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
+import { timingOf } from '../../model/kinds/timing.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import {
   type AssignedCertificate,
-  CERTIFICATE_RENEWAL,
   type Desired,
   type Login,
   type MemberState,
@@ -157,10 +157,11 @@ export class Credentials {
   ): Promise<MemberCertificate> {
     const ca = await this.#cas.read(uid);
     const names = certificateNames(desired, member);
+    const renewBefore = timingOf(desired).certificateRenewBefore;
     const current = await this.#stored(memberCertificateSecret(uid, member.name));
     const used = member.activated?.certificate?.fingerprint ?? null;
     const again = current !== null && successor && (used === null || fingerprintOf(current) === used);
-    const good = current !== null && !again && this.#isGood(ca, current, names, now);
+    const good = current !== null && !again && this.#isGood(ca, current, names, now, renewBefore);
     if (good && !successor) return this.#given(ca, current, false);
     const staged = await this.#stored(stagedCertificateSecret(uid, member.name));
     // A leftover staged certificate means that `promote` was interrupted and must run again.
@@ -171,7 +172,7 @@ export class Credentials {
       return this.#given(ca, read(first), false);
     }
     const other = staged !== null && fingerprintOf(staged) !== used;
-    if (other && this.#isGood(ca, staged, names, now)) return this.#given(ca, staged, true);
+    if (other && this.#isGood(ca, staged, names, now, renewBefore)) return this.#given(ca, staged, true);
     const next = await this.#issue(ca, desired, uid, member, names);
     await this.#secrets.put(stagedCertificateSecret(uid, member.name), next);
     return this.#given(ca, read(next), true);
@@ -212,10 +213,11 @@ export class Credentials {
     { part, certificate }: Stored,
     names: readonly string[],
     now: Millis,
+    renewBefore: Millis,
   ): boolean {
     const ends = certificate.validToDate.getTime();
     // Renewal cannot extend a certificate that expires with its CA.
-    const lasting = ends - now > CERTIFICATE_RENEWAL || ca.authority.notAfter - ends < DAY;
+    const lasting = ends - now > renewBefore || ca.authority.notAfter - ends < DAY;
     return (
       lasting &&
       ends > now &&

@@ -7,6 +7,7 @@ import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.t
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
+import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withoutBackupSteps } from '../plan/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
@@ -87,6 +88,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     desired: desiredOf,
     initialState: async (_, desired) => initialState(desired),
     migrateState,
+    intervals: timingOf,
     deferUntil: (cluster) => reconnectDeadline(deps, cluster),
     cachedInputs: (cluster) => cachedInputs(deps, cluster),
     observe: (cluster, fresh) => observe(deps, cluster, fresh),

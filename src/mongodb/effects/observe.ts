@@ -9,9 +9,9 @@ import type { Informer } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
+import { timingOf } from '../../model/kinds/timing.ts';
 import {
   activeOverride,
-  CERTIFICATE_RENEWAL,
   type Desired,
   type InMaintenance,
   type MemberState,
@@ -164,7 +164,7 @@ function certificateInputs({ credentials, clock }: ObserveDeps, state: State): r
   const { trust, issuer, notAfter } = authority;
   const ends = state.members.map((m) => m.activated?.certificate?.notAfter ?? notAfter);
   const left = Math.floor((Math.min(notAfter, ...ends) - clock.now()) / DAY);
-  return [trust, issuer, left * DAY <= CERTIFICATE_RENEWAL ? left : null];
+  return [trust, issuer, left * DAY <= timingOf(state).certificateRenewBefore ? left : null];
 }
 
 const hostKey = (name: string) => ({ kind: 'Host', namespace: 'default', name });

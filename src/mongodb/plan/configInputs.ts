@@ -214,6 +214,7 @@ export function configInputs(
     hash: goalHash(goal, member),
     restartToken: restartToken(state, member),
     certificatesOnline: false,
+    ...(desired.timing && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
     ...(member.data === undefined ? {} : { data: member.data }),
   };
 }

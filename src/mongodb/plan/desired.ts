@@ -13,6 +13,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../model/index.ts';
+import { timingFrom } from '../../model/kinds/timing.ts';
 import { withMechanisms } from '../../model/mechanisms.ts';
 import { isMap, type Loose } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
@@ -74,6 +75,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     interruption: spec.maintenance.interruption === 'Allowed',
     ...autoReplaceOf(spec),
     windows: spec.maintenance.windows.map(windowOf),
+    ...(spec.timing && { timing: timingFrom(spec.timing) }),
     suspend: spec.suspend,
     paused: spec.paused,
     deleting:

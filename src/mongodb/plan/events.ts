@@ -91,6 +91,12 @@ function memberEvents(
   for (const member of after.members) {
     const old = before?.members.find((m) => m.name === member.name);
     events.push(...replacementEvents(old, member, after));
+    if (member.killedAt !== undefined && member.killedAt !== old?.killedAt)
+      events.push({
+        type: 'Warning',
+        reason: 'MemberKilled',
+        message: `${member.name} did not shut down in time and was killed`,
+      });
     // A member being removed is expected to stop.
     if (old === undefined || old.health === member.health || member.stage === 'removing') continue;
     if (member.health === 'healthy')

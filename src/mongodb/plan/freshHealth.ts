@@ -1,5 +1,6 @@
 /** Applies the definition of health to observations made outside a reconcile. */
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { Timing } from '../../model/kinds/timing.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import { isHealthy, stateOf, view } from './interpret.ts';
 import { plannedMember } from './state.ts';
@@ -14,6 +15,7 @@ export interface FreshHealth {
 export function freshHealth(
   members: readonly MemberStatus[],
   facts: readonly (MemberFacts | null)[],
+  timing?: Timing,
 ): ReadonlyMap<string, FreshHealth> {
   const all = members.map(({ name, role, replicaSet = '', host, port }, i) => {
     const group = {
@@ -22,7 +24,7 @@ export function freshHealth(
       shardIndex: null,
     } as const;
     const member = { ...plannedMember(group, i), name, address: host ?? null, port: port ?? null };
-    return view(member, { name, connected: true, observedAt: null, facts: facts[i] ?? null });
+    return view(member, { name, connected: true, observedAt: null, facts: facts[i] ?? null }, timing);
   });
   return new Map(
     all

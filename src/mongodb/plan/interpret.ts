@@ -1,5 +1,6 @@
 /** Derives health and quorum from raw reports, for planners, guards and status. Unknown is never healthy. */
-import { SECOND } from '../../base/units.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { DEFAULT_TIMING } from '../../model/kinds/timing.ts';
 import type {
   ConfigMember,
   DatabaseFacts,
@@ -8,7 +9,6 @@ import type {
   PeerFacts,
   ReplSetConfig,
 } from '../../protocol/facts.ts';
-import { LAG_LIMIT } from './limits.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } from './types.ts';
 
@@ -21,30 +21,36 @@ export interface MemberView {
   /** Null unless the agent is connected. */
   readonly facts: MemberFacts | null;
   readonly database: Reachable | null;
+  readonly lagLimit: Millis;
 }
 
 /** Caches the last result of `views`. A reconcile calls it many times, and its inputs are immutable. */
 let last: {
   readonly members: State['members'];
   readonly seen: Observed['members'];
+  readonly timing: State['timing'];
   readonly all: readonly MemberView[];
 } | null = null;
 
 /** Returns the same array for the same inputs, so that derived results can be cached by reference. */
-export function views({ members }: State, { members: seen }: Observed): readonly MemberView[] {
-  if (last?.members !== members || last.seen !== seen) {
+export function views({ members, timing }: State, { members: seen }: Observed): readonly MemberView[] {
+  if (last?.members !== members || last.seen !== seen || last.timing !== timing) {
     const byName = new Map(seen.map((m) => [m.name, m]));
-    last = { members, seen, all: members.map((m) => view(m, byName.get(m.name) ?? null)) };
+    last = { members, seen, timing, all: members.map((m) => view(m, byName.get(m.name) ?? null, timing)) };
   }
   return last.all;
 }
 
-export function view(member: MemberState, observed: ObservedMember | null): MemberView {
+export function view(
+  member: MemberState,
+  observed: ObservedMember | null,
+  timing = DEFAULT_TIMING,
+): MemberView {
   const facts = observed?.connected ? observed.facts : null;
   // A process that still runs on replaced data says nothing about the database.
   const current = (facts?.data?.epoch ?? 0) >= (member.data?.epoch ?? 0);
   const database = current && facts?.database?.kind === 'reachable' ? facts.database : null;
-  return { member, observed, facts, database };
+  return { member, observed, facts, database, lagLimit: timing.maxReplicationLag };
 }
 
 /** The process runs its assigned config and responds. */
@@ -155,7 +161,7 @@ function reportsHealthy(view: MemberView, all: readonly MemberView[]): boolean {
   if (state === 'PRIMARY') return setOf(view, all).primary?.member.name === view.member.name;
   if (state !== 'SECONDARY') return false;
   const lag = lagOf(view, all);
-  return lag !== null && lag <= LAG_LIMIT + delayOf(view, all);
+  return lag !== null && lag <= view.lagLimit + delayOf(view, all);
 }
 
 /** The configured delay is tolerated only for non-voting members: a delayed voter acknowledges writes too late. */

@@ -1,24 +1,15 @@
 /** The planner's limits and intervals. */
-import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { DEFAULT_TIMING } from '../../model/kinds/timing.ts';
 
-/** The initial backoff of a failed infrastructure step. */
-export const RETRY_FIRST: Millis = 30 * SECOND;
-/** The maximum backoff. Retries continue indefinitely at this interval. */
+/** The delay before a permanently refused step is retried. */
 export const RETRY_CAP: Millis = 10 * MINUTE;
 /** Consecutive failures after which the status reports KeepsFailing. */
 export const RETRY_KEEPS_FAILING = 10;
-/** The initial backoff of other steps, such as the repair of system users. */
-export const REPAIR_FIRST: Millis = 1 * SECOND;
-/** The maximum backoff of those steps. */
-export const REPAIR_CAP: Millis = 1 * MINUTE;
 /** The requeue interval with pending work. Events usually trigger a reconcile sooner. */
 export const REQUEUE_PENDING: Millis = 5 * SECOND;
-/** The requeue interval of a converged cluster. */
-export const REQUEUE_CONVERGED: Millis = 30 * SECOND;
-/** A secondary with more replication lag is unhealthy. */
-export const LAG_LIMIT: Millis = 10 * SECOND;
-/** Certificates are renewed this long before they expire. */
-export const CERTIFICATE_RENEWAL: Millis = 30 * DAY;
+/** The default of `spec.timing.certificateRenewBefore`, which also applies to the control plane's CA. */
+export const CERTIFICATE_RENEWAL: Millis = DEFAULT_TIMING.certificateRenewBefore;
 
 /** Warn below this fraction of free disk space, which at typical growth leaves days to react. */
 export const SPACE_WARNING = 0.1;

@@ -63,6 +63,7 @@ export function memberStatus(
     health,
     ...(database === null ? {} : { version: database.binaryVersion }),
     ...startedAt(facts?.process),
+    ...(member.killedAt === undefined ? {} : { killedAt: new Date(member.killedAt).toISOString() }),
     ...(facts === null ? {} : { configVersion: facts.configVersion }),
     ...(row ? settingsOf(row) : {}),
     ...(row?.votes !== 1 && getsVote(member, plan) ? { voteSent: true } : {}),

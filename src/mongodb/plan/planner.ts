@@ -1,9 +1,10 @@
 /** Planner input and output. */
 import type { Millis } from '../../base/units.ts';
+import { timingOf } from '../../model/kinds/timing.ts';
 import { editSpec, manual, type Remedy } from '../../model/remedy.ts';
 import type { Advice, Block, BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
-import { REQUEUE_PENDING, RETRY_CAP } from './limits.ts';
+import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
@@ -52,11 +53,13 @@ export const recover = (member: string): Advice => ({ recover: 'member', name: m
 export const recoverData = (): Advice => ({ recover: 'data' });
 
 /** The requeue time of a wait that an event will probably end sooner. */
-export const soon = (input: PlannerInput): Millis => input.now + REQUEUE_PENDING;
+export const soon = (input: PlannerInput): Millis => input.now + timingOf(input.desired).pendingInterval;
 
 /** A delay above the cap means that the clock was set back. */
-export const isDue = ({ nextTryAt }: { readonly nextTryAt: Millis }, now: Millis): boolean =>
-  nextTryAt <= now || nextTryAt - now > RETRY_CAP;
+export const isDue = (
+  { nextTryAt, longDelay }: Pick<RetryState, 'nextTryAt' | 'longDelay'>,
+  now: Millis,
+): boolean => nextTryAt <= now || nextTryAt - now > (longDelay ?? RETRY_CAP);
 
 /** The wait or block until the action's next retry; null if it may run now. */
 export function backingOff(input: PlannerInput, action: string, target: string): Decision | null {

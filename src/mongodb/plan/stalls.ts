@@ -4,6 +4,7 @@
  */
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { DEFAULT_TIMING, timingOf } from '../../model/kinds/timing.ts';
 import { editSpec, manual } from '../../model/remedy.ts';
 import { hostRecovery } from './advice/recovery.ts';
 import { runningBackup } from './backup/state.ts';
@@ -115,6 +116,13 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   ),
   OperationInProgress: indirect(15 * MINUTE, CANCEL_OPERATION),
   BackupRunning: direct(24 * HOUR, CANCEL_BACKUP),
+  IndexBuildRunning: direct(DEFAULT_TIMING.indexBuildTimeout, () => [
+    manual('check the build with db.currentOp(), and abort it with dropIndexes if it cannot finish'),
+    editSpec(
+      'set spec.timing.indexBuildTimeout to 0s to restart members during the build',
+      'spec.timing.indexBuildTimeout',
+    ),
+  ]),
   RestoreQueued: 'scheduled',
   RestoreInProgress: 'scheduled',
   Backoff: 'retried',
@@ -160,7 +168,8 @@ function timedWaits(input: StallInput): readonly TimedWait[] {
     const policy = POLICIES[wait.on];
     if (typeof policy === 'string' || holderOf(observed, wait.member ?? '') !== null) return [];
     if (policy.indirect && isExplained(input, wait)) return [];
-    return [{ ...wait, ...policy, since: sinceOf(input, wait) }];
+    const limit = wait.on === 'IndexBuildRunning' ? timingOf(input.desired).indexBuildTimeout : policy.limit;
+    return [{ ...wait, ...policy, limit, since: sinceOf(input, wait) }];
   });
 }
 

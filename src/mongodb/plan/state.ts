@@ -5,7 +5,8 @@
 import { backoff } from '../../base/backoff.ts';
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { REPAIR_CAP, REPAIR_FIRST, RETRY_CAP, RETRY_FIRST } from './limits.ts';
+import { timingOf } from '../../model/kinds/timing.ts';
+import { RETRY_CAP } from './limits.ts';
 import { type Group, groupsOf, memberName, processOf } from './topology.ts';
 import type {
   Desired,
@@ -206,14 +207,17 @@ export function withFailure(
   retry: 'later' | 'never' = 'later',
 ): State {
   const failures = (retryOf(state, action, target)?.failures ?? 0) + 1;
+  const timing = timingOf(state);
   const repair = !isInfrastructure(action);
   const wait = repair
-    ? backoff(failures, REPAIR_FIRST, REPAIR_CAP)
-    : backoff(failures, RETRY_FIRST, RETRY_CAP);
+    ? backoff(failures, timing.commandRetryDelay, timing.commandRetryMaxDelay)
+    : backoff(failures, timing.provisioningRetryDelay, timing.provisioningRetryMaxDelay);
   // Only a database or an agent can reject permanently; infrastructure steps are always retried.
   const refused = repair && retry === 'never';
   // A user is often refused only because its role or password is applied a moment later.
-  const refusedWait = isUserAction(action) ? backoff(failures, REPAIR_FIRST, RETRY_CAP) : RETRY_CAP;
+  const refusedWait = isUserAction(action)
+    ? backoff(failures, timing.commandRetryDelay, RETRY_CAP)
+    : RETRY_CAP;
   const next: RetryState = {
     action,
     member: target,
@@ -221,6 +225,7 @@ export function withFailure(
     code,
     message,
     nextTryAt: now + (refused ? refusedWait : wait),
+    ...(wait > RETRY_CAP && { longDelay: wait }),
     // A new spec.version must not wait out the backoff of a failed installation.
     ...(refused || code === 'InstallFailed' ? { refused: { on: null } } : {}),
   };

@@ -5,6 +5,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
+import type { Timing } from '../../model/kinds/timing.ts';
 import type { Capabilities } from '../../model/platforms.ts';
 import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
@@ -15,6 +16,7 @@ import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { MemberDamage } from './repair/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
+import type { KillHalt } from './rollout/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './tls/types.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -83,6 +85,8 @@ export interface Desired extends DesiredExposure {
   readonly interruption: boolean;
   /** `spec.maintenance.autoReplaceAfter`. */
   readonly autoReplaceMillis?: Millis;
+  /** Read it with `timingOf`. */
+  readonly timing?: Timing;
   /** When voluntary disruptions are allowed. Empty means always. */
   readonly windows: readonly DesiredWindow[];
   /** Absent unless enabled. */
@@ -190,6 +194,8 @@ export interface MemberState extends MemberExposure, MemberDamage {
   readonly unproven?: boolean;
   /** When it first looked healthy after its last planned restart. */
   readonly recoveredAt?: Millis;
+  /** The last kill after a shutdown timeout, on the host's clock. */
+  readonly killedAt?: Millis;
   /** The newest release series observed to run on its volume. */
   readonly newestRun?: string;
   readonly data?: DataGoal;
@@ -290,6 +296,8 @@ export interface PendingOperation {
 
 /** Consecutive failures of one action on one member. */
 export interface RetryState {
+  /** The delay, if `spec.timing` makes it longer than `RETRY_CAP`. */
+  readonly longDelay?: Millis;
   readonly action: string;
   readonly member: string;
   readonly failures: number;
@@ -338,6 +346,9 @@ export interface State extends ExposureState {
   readonly configVersion: number;
   /** Set by `belay state restore`: lower config versions were issued by the lost control plane. */
   readonly restoredAtVersion?: number;
+  /** A copy of `Desired.timing`, for state updates and health checks, which have no spec. */
+  readonly timing?: Timing | undefined;
+  readonly haltedByKill?: KillHalt | undefined;
   readonly goal: Goal | null;
   /** By replica set or router group. Indexes are never reused. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;

@@ -31,6 +31,7 @@ import { trackRestores } from './restore/progress.ts';
 import { exclusiveRestore } from './restore/state.ts';
 import { adoptRunningConfigs } from './restoredState.ts';
 import { trackResume } from './resume.ts';
+import { trackKills } from './rollout/kills.ts';
 import {
   everyMember,
   forgetMembers,
@@ -63,6 +64,7 @@ import { newestRunOf } from './versions.ts';
 /** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
 export function advance(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = recordSuppliedNames(state, observed);
+  if (!equalValues(next.timing, desired.timing)) next = { ...next, timing: desired.timing };
   // One update can enable another, so repeat until the state is stable.
   for (let turn = 0; turn < MAX_ROUNDS; turn++) {
     const updated = update(next, desired, observed, now);
@@ -83,6 +85,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = clearLostRuntimes(next, observed);
   next = recordStrayVolumes(next, desired, observed);
   next = updatePods(next, desired, observed, now);
+  next = trackKills(next, desired, observed);
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
   next = updateRepairs(next, desired, observed, now);

@@ -62,7 +62,7 @@ export async function resolveAccess(
     throw new BelayError('NotReady', `user ${username} of ${name} is not up to date yet`, {
       fix: `retry, or see ${belay(namespace, 'describe', 'mongodb', name)}`,
     });
-  const all = state.members.map((member) => view(member, readMember(deps.agents, member)));
+  const all = state.members.map((member) => view(member, readMember(deps.agents, member), state.timing));
   const { host, serviceId } = (desired.sharded === null ? primaryOf(all) : workingRouter(all))?.member ?? {};
   return {
     write,

@@ -100,7 +100,7 @@ export class Disruptions {
     const state = migrateState(stored.value);
     let obstacle = databaseObstacle(desired, state, request.cause);
     if (obstacle !== null) return replyOf([], obstacle);
-    const all = state.members.map((member) => view(member, readMember(agents, member)));
+    const all = state.members.map((member) => view(member, readMember(agents, member), state.timing));
     const serving = all.filter((one) => mayServe(one, state));
     const pods = request.pods
       .map((pod) => this.#candidate(pod, serving, all))

@@ -1,6 +1,8 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
+
+import { timingOf } from '../../../model/kinds/timing.ts';
 import type { Plan, Step } from '../decisions.ts';
-import { BALANCER_PROPAGATION, REQUEUE_CONVERGED } from '../limits.ts';
+import { BALANCER_PROPAGATION } from '../limits.ts';
 import { backingOff, type PlannerInput, soon } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
@@ -35,7 +37,7 @@ export function planBackups(input: PlannerInput, others: Plan): Plan {
   const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
   const times = [
     plan.retryAt ?? 0,
-    pending ? soon(input) : now + REQUEUE_CONVERGED,
+    pending ? soon(input) : now + timingOf(input.desired).convergedInterval,
     ...schedules.map(({ next }) => next),
   ];
   const timed = {

@@ -14,7 +14,7 @@ import {
   runsAssignedConfig,
   stateOf,
 } from '../interpret.ts';
-import { CATCH_UP_RECHECK, LAG_LIMIT, MAX_VOTERS } from '../limits.ts';
+import { CATCH_UP_RECHECK, MAX_VOTERS } from '../limits.ts';
 import { holderOf } from '../maintenanceLocks.ts';
 import { holdsMembership } from '../operations/index.ts';
 import { act, backingOff, behind, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
@@ -377,7 +377,7 @@ function syncText(view: MemberView): string {
   const percent = view.database?.initialSyncPercent ?? null;
   const how =
     percent === null ? `is ${stateOf(view) ?? 'not reported'}` : `initial sync ${Math.round(percent)} %`;
-  return `${view.member.name} ${how}; it becomes a voting member when its replication lag is at most ${LAG_LIMIT / 1000} s in two consecutive checks`;
+  return `${view.member.name} ${how}; it becomes a voting member when its replication lag is at most ${view.lagLimit / 1000} s in two consecutive checks`;
 }
 
 function replaceMember(

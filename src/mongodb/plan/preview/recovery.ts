@@ -98,6 +98,7 @@ function healthy(
     process: { kind: 'running', pid: 1, since: 0, adopted: false },
     database: {
       ...own,
+      indexBuilds: [],
       binaryVersion: member.deployedVersion ?? own.binaryVersion,
       state,
       writablePrimary: isPrimary,

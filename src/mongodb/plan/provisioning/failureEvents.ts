@@ -1,6 +1,6 @@
 import { backoff } from '../../../base/backoff.ts';
+import { timingOf } from '../../../model/kinds/timing.ts';
 import type { EventDraft } from '../events.ts';
-import { RETRY_CAP, RETRY_FIRST } from '../limits.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isInfrastructure } from '../state.ts';
 
@@ -9,9 +9,10 @@ export function failureEvents({ state, observed }: PlannerInput): readonly Event
   const messages = Object.values(observed.operations).flatMap((facts) =>
     'message' in facts ? facts.message : [],
   );
+  const { provisioningRetryDelay: first, provisioningRetryMaxDelay: cap } = timingOf(state);
   return state.retries
     .filter(({ action, message }) => isInfrastructure(action) && messages.includes(message))
-    .filter(({ nextTryAt, failures }) => nextTryAt - backoff(failures, RETRY_FIRST, RETRY_CAP) >= observed.at)
+    .filter(({ nextTryAt, failures }) => nextTryAt - backoff(failures, first, cap) >= observed.at)
     .map(({ action, member, failures, message }) => ({
       type: 'Warning',
       reason: 'Backoff',

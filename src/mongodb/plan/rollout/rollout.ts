@@ -22,7 +22,6 @@ import {
   runsAssignedConfig,
   stateOf,
 } from '../interpret.ts';
-import { LAG_LIMIT } from '../limits.ts';
 import {
   act,
   backingOff,
@@ -58,6 +57,8 @@ import {
 } from './availability.ts';
 import { awaitDriverDiscovery } from './clients.ts';
 import { clusterFcv } from './fcv.ts';
+import { indexBuildsBefore } from './indexBuilds.ts';
+import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
 
 /**
@@ -307,7 +308,7 @@ function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly 
   }
   const lag = lagOf(view, members);
   const behind =
-    lag !== null && lag > LAG_LIMIT
+    lag !== null && lag > view.lagLimit
       ? `is ${formatDuration(lag)} behind the primary`
       : `is ${stateOf(view) ?? 'not responding'}`;
   return wait('DisruptionInProgress', soon(input), `${name} ${behind}; ${others}`, name);
@@ -349,7 +350,7 @@ function stepDownOrRestart(
   members: readonly MemberView[],
   lacks = needOf(input, view.member),
 ): Decision {
-  const unchecked = isDown(view) ? null : preflightHold(input);
+  const unchecked = isDown(view) ? null : (preflightHold(input) ?? longWorkHold(input, view, members));
   if (unchecked !== null) return unchecked;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
@@ -365,6 +366,30 @@ function stepDownOrRestart(
       `step down ${view.member.name}; writes pause for an election`,
     )
   );
+}
+
+/** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */
+export const isVoluntary = (
+  { desired, state }: Pick<PlannerInput, 'desired' | 'state'>,
+  member: MemberState,
+): boolean => member.deployedVersion !== desired.version || isStale(state, member);
+
+function longWorkHold(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision | null {
+  const { member } = view;
+  if (isRouter(member) || !isVoluntary(input, member)) return null;
+  const builds = indexBuildsBefore(input.desired, view, members);
+  if (builds !== null)
+    return wait(
+      'IndexBuildRunning',
+      soon(input),
+      `the restart of ${member.name} is waiting for ${builds}`,
+      member.name,
+    );
+  return isHealthy(view, members) && !isUnderWay(input, member) ? haltedByKill(input) : null;
 }
 
 /** Voluntary restarts wait for a maintenance window. */

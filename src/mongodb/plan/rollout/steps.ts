@@ -52,7 +52,8 @@ import { memberHost } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { hasNoElectablePeer, isIndispensable, unhealthyPeers, votesWithout } from './availability.ts';
 import { notOfSeries } from './fcv.ts';
-import { electableSecondary, isDown, needsConfig } from './rollout.ts';
+import { indexBuildsBefore } from './indexBuilds.ts';
+import { electableSecondary, isDown, isVoluntary, needsConfig } from './rollout.ts';
 import type { RolloutStep } from './types.ts';
 
 type Restart = StepOf<'reload' | 'upgrade'>;
@@ -160,6 +161,9 @@ function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
   const members = viewsOfSet(cluster, view.member.replicaSet);
   if (view.member.stage === 'active' && mayBePrimary(view, members))
     return refuse('NotSecondary', `the primary is unknown, so ${member} may have been elected`);
+  const builds =
+    !isDown(view) && isVoluntary(cluster, view.member) ? indexBuildsBefore(desired, view, members) : null;
+  if (builds !== null) return refuse('Stale', `${builds} has started`);
   const migratesChunks = desired.sharded !== null && view.member.role !== 'router';
   if (migratesChunks && !isDown(view) && state.balancer?.confirmed !== true)
     return refuse('BalancerRuns', 'the balancer has not been stopped yet');

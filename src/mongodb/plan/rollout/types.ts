@@ -10,3 +10,12 @@ export type DisruptiveRolloutStep =
   /** Restarts a member with another binary. */
   | { readonly kind: 'upgrade'; readonly member: string; readonly version: string }
   | { readonly kind: 'stepDown'; readonly replicaSet: string; readonly member: string };
+
+/** A rollout killed this member. The halt lasts until the generation changes or another restart is requested. */
+export interface KillHalt {
+  readonly member: string;
+  readonly timeoutMillis: number;
+  readonly generation: number;
+  /** The uids of the Restart operations that were open then. */
+  readonly requests: readonly string[];
+}

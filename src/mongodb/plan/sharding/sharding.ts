@@ -124,7 +124,9 @@ function workOf(input: PlannerInput): Work {
   const first = steps.find((step) => takesSetDown(input, step));
   if (first !== undefined) return { work: true, first };
   const busy = input.all.some(({ member }) => isBusy(input, member));
-  const waits = decisions.some((d) => d.kind === 'wait' && d.on !== 'MaintenanceWindow');
+  const waits = decisions.some(
+    (d) => d.kind === 'wait' && d.on !== 'MaintenanceWindow' && d.on !== 'IndexBuildRunning',
+  );
   return { work: busy || waits || steps.length > 0 };
 }
 

@@ -2,10 +2,10 @@
 
 import { belay } from '../../../base/commandLine.ts';
 import { DAY, formatCount, type Millis } from '../../../base/units.ts';
+import { timingOf } from '../../../model/kinds/timing.ts';
 import type { Condition } from '../../../model/meta.ts';
 import type { Plan } from '../decisions.ts';
 import type { MemberView } from '../interpret.ts';
-import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { certificateNeed } from './certificates.ts';
 import { usesTls } from './supplied.ts';
@@ -38,11 +38,12 @@ export function certificateCondition(input: CertificateStatusInput, all: readonl
   const work = underWay(input, all);
   const rotate = belay(desired.namespace, 'rotate', 'ca', desired.name);
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
-  if (authority - now <= CERTIFICATE_RENEWAL && authority - leaf.at < DAY) {
+  if (authority - now <= timingOf(input.desired).certificateRenewBefore && authority - leaf.at < DAY) {
     const fix = `certificates cannot outlive their CA; rotate it with ${rotate}`;
     return ending('the certificate authority', authority, now, work ?? fix);
   }
-  if (leaf.at - now <= CERTIFICATE_RENEWAL) return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
+  if (leaf.at - now <= timingOf(input.desired).certificateRenewBefore)
+    return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
   const advice = observed.authority?.shared
     ? `; uses the control-plane CA, create a dedicated CA with ${rotate}`
@@ -67,7 +68,7 @@ function suppliedCondition(input: CertificateStatusInput, all: readonly MemberVi
   if (problem !== undefined && first.notAfter > now)
     return draft('False', problem.reason, `${problem.message}; members keep their certificates, ${until}`);
   const work = underWay(input, all);
-  if (first.notAfter - now <= CERTIFICATE_RENEWAL) {
+  if (first.notAfter - now <= timingOf(input.desired).certificateRenewBefore) {
     const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
     return ending(
       `the supplied ${what}`,

@@ -1,8 +1,8 @@
 /** Decides which members need a new certificate, and whether they can load it without a restart. */
 import { DAY, type Millis } from '../../../base/units.ts';
+import { timingOf } from '../../../model/kinds/timing.ts';
 import { certifiedNames, lacksPublicName } from '../exposure/policy.ts';
 import type { MemberView } from '../interpret.ts';
-import { CERTIFICATE_RENEWAL } from '../limits.ts';
 import { retryOf } from '../state.ts';
 import type { AssignedCertificate, MemberState, State } from '../types.ts';
 import { type CertificateObservation, certificateTarget } from './supplied.ts';
@@ -15,7 +15,7 @@ const WORTH_RENEWING: Millis = DAY;
 
 /** Null if the certificate is current or TLS is disabled. */
 export function certificateNeed(
-  state: Pick<State, 'operation' | 'goal' | 'members'>,
+  state: Pick<State, 'operation' | 'goal' | 'members' | 'timing'>,
   observed: CertificateObservation,
   member: MemberState,
   now: Millis,
@@ -35,7 +35,7 @@ export function certificateNeed(
   if (given === null) return authority.rotating ? 'trust' : null;
   if (given.issuer !== authority.issuer) return 'issuer';
   if (given.trust !== authority.trust) return 'trust';
-  const ends = given.notAfter - now <= CERTIFICATE_RENEWAL;
+  const ends = given.notAfter - now <= timingOf(state).certificateRenewBefore;
   return ends && authority.notAfter - given.notAfter > WORTH_RENEWING ? 'renewal' : null;
 }
 

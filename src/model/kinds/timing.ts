@@ -1,0 +1,104 @@
+/** `spec.timing`. Its defaults are not stored, so that existing documents stay unchanged. */
+import { z } from 'zod';
+import type { Millis } from '../../base/units.ts';
+import { durationWithin } from '../fields.ts';
+import { parseDuration } from '../quantity.ts';
+
+const FIELDS = {
+  shutdownTimeout: {
+    default: '10m',
+    range: ['1s', '1d'],
+    text: 'Time for a responsive mongod to shut down before it is killed. A kill halts the rollout',
+  },
+  indexBuildTimeout: {
+    default: '6h',
+    range: ['0s', '30d'],
+    text: 'Time that a rollout waits for index builds before it is reported as Stalled. With 0s, it does not wait',
+  },
+  maxReplicationLag: {
+    default: '10s',
+    range: ['5s', '10m'],
+    text: 'A secondary with more lag is unhealthy, and a new member with more lag gets no vote',
+  },
+  certificateRenewBefore: {
+    default: '30d',
+    range: ['7d', '180d'],
+    text: 'Time before expiry at which member certificates are renewed, or supplied ones are reported',
+  },
+  provisioningRetryDelay: {
+    default: '30s',
+    range: ['1s', '1h'],
+    text: 'First delay after a failed platform operation. It doubles with each failure',
+  },
+  provisioningRetryMaxDelay: {
+    default: '10m',
+    range: ['1s', '1d'],
+    text: 'Longest delay after a failed platform operation',
+  },
+  commandRetryDelay: {
+    default: '1s',
+    range: ['1s', '1h'],
+    text: 'First delay after any other failed step. It doubles with each failure',
+  },
+  commandRetryMaxDelay: {
+    default: '1m',
+    range: ['1s', '1d'],
+    text: 'Longest delay after any other failed step',
+  },
+  pendingInterval: {
+    default: '5s',
+    range: ['1s', '30s'],
+    text: 'Time between reconciles while work is pending and no event arrives',
+  },
+  convergedInterval: {
+    default: '30s',
+    range: ['5s', '5m'],
+    text: 'Time between reconciles of a converged database while no event arrives',
+  },
+} as const;
+
+type Name = keyof typeof FIELDS;
+export type Timing = Readonly<Record<Name, Millis>>;
+
+const byField = <T>(value: (name: Name) => T): Record<Name, T> =>
+  Object.fromEntries(Object.keys(FIELDS).map((name) => [name, value(name as Name)])) as Record<Name, T>;
+
+function millis(text: string): Millis {
+  const parsed = parseDuration(text);
+  return parsed.ok ? parsed.value : Number.NaN;
+}
+
+export const timingSchema = z.strictObject(
+  byField((name) => {
+    const {
+      default: usual,
+      range: [least, most],
+      text,
+    } = FIELDS[name];
+    return durationWithin({
+      least: millis(least),
+      most: millis(most),
+      text: `must be from ${least} to ${most}`,
+    })
+      .optional()
+      .describe(`${text}. From ${least} to ${most}; defaults to ${usual}.`);
+  }),
+);
+
+/** A first delay above the default of the longest one raises that default. */
+export function timingFrom(spec: Readonly<z.output<typeof timingSchema>> = {}): Timing {
+  const timing = byField((name) => millis(spec[name] ?? FIELDS[name].default));
+  if (spec.provisioningRetryMaxDelay === undefined)
+    timing.provisioningRetryMaxDelay = Math.max(
+      timing.provisioningRetryMaxDelay,
+      timing.provisioningRetryDelay,
+    );
+  if (spec.commandRetryMaxDelay === undefined)
+    timing.commandRetryMaxDelay = Math.max(timing.commandRetryMaxDelay, timing.commandRetryDelay);
+  return timing;
+}
+
+export const DEFAULT_TIMING: Timing = timingFrom();
+
+export const timingOf = ({ timing }: { readonly timing?: Timing | undefined }): Timing =>
+  timing ?? DEFAULT_TIMING;
