@@ -5,11 +5,11 @@ import type { Millis } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { EngineParts } from '../../engine/engine.ts';
 import type { Informer } from '../../engine/informer.ts';
+import { REQUEUE_CONVERGED } from '../../engine/limits.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { booleanAt, listAt, textAt } from '../../model/paths.ts';
 import type { OwnerMarker } from '../../protocol/facts.ts';
-import { REQUEUE_CONVERGED } from '../plan/limits.ts';
 
 export const isDeclaredLost = (host: StoredObject | null): boolean => booleanAt(host?.spec, 'lost') === true;
 
