@@ -1,6 +1,7 @@
 /**
  * Backs up BELAY_BENCH_MEGABYTES (1024) of incompressible data to S3 and restores it: with Belay, and then, with Belay
- * stopped, with bare pbm on the same mongod. A first round on 8 MB is the baseline for Belay's memory.
+ * stopped, with bare pbm on the same mongod. A first round on a tenth of the data is the baseline for Belay's memory
+ * and for the undo.
  */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -9,10 +10,11 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Collection, MongoClient } from 'mongodb';
 import { MIB, SECOND } from '../src/base/units.ts';
-import { applyS3Storage, Backups, documentOf } from '../test/support/backups.ts';
+import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
+import { restore } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { kill, lineOf, Stack } from '../test/support/stack.ts';
 import { type BenchResult, compared, load, rssBytes, say, until } from './lib.ts';
@@ -21,6 +23,7 @@ export const name = 'backup';
 
 const MEGABYTES = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
 const BATCH_MEGABYTES = 8;
+const SMALL_MEGABYTES = BATCH_MEGABYTES * Math.ceil(MEGABYTES / 10 / BATCH_MEGABYTES);
 const BATCH = 512;
 const PATIENCE = 30 * 60 * SECOND;
 
@@ -69,21 +72,18 @@ export async function run(): Promise<readonly BenchResult[]> {
 
 async function compare(database: Database, server: Server): Promise<readonly BenchResult[]> {
   const backups = new Backups(database);
-  await fill(server, BATCH_MEGABYTES);
+  await fill(server, SMALL_MEGABYTES);
   await backups.condition('Configured');
   const small = await withBelay(database, server, 'small');
-  // A restore is followed by a new base backup, which must not run during a measurement.
-  await backups.untilSummary(({ lastSuccessful }) => lastSuccessful?.name.includes('base') === true);
-  await fill(server, MEGABYTES - BATCH_MEGABYTES);
+  const smallUndo = await measureUndo(database, server, 'small');
+  await fill(server, MEGABYTES - SMALL_MEGABYTES);
   const started = Date.now();
   const large = await withBelay(database, server, 'large');
   const steps = (await database.journal())
     .filter(({ at }) => at >= started)
     .map(({ step, at }) => `${step}@${at - started}`)
     .join(' ');
-  const { running = '' } = await backups.untilSummary((summary) => summary.running !== undefined);
-  await backups.cancel(running);
-  await backups.finished(running);
+  const largeUndo = await measureUndo(database, server, 'large');
   const bare = await withPbm(database, server);
   const detail = { megabytes: MEGABYTES, load: load() };
   return [
@@ -95,11 +95,37 @@ async function compare(database: Database, server: Server): Promise<readonly Ben
       ratioAtMost: 1.3,
       detail: { against: 'pbm restore --wait', ...detail, steps },
     }),
+    compared('backup: undo to Ready', largeUndo, 'ms', smallUndo, {
+      ratioAtMost: 2,
+      detail: { against: `the same on ${SMALL_MEGABYTES} MB`, ...detail },
+    }),
     compared('backup: peak memory of control plane and agent', large.peak / MIB, 'MiB', small.peak / MIB, {
       ratioAtMost: 1.2,
-      detail: { against: `the same on ${BATCH_MEGABYTES} MB`, ...detail },
+      detail: { against: `the same on ${SMALL_MEGABYTES} MB`, ...detail },
     }),
   ];
+}
+
+/** A new base backup follows every restore, and must not run during a measurement. */
+async function awaitBase(database: Database): Promise<void> {
+  const backups = new Backups(database);
+  const { running = '' } = await backups.untilSummary((summary) => summary.running !== undefined);
+  await backups.finished(running);
+}
+
+/** Checks that the document that `measure` deleted is gone again. */
+async function measureUndo(database: Database, { admin, data }: Server, undo: string): Promise<number> {
+  await awaitBase(database);
+  const restored = await data.countDocuments({}, { hint: '_id_' });
+  await admin.db('admin').command({ fsync: 1 });
+  const started = performance.now();
+  await restore(database, `undo-${undo}`, { undo });
+  const millis = performance.now() - started;
+  say(`Belay, ${undo} undo: ${Math.round(millis)} ms`);
+  await awaitBase(database);
+  if ((await data.countDocuments({}, { hint: '_id_' })) !== restored - 1)
+    throw new Error('the undo did not return to the previous data');
+  return millis;
 }
 
 async function fill({ data }: Server, megabytes: number): Promise<void> {
@@ -149,20 +175,9 @@ async function withBelay(
       belayPids(stack).reduce((sum, pid) => sum + rssBytes(pid), 0),
     );
   }, 100);
-  const succeeded = async (): Promise<boolean> => {
-    const { phase, message } = (await stack.object('restores', backup))?.status ?? {};
-    if (phase === 'Failed') throw new Error(`the restore failed: ${message}`);
-    return phase === 'Ready';
-  };
   const times = await measure(server, `Belay, ${backup}`, {
     backup: () => new Backups(database).take(backup),
-    restore: async () => {
-      await stack.apply(
-        documentOf('Restore', backup, { mongodbResourceRef: { name: database.name }, backup }),
-      );
-      await until('the restore', succeeded, PATIENCE, 200);
-      await database.ready();
-    },
+    restore: () => restore(database, backup, { backup }),
   }).finally(() => clearInterval(sampler));
   return { ...times, peak };
 }

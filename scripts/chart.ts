@@ -85,7 +85,7 @@ const RESOURCES: readonly Resource[] = [
     names: { kind: 'Restore', plural: 'restores' },
     description: 'Restores a MongoDB from a backup or to a point in time.',
     spec: restoreSchema.shape.spec.extend({
-      backup: z.string().optional().describe('Name of the Backup. Optional with pointInTime.'),
+      backup: z.string().optional().describe('Name of the Backup. Optional with pointInTime; not with undo.'),
     }),
     status: phaseStatus,
     columns: DATABASE,

@@ -24,6 +24,7 @@ import { newFcvProblems } from './kinds/mongodbFcv.ts';
 import { explainMongodbField, mongodbInputSchema, mongodbRules } from './kinds/mongodbRules.ts';
 import { type Operation, operationSchema } from './kinds/operation.ts';
 import { fixedSpec, hostRules, taskRules, userChanges } from './kinds/otherRules.ts';
+import { restoreRules } from './kinds/restoreRules.ts';
 import { topologyRules } from './kinds/topologyRules.ts';
 import { type MongoDBUser, mongodbUserSchema } from './kinds/user.ts';
 import { userRules } from './kinds/userRules.ts';
@@ -125,6 +126,7 @@ export const KINDS: readonly KindInfo[] = [
     readOnly: false,
     description: 'A request to restore a database from a backup, replacing its data.',
     schema: restoreSchema,
+    rules: restoreRules,
     changes: fixedSpec,
   },
   {

@@ -18,7 +18,7 @@ const resource = (kind: string, name: string, spec: object) => ({
 });
 const itemsOf = async (secret: string) => (await belay.connect(secret)).db('shop').collection('items');
 
-/** Creates a database with one document, backs it up, adds another, and restores it. */
+/** Creates a database with one document, backs it up, adds another, restores it, and undoes the restore. */
 async function backUpAndRestore(
   name: string,
   spec: object,
@@ -38,6 +38,10 @@ async function backUpAndRestore(
   await belay.phase(`restores.belay.dev/${name}`, 'Succeeded');
   await belay.phase(`mdb/${name}`, 'Running');
   expect(await (await itemsOf(secret)).distinct('written')).toEqual(['before']);
+  await belay.apply(resource('Restore', `${name}-undo`, { mongodbResourceRef, undo: name }));
+  await belay.phase(`restores.belay.dev/${name}-undo`, 'Succeeded');
+  await belay.phase(`mdb/${name}`, 'Running');
+  expect(await items.distinct('written')).toEqual(['after', 'before']);
 }
 
 describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
@@ -68,6 +72,16 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
   test('A11.2 B5.2 a replica set is backed up, and restored after its pod was replaced', async () => {
     await backUpAndRestore('orders', { members: 1 }, () => belay.kubectl('delete', 'pod/orders-0'));
     await belay.phase('backupstorages.belay.dev/main', 'Ready');
+  });
+
+  test('a replica set is restored after its only volume was deleted', async () => {
+    await belay.kubectl('delete', 'pvc/data-orders-0', 'pod/orders-0');
+    await belay.apply(
+      resource('Restore', 'rebuild', { mongodbResourceRef: { name: 'orders' }, backup: 'orders' }),
+    );
+    await belay.phase('restores.belay.dev/rebuild', 'Succeeded');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await (await itemsOf(await belay.addUser('orders'))).distinct('written')).toEqual(['before']);
   });
 
   test('A11.5 B2.10 a backup outlives its database, fills a new one, and is deleted with its files', async () => {

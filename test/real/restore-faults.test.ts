@@ -61,7 +61,7 @@ async function startHalfway(kind: string, name: string, spec = {}): ReturnType<t
   const started = await (kind === 'clone'
     ? startClone(stack, name, { ...ONE_MEMBER, ...spec, dataSource: SOURCE })
     : startInPlace(name));
-  await untilRestore(stack, started.restore, ({ state }) => state === 'Running');
+  await untilRestore(stack, started.restore, ({ stage }) => stage === 'restoreData');
   await started.db.withClient(
     (client) =>
       stack.until(async () => (await client.db('shop').collections()).length > 0, 'the first collection'),
@@ -85,6 +85,18 @@ async function expectRestored(db: Database, name: string): Promise<void> {
   expect(await nativeRestores(db)).toBe(1);
 }
 
+/** A clone has no previous data to return to. */
+async function expectFailure(db: Database, name: string, kind: string, hold: string): Promise<void> {
+  if (kind === 'clone') {
+    expect(await db.blocked(hold)).toContain('the data may be incomplete');
+    expect(await nativeRestores(db)).toBe(1);
+    return;
+  }
+  expect(await untilRestore(stack, name)).toMatchObject({ state: 'Failed', rolledBack: true });
+  await db.ready();
+  expect(await contents(db)).toEqual({ 'old.things': [1] });
+}
+
 const KINDS = ['restore', 'clone'];
 
 test.each(KINDS)('A11.5 a %s succeeds although the control plane is killed', async (kind) => {
@@ -103,21 +115,20 @@ test.each(KINDS)('a %s succeeds although the agent is killed', async (kind) => {
   await remove(db);
 });
 
-test.each(KINDS)('A12.4 BKP-04 a %s whose pbm-agent is killed holds the database', async (kind) => {
-  const { db, restore: name } = await startHalfway(kind, `pbm-${kind}`);
-  for (const pid of stack.pbmAgents()) kill(pid);
-  await expect(stack.server.api.request('DELETE', objectPath('restores', 'default', name))).rejects.toThrow(
-    'cannot be cancelled',
-  );
-  expect(await untilRestore(stack, name)).toMatchObject({ state: 'Unknown' });
-  expect(await db.blocked('RestoreOutcomeUnknown')).toContain('spec.dataSource');
-  expect(await db.status()).toMatchObject({ phase: 'Degraded', readyMembers: 1 });
-  await expect(stack.apply(restoreDocument(db, 'again', SOURCE))).rejects.toMatchObject({
-    problems: [{ message: expect.stringContaining('unknown outcome') }],
-  });
-  expect(await nativeRestores(db)).toBe(1);
-  await remove(db);
-});
+test.each(KINDS)(
+  'A12.4 BKP-04 a %s whose pbm-agent is killed ends, and a new Restore succeeds',
+  async (kind) => {
+    const { db, restore: name } = await startHalfway(kind, `pbm-${kind}`);
+    for (const pid of stack.pbmAgents()) kill(pid);
+    await expect(stack.server.api.request('DELETE', objectPath('restores', 'default', name))).rejects.toThrow(
+      'cannot be cancelled',
+    );
+    await expectFailure(db, name, kind, 'RestoreOutcomeUnknown');
+    await restore(db, `again-${kind}`, SOURCE);
+    expect(await contents(db)).toEqual(BACKED_UP);
+    await remove(db);
+  },
+);
 
 test.each(KINDS)(
   'a %s whose storage is killed fails, and a new Restore repairs the database',
@@ -125,9 +136,7 @@ test.each(KINDS)(
     const { db, restore: name } = await startHalfway(kind, `storage-${kind}`);
     await s3.stop();
     expect(await untilRestore(stack, name).finally(() => s3.start())).toMatchObject({ state: 'Failed' });
-    expect(await db.blocked('RestoreFailed')).toContain('the data may be incomplete');
-    expect(await db.status()).toMatchObject({ phase: kind === 'clone' ? 'Failed' : 'Degraded' });
-    expect(await nativeRestores(db)).toBe(1);
+    await expectFailure(db, name, kind, 'RestoreFailed');
     await restore(db, `repair-${kind}`, SOURCE);
     expect(await contents(db)).toEqual(BACKED_UP);
     await remove(db);

@@ -68,6 +68,13 @@ test('A12.1 a full restore restarts the routers and removes collections that wer
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
 });
 
+test('an undo brings back the later collections, and can itself be undone', async () => {
+  await restore(db, 'undo', { undo: 'full' });
+  await expectCluster(db, { ...BACKED_UP, 'shop.later': range(100), 'later.things': range(100) }, 'full');
+  await restore(db, 'redo', { undo: 'undo' });
+  await expectCluster(db, BACKED_UP, 'full');
+});
+
 test('a restore of one sharded collection blocks a writer and leaves the others alone', async () => {
   await insert(db, 'shop.orders', [100, 101, 102, 103]);
   await insert(db, 'shop.stock', [20]);
@@ -76,6 +83,8 @@ test('a restore of one sharded collection blocks a writer and leaves the others 
     await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] }, 'orders'),
   ).toMatch(/writes blocked/i);
   await expectCluster(db, { ...before, 'shop.orders': [...range(100), expect.anything()] }, 'full');
+  await restore(db, 'unselected', { undo: 'selected' });
+  await expectCluster(db, before, 'full');
 });
 
 test('one collection is not restored into a database that was recreated, but the whole database is', async () => {
@@ -86,6 +95,8 @@ test('one collection is not restored into a database that was recreated, but the
   );
   await restore(db, 'whole', { backup: 'first', namespaces: ['shop.*'] });
   await expectCluster(db, BACKED_UP, 'full');
+  await restore(db, 'not-whole', { undo: 'whole' });
+  await expectCluster(db, { 'shop.new': [1] }, 'full');
 });
 
 test('a restore to a time between two writes has only the first, and a stopped balancer stays stopped', async () => {

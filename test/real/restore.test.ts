@@ -54,7 +54,7 @@ test('the plan of a Restore says what it destroys', async () => {
     await stack.server.api.request('POST', '/api/v1/apply', { body, query: { dryRun: 'plan' } }),
   ).toMatchObject({
     destroys: expect.stringMatching(/all databases in default\/orders: writes after .* are lost/),
-    steps: expect.arrayContaining([expect.objectContaining({ verb: 'dropData' })]),
+    steps: expect.arrayContaining([expect.objectContaining({ verb: 'switchData' })]),
   });
   expect(await stack.object('restores', 'planned')).toBeNull();
 });
@@ -127,7 +127,7 @@ test('A11.6 A12.1 a full restore waits for a maintenance task, and then leaves e
     await stack.run('maintenance', 'drop', 'disk');
     await expect
       .poll(() => write().then(String, String), { timeout: stack.patience })
-      .toContain('not authorized');
+      .toMatch(/Authentication failed|writes blocked/i);
   });
   await restored;
   expect(await contents(db, 'orders-late')).toEqual(BACKED_UP);

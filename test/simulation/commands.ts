@@ -7,6 +7,7 @@ import type { Refusal } from '../../simulator/src/member/types.ts';
 import { isInstalled, termOf } from '../../src/agent/commands/members.ts';
 import { refused, whenStale } from '../../src/agent/commands/refusals.ts';
 import { sameRefs, sameRole } from '../../src/agent/commands/users.ts';
+import { Secret } from '../../src/base/secret.ts';
 import type {
   CommandOutcome,
   Login,
@@ -49,6 +50,8 @@ export const noServer = (codeName = 'MongoNetworkError'): CommandOutcome => ({
   class: 'transient',
 });
 
+const KEYFILE: Login = { user: '__system', db: 'local', password: new Secret('') };
+
 /** Runs one command; calls once. */
 export function runCommand(context: CommandContext, command: MemberCommand, end: Done): void {
   if (context.mongod.phase !== 'listening') {
@@ -64,6 +67,12 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
       return;
     case 'reconcileUsers':
       reconcileUsers(context, command, end);
+      return;
+    case 'resetUsers':
+      reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: KEYFILE }, end);
+      return;
+    case 'reopenReplicaSet':
+      reopen(context, command.hosts, end);
       return;
     case 'verifyLogin':
       end(login(context.mongod, command.as) ?? done());
@@ -155,6 +164,27 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
   });
 }
 
+/** Simulated clients remember no terms, so only the membership changes. */
+function reopen(context: CommandContext, hosts: readonly string[], end: Done): void {
+  const { mongod } = context;
+  const config = mongod.machine.config && plainConfig(mongod.machine.config);
+  const members = config?.members.filter(({ host }) => hosts.includes(host)) ?? [];
+  const finish: Done = (outcome) => end(outcome.kind === 'done' ? (notPrimary(mongod) ?? outcome) : outcome);
+  if (config === null || members.length === config.members.length) finish(done());
+  else
+    reconfig(
+      context,
+      {
+        kind: 'reconfig',
+        as: KEYFILE,
+        config: { ...config, members },
+        maxTimeMillis: WRITE_LIMIT,
+        force: true,
+      },
+      finish,
+    );
+}
+
 function setFcv({ mongod, timeline }: CommandContext, command: Of<'setFcv'>, end: Done): void {
   const problem = notPrimary(mongod) ?? login(mongod, command.as);
   if (problem !== null) {
@@ -198,6 +228,7 @@ const nameOf = ({ user, db }: { readonly user: string; readonly db: string }): s
 /** Null: the login works here, by the data this member has. */
 export function login({ data, phase }: Mongod, as: Login): CommandOutcome | null {
   if (phase !== 'listening') return noServer();
+  if (as === KEYFILE) return null;
   const known = data.users.get(nameOf(as));
   return known !== undefined && known.password === as.password.reveal()
     ? null

@@ -1,4 +1,6 @@
 /** A stack with real PBM and S3, for tests of restores and clones. */
+
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
 import type { Restore } from '../../src/model/kinds/backup.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
@@ -139,4 +141,37 @@ export function restoreUnderWriter(
     ]);
     return error;
   });
+}
+
+/** Truncates a collection's file on a filesystem storage once Belay has checked it, and repairs it after the restore. */
+export async function failRestore(
+  db: Database,
+  name: string,
+  spec: Fields,
+  namespace: string,
+): Promise<RestoreStatus> {
+  const { destination, pbmName } = await new Backups(db).finished(String(spec['backup']));
+  const files = globSync(`${destination}/${pbmName}/*/${namespace}.*`).map((path) => ({
+    path,
+    content: readFileSync(path),
+  }));
+  await db.stack.apply(restoreDocument(db, name, spec));
+  await untilRestore(
+    db.stack,
+    name,
+    ({ stage = 'verifyBackup', finishedAt }) => stage !== 'verifyBackup' || finishedAt !== undefined,
+  );
+  for (const { path, content } of files) writeFileSync(path, content.subarray(0, content.length / 2));
+  const status = await untilRestore(db.stack, name);
+  for (const { path, content } of files) writeFileSync(path, content);
+  return status;
+}
+
+/** The BackupStorage is a directory named `disk`. */
+export async function startWithDisk(agents: readonly string[] = ['local']): Promise<Stack> {
+  const stack = await Stack.start({ agents, env: await pbmEnvironment() });
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups` }),
+  );
+  return stack;
 }

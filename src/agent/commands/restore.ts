@@ -109,7 +109,7 @@ export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): 
 
 /** PBM cannot unset its storage, and stores the keys in clear text in its config and its list of backups. */
 export async function clearPbmConfig(context: CommandContext): Promise<CommandOutcome> {
-  for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks'])
+  for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
     await admin(context, internalLogin(context.snapshot)).collection(name).deleteMany({}, MAJORITY);
   return done();
 }

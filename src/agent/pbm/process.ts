@@ -85,7 +85,11 @@ export class PbmProcess {
   }
 
   get ready(): boolean {
-    return this.status.agent === 'running' && this.#process !== null && isAlive(this.#process);
+    return this.status.agent === 'running' && this.alive;
+  }
+
+  get alive(): boolean {
+    return this.#process !== null && isAlive(this.#process);
   }
 
   /** Notices an exit or the end of startup, and moves new output to the log. */

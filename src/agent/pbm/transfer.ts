@@ -3,8 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { backupKinds } from '../../model/pbmSupport.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
-import { storageConfig, type TransferJob, transferArguments } from './cli.ts';
+import { type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
 import {
   type JobContext,
@@ -16,6 +15,7 @@ import {
   STALE_TIMEOUT,
 } from './context.ts';
 import { stateOf } from './metadata.ts';
+import { physicalRestoreCheck } from './physicalRestore.ts';
 
 /** Between polls that start the CLI. */
 const CLI_INTERVAL: Millis = 2 * SECOND;
@@ -24,8 +24,11 @@ const CLI_INTERVAL: Millis = 2 * SECOND;
 export async function runTransfer(context: JobContext, job: TransferJob): Promise<JobResult> {
   const refusal = context.entry().opid === undefined ? await start(context, job) : null;
   if (refusal !== null) return { state: 'failed', message: refusal };
-  return poll(context, () =>
-    job.kind === 'restore' && job.physical ? checkPhysical(context, job.physical) : check(context, job.kind),
+  return poll(
+    context,
+    job.kind === 'restore' && job.physical
+      ? physicalRestoreCheck(context, job.physical)
+      : () => check(context, job.kind),
   );
 }
 
@@ -99,19 +102,4 @@ async function withBackup(context: JobContext, result: JobResult): Promise<JobRe
   const { kind, request } = context.entry();
   const [backup] = kind === 'backup' ? await context.collections.backups({ name: request.name ?? '' }) : [];
   return backup ? { ...result, backup } : result;
-}
-
-/** mongod is down, so progress is read from the storage. PBM reports a stale heartbeat there as an error. */
-async function checkPhysical(context: JobContext, storage: PbmStorage): Promise<Polled<JobResult>> {
-  const { opid = '', request } = context.entry();
-  await sleep(CLI_INTERVAL);
-  const early = await context.collections.progress('restore', opid).catch(() => undefined);
-  if (early?.status === 'error') return { value: { state: 'failed', message: early.error ?? '' } };
-  const output = await context.process.cli(['describe-restore', request.name ?? '', '--config'], {
-    storage: storageConfig(storage),
-  });
-  const { status, error } = JSON.parse(output) as { status?: string; error?: string };
-  if (!status) throw new Error('the storage has no record of the restore');
-  const state = stateOf(status);
-  return state === 'running' ? { waiting: status } : { value: { state, message: error ?? status } };
 }

@@ -67,7 +67,8 @@ test.each(['restore create orders --backup good --name undo --no-wait', 'apply -
 );
 
 test('--time picks the backup, and --plan shows what is destroyed', async () => {
-  const line = 'restore create orders --time 1970-01-01T00:30:00Z --collection shop.a --name undo';
+  const line =
+    'restore create orders --time 1970-01-01T00:30:00Z --collection shop.a --name undo --previous-data discard';
   expect(await run(`${line} --plan`)).toMatchObject({
     code: 10,
     out: expect.stringContaining('destroys the contents of shop.a'),

@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
-import { timestampText } from '../../model/fields.ts';
 import { API_VERSION } from '../../model/meta.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { type Candidate, cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
@@ -57,8 +56,6 @@ const findDatabase = (context: Context, name: string): Promise<ApiObject | null>
 
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const time = text(options, 'time');
-  if (time !== undefined && !timestampText().safeParse(time).success)
-    throw usage(`invalid value for --time: ${time}`, 'use a time with a zone, such as 2026-11-29T10:00:00Z');
   const backups = await listAll(context.client, objectPath('backups', context.namespace));
   const source = await findDatabase(context, database);
   const chosen = selectBackup(
@@ -143,11 +140,26 @@ async function createRestore(
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
   const backup = options['backup'] ?? (await chooseBackup(context, database, options)).name;
+  await runRestore(context, database, options, { backup, backupNamespace, pointInTime, namespaces });
+}
+
+async function undoRestore(
+  context: Context,
+  options: Options,
+  [undo = '']: readonly string[],
+): Promise<void> {
+  const { spec } = await read(context, 'restores', undo);
+  await runRestore(context, textAt(spec, 'mongodbResourceRef', 'name') ?? '', options, { undo });
+}
+
+async function runRestore(context: Context, database: string, options: Options, spec: Loose): Promise<void> {
+  const { keepFor, startWithin } = options;
+  const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
   const document = jobDocument(context, 'Restore', database, options, {
-    backup,
-    backupNamespace,
-    pointInTime,
-    namespaces,
+    ...spec,
+    previousData,
+    keepFor,
+    startWithin,
   });
   if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
   if (!flag(options, 'yes')) await confirmRestore(context, document);
@@ -247,6 +259,7 @@ export const ACTIONS = {
   cancelBackup,
   drill,
   createRestore,
+  undoRestore,
   clone,
   listBackups,
   listRestores,

@@ -21,7 +21,9 @@ const run =
   async (context, options, words) => {
     const { ACTIONS: actions } = await import('./commands.ts');
     const backup = text(options, 'backup');
-    await actions[name](context, { ...options, backup: backup && bare(backup) }, words.map(bare));
+    const given = text(options, 'time');
+    const time = given === undefined ? undefined : (await import('./time.ts')).parseTime(given);
+    await actions[name](context, { ...options, time, backup: backup && bare(backup) }, words.map(bare));
   };
 
 const describe =
@@ -89,21 +91,32 @@ export function backupCommands(program: Command, add: MakeVerb): void {
   );
 }
 
+const replacing = (command: Command): Command =>
+  waiting(command)
+    .addOption(
+      new Option(
+        '--previous-data <choice>',
+        'keep the current data (the default), keep it as a safety backup, or discard it',
+      ).choices(['keep', 'backup', 'discard']),
+    )
+    .option('--keep-for <duration>', 'how long it can be undone (default: 24h)')
+    .option('--start-within <duration>', 'fail if it has not started after this time (default: 30m)')
+    .option('--name <name>', 'name of the Restore (default: generated)')
+    .option('--plan', 'show the steps and what they destroy without running them')
+    .option('-y, --yes', 'skip the confirmation prompt');
+
 export function restoreCommands(program: Command, add: MakeVerb): void {
   const restore = program.command('restore').description('restore or clone a database from a backup');
   const time = (): Option =>
     new Option('--time <timestamp>', 'point in time to restore to, such as 2026-11-29T10:00:00Z');
   examples(
-    waiting(
+    replacing(
       add(restore, 'create <database>', "replace a database's data with a backup", run('createRestore')),
     )
       .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
       .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
       .addOption(time())
-      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
-      .option('--name <name>', 'name of the Restore (default: generated)')
-      .option('--plan', 'show the steps and what they destroy without running them')
-      .option('-y, --yes', 'skip the confirmation prompt'),
+      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated),
     'belay restore create orders --backup before-migration',
     'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
   );
@@ -120,6 +133,12 @@ export function restoreCommands(program: Command, add: MakeVerb): void {
       .addOption(time())
       .option('--members <number>', 'members of each replica set', parseCount, 3),
     'belay restore clone orders orders-copy --members 1',
+  );
+  examples(
+    replacing(
+      add(restore, 'undo <restore>', 'return to the data that a restore replaced', run('undoRestore')),
+    ),
+    'belay restore undo orders-20261129-100000-3fa1',
   );
   add(restore, 'list [database]', 'list restores, oldest first', run('listRestores')).option(
     '-A, --all-namespaces',

@@ -96,7 +96,8 @@ export const BACKUP_COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ),
   Restore: columns(
     ...JOB,
-    column('BACKUP', field('backup')),
+    column('BACKUP', ({ spec }) => textAt(spec, 'backup') ?? `undo:${textAt(spec, 'undo')}`),
+    wide('UNDO UNTIL', field('undoUntil', moment)),
     column('POINT IN TIME', field('pointInTime', moment)),
     wide('COLLECTIONS', ({ spec }) => listAt(spec, 'namespaces').join(',') || 'all'),
     column('DURATION', duration),
@@ -130,7 +131,12 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
     Location: field('destination'),
     'PBM name': field('pbmName'),
   },
-  Restore: { ...PROGRESS, 'PBM name': field('pbmName') },
+  Restore: {
+    ...PROGRESS,
+    'Undo until': field('undoUntil', moment),
+    'Safety backup': field('safetyBackup'),
+    'PBM name': field('pbmName'),
+  },
   RestoreDrill: {
     ...PROGRESS,
     Backup: field('backup'),

@@ -1,8 +1,10 @@
 import { z } from 'zod';
+import { DAY, SECOND } from '../../base/units.ts';
 import {
   checkedText,
   type DeepReadonly,
   durationText,
+  durationWithin,
   nameText,
   objectReference,
   someText,
@@ -170,9 +172,33 @@ const backupStatus = z.strictObject({
 export const backupObjectSchema = envelope('Backup', backupSpec, backupStatus);
 export type Backup = DeepReadonly<z.output<typeof backupObjectSchema>>;
 
+/** Not defaults of the schema, so that the specs of stored Restores stay equal to their files. */
+export const RESTORE_DEFAULTS = { keepFor: '24h', startWithin: '30m' } as const;
+
 const restoreSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB whose data is replaced.'),
-  backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
+  backup: nameText('orders-nightly-1')
+    .optional()
+    .describe('Name of the Backup. Required unless undo is set.'),
+  undo: nameText('orders-restore-1')
+    .optional()
+    .describe('Name of an earlier Restore. The database returns to the data that it replaced.'),
+  previousData: z
+    .enum(['Keep', 'Backup', 'Discard'])
+    .optional()
+    .describe(
+      'Keep (the default) sets the current data aside, or takes a safety backup if that is not possible. Backup always takes a safety backup. Discard allows neither rollback nor undo.',
+    ),
+  keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
+    .optional()
+    .describe(
+      `How long the previous data is kept after the restore. Defaults to ${RESTORE_DEFAULTS.keepFor}.`,
+    ),
+  startWithin: durationWithin({ least: 10 * SECOND, most: 7 * DAY, text: 'must be between 10s and 7d' })
+    .optional()
+    .describe(
+      `The restore fails if it has not started after this time. Defaults to ${RESTORE_DEFAULTS.startWithin}.`,
+    ),
   backupNamespace: z
     .string()
     .optional()
@@ -194,6 +220,17 @@ const restoreStatus = z.strictObject({
     .describe(
       'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
     ),
+  rolledBack: z
+    .boolean()
+    .optional()
+    .describe('The restore failed, and the database has its previous data again.'),
+  undoUntil: timestampText()
+    .optional()
+    .describe('Time until which the previous data is kept. Absent if none is.'),
+  safetyBackup: z
+    .string()
+    .optional()
+    .describe('Backup that holds the previous data, unless its directories were set aside.'),
   stage: z.string().optional().describe('The current stage while it is running, as listed by belay plan.'),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),

@@ -6,7 +6,7 @@
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { remembered } from '../../base/memo.ts';
-import type { Secret } from '../../base/secret.ts';
+import { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../model/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
@@ -80,8 +80,12 @@ export class Credentials {
     return this.#secrets.ensure(name, newPassword);
   }
 
-  keyFile(uid: string): Promise<Secret<string>> {
-    return this.#existing(keyFileSecret(uid));
+  /** Each data generation has its own key, so that members of different ones cannot connect to each other. */
+  async keyFile(uid: string, generation = 0): Promise<Secret<string>> {
+    const key = await this.#existing(keyFileSecret(uid));
+    return generation === 0
+      ? key
+      : new Secret(createHmac('sha512', key.reveal()).update(`generation ${generation}`).digest('hex'));
   }
 
   async login(uid: string, user: SystemUsername = USER_ADMIN): Promise<Login> {

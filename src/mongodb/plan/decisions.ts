@@ -203,7 +203,7 @@ export interface StepResult {
   readonly operationId?: string;
   readonly snapshot?: AssignedConfig;
   readonly usersHash?: string;
-  readonly restore?: Pick<ActiveRestore, 'location' | 'balancer'>;
+  readonly restore?: Pick<ActiveRestore, 'location' | 'balancer' | 'dropOnly'>;
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;

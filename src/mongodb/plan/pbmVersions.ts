@@ -31,6 +31,6 @@ export const pbmRestoreRefusal = (
   { desired, all }: Input,
   { source, time }: Pick<RestoreRequest, 'source' | 'time'>,
 ): string | null =>
-  'unavailable' in source
+  source === null || 'unavailable' in source
     ? null
     : pbmRefusal(runningPbm(all), desired.version, backupKinds(source.physical, time !== null));

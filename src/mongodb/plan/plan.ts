@@ -33,7 +33,8 @@ import { planVolumes } from './provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './removal/removal.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
-import { planActiveRestore, planQueuedRestore } from './restore/planner.ts';
+import { planDataDirectories, planExpiry } from './restore/dataSteps.ts';
+import { planActiveRestore, planClone, planQueuedRestore } from './restore/planner.ts';
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
@@ -55,8 +56,10 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['backup cleanup', planBackupCleanup],
   ['routes', planRoutes],
   ['deletion', planDeletion],
+  ['data directories', planDataDirectories],
   ['urgent renewals', planUrgentRenewals],
   ['restore', planActiveRestore],
+  ['queued restore', planQueuedRestore],
   ['suspension', planSuspension],
   ['suspend', planSuspend],
   ['credentials', planCredentials],
@@ -86,13 +89,14 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['retirement', planRetirement],
   ['hand-over for maintenance', planStepDown],
   ['fcv', planFcv],
-  ['queued restore', planQueuedRestore],
+  ['clone', planClone],
   ['balancer', planBalancer],
   ['rollout', planRollout],
   ['health', planHealth],
   ['damage', planDamageReports],
   ['exposure', planExposureObstacles],
   ['backups', { concurrent: planBackups }],
+  ['kept data', { concurrent: planExpiry }],
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

@@ -523,6 +523,8 @@ export interface Observed {
   readonly requests: readonly OperationRequest[];
   /** Oldest first. */
   readonly restores?: readonly RestoreRequest[];
+  /** All Restore objects of the database, including those that have ended. */
+  readonly restoreUids?: readonly string[];
   /** Primaries that must step down for a maintenance task. */
   readonly handOvers?: readonly StepDownRequest[];
   /** Members locked by a user's maintenance task. */

@@ -28,7 +28,7 @@ import { updateRefusals } from './refusals.ts';
 import { withoutRuntime } from './removal/steps.ts';
 import { updateRepairs } from './repair/update.ts';
 import { trackRestores } from './restore/progress.ts';
-import { exclusiveRestore } from './restore/state.ts';
+import { exclusiveRestore, isSwitchingData } from './restore/state.ts';
 import { adoptRunningConfigs } from './restoredState.ts';
 import { trackResume } from './resume.ts';
 import { trackKills } from './rollout/kills.ts';
@@ -89,7 +89,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
   next = updateRepairs(next, desired, observed, now);
-  next = updateReplacements(next, observed);
+  if (!isSwitchingData(next)) next = updateReplacements(next, observed);
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
   next = updateScramSha1(next, desired);

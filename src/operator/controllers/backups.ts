@@ -18,10 +18,11 @@ const savedRef = ({ status }: KubeObject): ProjectRef | undefined =>
   status?.['projectRef'] as ProjectRef | undefined;
 
 /** A recreated Restore must run again, so its name in the control plane includes the UID. */
-function pathOf({ kind, metadata: { name, uid } }: KubeObject): string {
-  const unique = `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}`;
-  return `belay/${RESOURCES[kind][1]}/${kind === 'Restore' ? unique : name}`;
-}
+const remoteName = ({ kind, metadata: { name, uid } }: KubeObject): string =>
+  kind === 'Restore' ? `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}` : name;
+
+const pathOf = (resource: KubeObject): string =>
+  `belay/${RESOURCES[resource.kind][1]}/${remoteName(resource)}`;
 
 function requireBelay(project: Project): void {
   if (!project.isBelay)
@@ -113,8 +114,14 @@ async function submit(scope: Scope, project: Project): Promise<Loose> {
   const backup = scope.get('Backup', `${scope.namespace}/${textAt(resource.spec, 'backup') ?? ''}`);
   if (backup !== undefined && !['Succeeded', 'Failed'].includes(textAt(backup.status, 'phase') ?? ''))
     throw new Halt(pending('Waiting', `Waiting for Backup ${backup.metadata.name} to finish`));
+  const undone = scope.get('Restore', `${scope.namespace}/${textAt(resource.spec, 'undo') ?? ''}`);
   try {
-    const spec = { ...resource.spec, mongodbResourceRef: undefined, backupNamespace: undefined };
+    const spec = {
+      ...resource.spec,
+      ...(undone && { undo: remoteName(undone) }),
+      mongodbResourceRef: undefined,
+      backupNamespace: undefined,
+    };
     return await scope.asLeader(project).call('PUT', pathOf(resource), { spec });
   } catch (error) {
     if (resource.kind !== 'Restore' || !hasStatus(error, 400, 404)) throw error;

@@ -24,7 +24,9 @@ export function check(resource: Manifest, previous?: Manifest): Checked {
   if (resource.kind === 'ClusterMongoDBRole') return checkRole(spec);
   const current = previous && check(previous).object;
   // The control plane chooses the backup for a point in time.
-  const implied = resource.kind === 'Restore' && 'pointInTime' in spec && { backup: 'automatic' };
+  const implied = resource.kind === 'Restore' &&
+    'pointInTime' in spec &&
+    !('undo' in spec) && { backup: 'automatic' };
   const result = validate(
     documentOf(resource, { ...implied, ...spec }),
     current === undefined ? {} : { current },

@@ -4,8 +4,9 @@ import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
-import { desiredFrom, initialState } from '../../mongodb/plan/index.ts';
+import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { restoreProblems } from '../../mongodb/plan/restore/checks.ts';
+import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/restore/planner.ts';
 import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -46,8 +47,11 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const { desired, state } = scene;
   if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
-  const problems = restoreProblems(await requestOf(deps, key, spec), desired, state);
-  return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
+  const accepted = acceptRestore(
+    { ...scene, all: views(state, scene.observed) },
+    await requestOf(deps, key, spec),
+  );
+  return accepted.ok ? [] : accepted.error.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
 async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {

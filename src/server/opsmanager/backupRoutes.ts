@@ -135,7 +135,7 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
   const { spec } = parse(jobSchema, call.body);
   // The spec of an existing job is immutable, and its references may be gone.
   const existing = await ownObject(deps.store, project, kind, nameOf(call));
-  const omitsBackup = kind === 'Restore' && spec['backup'] === undefined;
+  const omitsBackup = kind === 'Restore' && (spec['backup'] ?? spec['undo']) === undefined;
   if (existing === null) {
     const database = await databaseOf(deps.store, project);
     if (project.status.appliedVersion !== project.goal.version || database === null)

@@ -4,9 +4,9 @@ import type { StoredObject } from '../../engine/store.ts';
 import type { Backup, Restore } from '../../model/kinds/backup.ts';
 import { backupKeyOf, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
-import { formatTime } from '../../mongodb/plan/restore/checks.ts';
-import { restoreObstacle } from '../../mongodb/plan/restore/planner.ts';
-import { previewRestore } from '../../mongodb/plan/restore/preview.ts';
+import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
+import { describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
+import { restoreObstacle } from '../../mongodb/plan/restore/queue.ts';
 import { getObject } from '../admission/objects.ts';
 import { sceneOf } from '../admission/operationDocuments.ts';
 import { restoreTarget } from '../admission/restores.ts';
@@ -19,21 +19,20 @@ export async function planRestore(
 ): Promise<Readonly<Record<string, unknown>>> {
   const spec = object.spec as Restore['spec'];
   const cluster = await getObject(deps, restoreTarget(object.metadata.namespace, spec));
-  const backup = await getObject(deps, backupKeyOf(object.metadata.namespace, spec));
-  const { source, ...fields } = restoreRequest(object.metadata, spec, backup);
-  if ('unavailable' in source) throw new BelayError('Refused', source.unavailable, { retry: 'never' });
-  const request = { ...fields, source };
+  const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
   const scene = { desired, state, observed, now, all: views(state, observed) };
-  const obstacle = restoreObstacle(scene);
+  const accepted = acceptRestore(scene, restoreRequest(object.metadata, spec, backup));
+  if (!accepted.ok)
+    throw new BelayError('Refused', accepted.error.map(({ message }) => message).join('; '), {
+      retry: 'never',
+    });
+  const request = accepted.value;
+  const obstacle = restoreObstacle(scene, request);
   const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);
-  const lost =
-    source.prefix === state.backupPrefix
-      ? `writes after ${formatTime(request.time ?? source.restoreTo)} are lost`
-      : `they are replaced by those of ${source.database}`;
   return {
-    destroys: `the contents of ${request.namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}`,
-    steps: previewRestore(scene, request, (backup.status as Backup['status'])?.destination ?? ''),
+    destroys: describeLoss(scene, request),
+    steps: previewRestore(scene, request, (backup?.status as Backup['status'])?.destination ?? ''),
     refusals: [],
     waits: [
       ...(obstacle === null ? [] : [{ on: 'RestoreQueued', detail: obstacle }]),

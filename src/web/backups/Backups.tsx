@@ -14,6 +14,7 @@ import {
   useAction,
   useRelated,
 } from '../api/client.ts';
+import { type Job, JobDialog } from '../change/Review.tsx';
 import { isActive } from '../change/run.ts';
 import { type DatabaseProps, managerOf, useRights } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
@@ -188,8 +189,13 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
   );
 }
 
+const canUndo = ({ metadata, status }: Restore, all: readonly Restore[]): boolean =>
+  Date.parse(status?.undoUntil ?? '') > Date.now() &&
+  !all.some((other) => other.spec.undo === metadata.name && other.status?.state !== 'Failed');
+
 function History({ database, drills }: DatabaseProps & { drills: readonly RestoreDrill[] }): ReactNode {
-  const { edit } = useRights(database);
+  const { edit, operate } = useRights(database);
+  const [job, setJob] = useState<Job>();
   const restores = useRelated<Restore>(database.metadata, 'Restore');
   const settings = { ...database.spec.backup?.drill, cron: undefined };
   const drill = useAction(() =>
@@ -214,6 +220,7 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
       }
     >
       <Failure error={drill.error} />
+      {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
       <Loaded query={restores}>
         {({ items }) => (
           <Table
@@ -238,6 +245,23 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
               State: ({ status }) => <State of={status?.state} />,
               Details: ({ status }) => status?.message,
               Started: ({ status }) => <Ago time={status?.startedAt} />,
+              Actions:
+                operate &&
+                ((row) =>
+                  row.kind === 'Restore' &&
+                  canUndo(row, items) && (
+                    <SmallButton
+                      onClick={() =>
+                        setJob({
+                          title: `Undo ${row.metadata.name} on ${database.metadata.namespace}/${database.metadata.name}`,
+                          kind: 'Restore',
+                          spec: { undo: row.metadata.name },
+                        })
+                      }
+                    >
+                      Undo…
+                    </SmallButton>
+                  )),
             }}
           />
         )}

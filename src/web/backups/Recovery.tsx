@@ -28,6 +28,7 @@ export function Recovery({
   const { name, namespace, uid } = database.metadata;
   const { operate, edit } = useRights(database);
   const [choice, choose] = useState<Choice>({});
+  const [previousData, setPreviousData] = useState('Keep');
   const [job, setJob] = useState<Job>();
   const snapshots = backups.flatMap(({ metadata, status }) =>
     status?.state === 'Succeeded' && status.restoreTo && metadata.namespace === namespace
@@ -141,6 +142,17 @@ export function Recovery({
             onChange={({ target }) => choose({ time: target.value })}
           />
         )}
+        {operate && (
+          <NativeSelect
+            label="Current data"
+            value={previousData}
+            data={[
+              { value: 'Keep', label: 'Keep for undo' },
+              { value: 'Discard', label: 'Discard' },
+            ]}
+            onChange={({ target }) => setPreviousData(target.value)}
+          />
+        )}
         {edit && (
           <Button disabled={!source} onClick={clone}>
             Clone…
@@ -150,7 +162,9 @@ export function Recovery({
           <Button
             variant="default"
             disabled={!source}
-            onClick={() => setJob({ title: `Restore ${name}`, kind: 'Restore', spec: source! })}
+            onClick={() =>
+              setJob({ title: `Restore ${name}`, kind: 'Restore', spec: { ...source, previousData } })
+            }
           >
             Restore in place…
           </Button>

@@ -41,7 +41,6 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'suspendUsers',
   'setWriteBlock',
   'clearPbmConfig',
-  'resetUsers',
   'dropData',
 ]);
 

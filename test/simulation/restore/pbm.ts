@@ -16,37 +16,66 @@ import type { World } from '../world.ts';
 interface Node {
   readonly ref: MemberRef;
   readonly replicaSet: string;
+  readonly epoch: number;
   goal: PbmGoal;
   /** The goal that pbm-agent runs with. */
   running: PbmGoal | null;
   readonly requests: Map<string, PbmRequest>;
 }
 
+const generation = (data: 'current' | 'dropped' | 'partial' | 'restored') => ({
+  data,
+  writesBlocked: false,
+  restoring: false,
+  storage: null as string | null,
+  /** The replica sets whose system users are the backup's. */
+  foreignUsers: new Set<string>(),
+  /** `set/user` of the temporary accounts. */
+  recoveryUsers: new Set<string>(),
+});
+type Generation = ReturnType<typeof generation>;
+
 export class PbmModel {
-  data: 'current' | 'dropped' | 'partial' | 'restored' = 'current';
-  writesBlocked = false;
   filesExist = true;
+  storageDown = false;
   /** How the next restore ends, and how long it takes. */
   result: PbmRequest['state'] = 'succeeded';
   duration = 4_000;
   lossRate = 0;
   restoresStarted = 0;
-  storage: string | null = null;
-  /** The replica sets whose system users are the backup's. */
-  readonly foreignUsers = new Set<string>();
-  /** `set/user` of the temporary accounts. */
-  readonly recoveryUsers = new Set<string>();
   readonly violations: string[] = [];
-  readonly nodes = new Map<string, Node>();
+  readonly #generations = new Map<number, Generation>([[0, generation('current')]]);
+  readonly #nodes = new Map<string, Node>();
   readonly #world: World;
   readonly #rng: Rng;
   #listeners: ((change: AgentChange) => void)[] = [];
-  #restoring = false;
 
   constructor(world: World) {
     this.#world = world;
     this.#rng = world.rng.fork('pbm');
     world.wrapAgents = (agents) => this.#wrap(agents);
+  }
+
+  /** The data of the latest switch. */
+  get live(): Generation {
+    const goals = [...this.#world.machines.values()].flatMap(({ disk }) =>
+      [...disk.snapshots.values()].flatMap(({ data }) => data ?? []),
+    );
+    const number = goals.sort((a, b) => b.epoch - a.epoch)[0]?.generation ?? 0;
+    const found = this.#generations.get(number) ?? generation('dropped');
+    this.#generations.set(number, found);
+    return found;
+  }
+
+  /** An agent stops and forgets PBM when it switches directories. */
+  get nodes(): Map<string, Node> {
+    for (const [name, { ref, epoch }] of this.#nodes)
+      if (this.#epochAt(ref) !== epoch) this.#nodes.delete(name);
+    return this.#nodes;
+  }
+
+  #epochAt({ host, serviceId }: MemberRef): number {
+    return this.#world.machines.get(host)?.disk.snapshots.get(serviceId)?.data?.epoch ?? 0;
   }
 
   #wrap(agents: Agents): Agents {
@@ -67,7 +96,7 @@ export class PbmModel {
         return agents.onChange(listener);
       },
       storage: async (_, { kind }) =>
-        kind === 'list'
+        kind === 'list' || this.storageDown
           ? { ok: false, code: 'StorageUnavailable', message: 'listing is not modelled' }
           : this.filesExist
             ? { ok: true, found: [], namespaces: ['shop.orders', 'shop.stock'] }
@@ -79,6 +108,8 @@ export class PbmModel {
           throw new BelayError('AgentNotConnected', `${ref.host} is not connected`);
         const lost: CommandOutcome = { kind: 'unknown', message: 'no reply' };
         if (this.#rng.chance(this.lossRate)) return lost;
+        const outcome = command.kind === 'resetUsers' ? await agents.run(ref, command, options) : null;
+        if (outcome !== null && outcome.kind !== 'done') return outcome;
         effect();
         return this.#rng.chance(this.lossRate) ? lost : { kind: 'done', result: {} };
       },
@@ -97,7 +128,7 @@ export class PbmModel {
       message: '',
       version: null,
       requests: [...node.requests.values()],
-      inventory: { storage: this.storage, profiles: [], nodes: [], operations: [], backups: [], pitr },
+      inventory: { storage: this.live.storage, profiles: [], nodes: [], operations: [], backups: [], pitr },
     };
     return { ...facts, pbm };
   }
@@ -127,23 +158,24 @@ export class PbmModel {
         return () => this.#start(this.nodes.get(member) as Node, command.requestId, command.job);
       case 'checkSelection':
       case 'suspendUsers':
-        return () => this.#require(this.filesExist && !this.#restoring, `${command.kind} at the wrong time`);
+        return () =>
+          this.#require(this.filesExist && !this.live.restoring, `${command.kind} at the wrong time`);
       case 'setWriteBlock':
         return () => {
-          this.#require(!this.#restoring, 'write block changed during the restore');
-          this.writesBlocked = command.blocked;
+          this.#require(!this.live.restoring, 'write block changed during the restore');
+          this.live.writesBlocked = command.blocked;
         };
       case 'dropData':
         return () => {
-          this.#require(this.filesExist && !this.#restoring, 'data dropped at the wrong time');
-          this.data = 'dropped';
+          this.#require(this.filesExist && !this.live.restoring, 'data dropped at the wrong time');
+          this.live.data = 'dropped';
         };
       case 'resetUsers':
         return () => this.#resetUsers(groupOf(member), command);
       case 'clearPbmConfig':
         return () => {
-          this.#require(!this.#restoring, 'storage detached during the restore');
-          this.storage = null;
+          this.#require(!this.live.restoring, 'storage detached during the restore');
+          this.live.storage = null;
         };
       default:
         return null;
@@ -155,14 +187,18 @@ export class PbmModel {
     const node = this.nodes.get(member) ?? {
       ref,
       replicaSet: groupOf(member),
+      epoch: this.#epochAt(ref),
       goal,
       running: null,
       requests: new Map(),
     };
-    this.#require(!this.#restoring || goal.version === node.goal.version, 'goal changed during the restore');
+    this.#require(
+      !this.live.restoring || goal.version === node.goal.version,
+      'goal changed during the restore',
+    );
     const { user } = goal.login;
     this.#require(
-      user === 'backup' || this.recoveryUsers.has(`${node.replicaSet}/${user}`),
+      user === 'backup' || this.live.recoveryUsers.has(`${node.replicaSet}/${user}`),
       `${user} does not exist`,
     );
     node.goal = goal;
@@ -174,15 +210,15 @@ export class PbmModel {
 
   #resetUsers(set: string, { users, drop }: Extract<MemberCommand, { kind: 'resetUsers' }>): void {
     for (const { user } of users) {
-      if (user === 'userAdmin') this.foreignUsers.delete(set);
-      if (user.includes('recovery')) this.recoveryUsers.add(`${set}/${user}`);
+      if (user === 'userAdmin') this.live.foreignUsers.delete(set);
+      if (user.includes('recovery')) this.live.recoveryUsers.add(`${set}/${user}`);
     }
     for (const { user } of drop) {
       this.#require(
         [...this.nodes.values()].every((node) => node.running?.login.user !== user),
         `${user} dropped while in use`,
       );
-      this.recoveryUsers.delete(`${set}/${user}`);
+      this.live.recoveryUsers.delete(`${set}/${user}`);
     }
   }
 
@@ -192,28 +228,32 @@ export class PbmModel {
     node.requests.set(id, request);
     if (job.kind !== 'restore') {
       this.#after(500, node, () => {
-        if (job.kind === 'configure') this.storage = storageLocation(job.storage);
+        if (job.kind === 'configure') this.live.storage = storageLocation(job.storage);
         node.requests.set(id, { ...request, state: 'succeeded' });
       });
       return;
     }
-    this.#checkPrepared(job);
+    this.#checkPrepared(node, job);
     this.restoresStarted++;
-    this.#restoring = true;
-    this.data = 'partial';
+    this.live.restoring = true;
+    this.live.data = 'partial';
+    const { live } = this;
     this.#after(this.duration, node, () => {
+      if (this.live !== live) return;
       this.#require(this.#world.routers.size === 0, 'a router ran during the restore');
-      this.#restoring = false;
-      if (this.result === 'succeeded') this.data = 'restored';
+      this.live.restoring = false;
+      if (this.result === 'succeeded') this.live.data = 'restored';
       if (job.namespaces === undefined)
-        for (const { replicaSet } of this.nodes.values()) this.foreignUsers.add(replicaSet);
+        for (const { replicaSet } of this.nodes.values()) this.live.foreignUsers.add(replicaSet);
       node.requests.set(id, { ...request, state: this.result, name: id, message: this.result });
     });
   }
 
-  #checkPrepared({ physical, time }: Extract<PbmJob, { kind: 'restore' }>): void {
-    const goals = [...this.nodes.values()].map(({ running }) => running);
-    this.#require(this.storage !== null, 'no storage');
+  #checkPrepared(node: Node, { physical, time }: Extract<PbmJob, { kind: 'restore' }>): void {
+    const goals = [...this.nodes.values()]
+      .filter(({ ref }) => this.#world.machines.get(ref.host)?.up)
+      .map(({ running }) => running);
+    this.#require(this.live.storage !== null, 'no storage');
     this.#require(this.#world.routers.size === 0, 'a router is running');
     if (physical !== undefined) {
       this.#require(
@@ -222,9 +262,9 @@ export class PbmModel {
       );
       return;
     }
-    this.#require(this.data === 'dropped', 'the old data is still there');
+    this.#require(this.live.data === 'dropped', 'the old data is still there');
     this.#require(
-      time === undefined || goals.every((goal) => goal?.login.user.includes('recovery')),
+      time === undefined || node.running?.login.user.includes('recovery') === true,
       'no recovery identity',
     );
   }

@@ -6,10 +6,10 @@ import { POINT_IN_TIME, RestoreRun } from './run.ts';
 const SEEDS = Array.from({ length: Number(process.env['BELAY_RESTORE_SEEDS'] ?? 10) }, (_, seed) => seed);
 
 const ENDINGS = {
-  succeeded: { state: 'Succeeded', data: 'restored', phase: 'Ready', clonePhase: 'Ready' },
-  failed: { state: 'Failed', data: 'partial', phase: 'Degraded', clonePhase: 'Failed' },
-  unknown: { state: 'Unknown', data: 'partial', phase: 'Degraded', clonePhase: 'Degraded' },
-  missing: { state: 'Failed', data: 'current', phase: 'Ready', clonePhase: 'Failed' },
+  succeeded: { state: 'Succeeded', data: 'restored', clonePhase: 'Ready' },
+  failed: { state: 'Failed', data: 'partial', clonePhase: 'Failed' },
+  unknown: { state: 'Unknown', data: 'partial', clonePhase: 'Degraded' },
+  missing: { state: 'Failed', data: 'current', clonePhase: 'Failed' },
 } as const;
 
 const readyReason = (run: RestoreRun): string | undefined =>
@@ -31,20 +31,29 @@ test.each(SEEDS)(
     if (!clone) await run.restore(source);
     await run.finish();
 
-    const expected = ENDINGS[ending];
-    expect(pbm).toMatchObject({
-      violations: [],
-      writesBlocked: false,
+    const rolledBack = !clone && (ending === 'failed' || ending === 'unknown');
+    const expected = ENDINGS[rolledBack ? 'missing' : ending];
+    expect(pbm).toMatchObject({ violations: [], restoresStarted: Number(pbm.filesExist) });
+    expect(pbm.live).toMatchObject({
       data: expected.data,
-      restoresStarted: Number(pbm.filesExist),
+      writesBlocked: expected.data === 'partial' && !sharded,
     });
-    expect(run.restores).toMatchObject([{ state: expected.state }]);
-    expect(run.status?.phase).toBe(clone ? expected.clonePhase : expected.phase);
-    expect([...pbm.foreignUsers]).toEqual([]);
-    expect(pbm.recoveryUsers.size > 0).toBe(toTime && ending === 'unknown');
+    expect(run.restores).toMatchObject([{ state: expected.state, ...(rolledBack && { rolledBack }) }]);
+    expect(run.status?.phase).toBe(clone ? expected.clonePhase : 'Ready');
+    expect([...pbm.live.foreignUsers]).toEqual([]);
+    expect(pbm.live.recoveryUsers.size > 0).toBe(clone && toTime && ending === 'unknown');
     expect(run.world.routers.size).toBe(sharded ? 2 : 0);
     if (ending === 'succeeded')
       expect(run.steps.slice(run.steps.indexOf('resetUsers'))).toContain('applyUser');
+    if (clone || ending !== 'succeeded') return;
+    run.startFaults();
+    await run.restore({ undo: 'restore-0' });
+    await run.finish();
+    expect([run.restores[1]?.state, run.status?.phase, pbm.live.data]).toEqual([
+      'Succeeded',
+      'Ready',
+      'current',
+    ]);
   },
 );
 
@@ -52,17 +61,20 @@ test('BKP-12 a physical restore leaves mongod to PBM, drops nothing itself, and 
   const run = await new RestoreRun(1).setUp({ sharded: true, type: 'physical' });
   await run.restore({ pointInTime: POINT_IN_TIME });
   await run.finish();
-  expect(run.pbm).toMatchObject({ violations: [], data: 'restored' });
+  expect(run.pbm).toMatchObject({ violations: [], live: { data: 'restored' } });
   expect(run.steps).not.toContain('dropData');
   expect([...run.pbm.nodes.values()].filter(({ goal }) => goal.physicalRestore)).toEqual([]);
 });
 
-test('after a physical restore with an unknown outcome, mongod is not restarted', async () => {
+test('after a physical restore with an unknown outcome, mongod is left to PBM until the next restore', async () => {
   const run = await new RestoreRun(1).setUp({ type: 'physical' });
   run.pbm.result = 'unknown';
-  await run.restore();
+  await run.restore({ previousData: 'Discard' });
   await run.finish();
   expect([...run.pbm.nodes.values()].map(({ goal }) => goal.physicalRestore)).toEqual([true, true, true]);
+  run.pbm.result = 'succeeded';
+  expect(await run.restored()).toMatchObject({ state: 'Succeeded' });
+  await run.ready();
 });
 
 test('A13.6 a restore waits for a restart; scaling, suspension and another restore wait for it', async () => {
@@ -94,30 +106,27 @@ test('only a restore of the damaged namespaces ends the hold after a failure', a
     ['shop.*', 'succeeded', 'AllMembersHealthy'],
   ] as const) {
     run.pbm.result = result;
-    await run.restore({ namespaces: [namespace] });
-    await run.until(() => run.pbm.writesBlocked);
+    await run.restore({ namespaces: [namespace], previousData: 'Discard' });
+    await run.until(() => run.pbm.live.writesBlocked);
     await run.finish();
-    expect(run.pbm.writesBlocked).toBe(false);
+    expect(run.pbm.live.writesBlocked).toBe(reason === 'RestoreFailed');
     expect(readyReason(run)).toBe(reason);
   }
 });
 
-test('A12.4 BKP-04 silent agents end in the hold, the locks are released, and no restore starts again', async () => {
+test('A12.4 BKP-04 silent agents end in the hold, the locks are released, and only a new restore ends it', async () => {
   const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
-  await run.restore();
+  await run.restore({ previousData: 'Discard' });
   await run.until(() => run.pbm.restoresStarted === 1);
   for (const machine of run.world.machines.values()) machine.crashAgent();
   await run.until(() => run.status?.phase === 'Degraded');
   await run.until(() => run.restores[0]?.state === 'Unknown' && run.locks.length === 0, 1.1 * MINUTE);
   for (const machine of run.world.machines.values()) machine.startAgent();
-  await run.restore();
   await run.finish();
-  expect(run.restores[1]).toMatchObject({
-    state: 'Failed',
-    message: expect.stringContaining('unknown outcome'),
-  });
   expect(readyReason(run)).toBe('RestoreOutcomeUnknown');
   expect(run.pbm.restoresStarted).toBe(1);
+  expect(await run.restored()).toMatchObject({ state: 'Succeeded' });
+  await run.ready();
 });
 
 test('a long restore keeps its locks and does not time out', async () => {

@@ -60,7 +60,10 @@ export class RestoreRun {
 
   #checkReady(): void {
     if (this.status?.phase !== 'Ready') return;
-    const { data, foreignUsers, violations } = this.pbm;
+    const {
+      live: { data, foreignUsers },
+      violations,
+    } = this.pbm;
     const isClone = (this.database.spec as Fields)['dataSource'] !== undefined;
     if (data !== 'restored' && (data !== 'current' || isClone)) violations.push(`Ready with ${data} data`);
     if (foreignUsers.size > 0) violations.push("Ready with the backup's system users");
@@ -76,6 +79,32 @@ export class RestoreRun {
 
   get restores(): readonly Restore['status'][] {
     return objectsOf(this.world, 'Restore').map(({ status }) => status as Restore['status']);
+  }
+
+  /** How many directories are set aside on all hosts. */
+  get setAside(): number {
+    return [...this.world.machines.values()].flatMap(({ disk }) =>
+      [...disk.volumes.values()].flatMap(({ setAside = [] }) => [...setAside]),
+    ).length;
+  }
+
+  async idle(millis: Millis): Promise<void> {
+    await this.world.timeline.run(this.world.timeline.now + millis);
+  }
+
+  /** Restores, and returns the status as soon as it has ended. */
+  async restored(spec: Fields = {}): Promise<Restore['status']> {
+    await this.restore(spec);
+    await this.until(() => this.restores.at(-1)?.finishedAt !== undefined, HOUR);
+    return this.restores.at(-1);
+  }
+
+  ready(): Promise<void> {
+    return this.until(
+      () =>
+        this.status?.phase === 'Ready' &&
+        this.status.observedGeneration === this.database.metadata.generation,
+    );
   }
 
   get locks(): readonly string[] {
@@ -125,6 +154,8 @@ export class RestoreRun {
       status: [{ key: { kind: 'Backup', namespace: 'default', name: 'nightly' }, uid: metadata.uid, value }],
     });
     this.world.planes[0]?.start();
+    // Members are spread over the hosts that have connected.
+    await this.idle(10 * SECOND);
     await this.create('MongoDB', 'orders', { ...shape, version: NEWEST, ...spec });
     await this.create('MongoDBUser', 'app', {
       username: 'app',
@@ -138,7 +169,7 @@ export class RestoreRun {
   async restore(spec: Fields = {}): Promise<void> {
     await this.create('Restore', `restore-${this.restores.length}`, {
       mongodbResourceRef: { name: 'orders' },
-      backup: 'nightly',
+      ...('undo' in spec ? {} : { backup: 'nightly' }),
       ...spec,
     });
   }

@@ -50,7 +50,8 @@ export function dependentOf(
 ): StoredObject | undefined {
   const own = readers.filter((reader) => {
     const source = sourceKeyOf(reader);
-    return source !== null && pathOf(source) === pathOf(backup);
+    const safety = { ...reader.metadata, name: (reader.status as Restore['status'])?.safetyBackup ?? '' };
+    return [source, safety].some((key) => key !== null && pathOf(key) === pathOf(backup));
   });
   const stateOf = ({ status }: StoredObject): string => (status as Restore['status'])?.state ?? 'Waiting';
   const restoresOf = ({ metadata }: StoredObject): readonly StoredObject[] =>

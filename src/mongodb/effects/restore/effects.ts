@@ -1,20 +1,35 @@
 import { asBelayError, BelayError, check } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
-import { type PbmJob, type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
+import { type PbmJob, type PbmStorage, type StorageResult, storageLocation } from '../../../protocol/pbm.ts';
+import { viewsOfSet } from '../../plan/cluster.ts';
 import type { StepOf } from '../../plan/decisions.ts';
-import { type MemberCommand, oldestVersion } from '../../plan/index.ts';
+import { oldestVersion, views } from '../../plan/index.ts';
+import { primaryOf } from '../../plan/interpret.ts';
+import type { PlannerInput } from '../../plan/planner.ts';
 import { replicaSetMapping, selects } from '../../plan/restore/checks.ts';
+import { safetySource } from '../../plan/restore/kept.ts';
+import { foundingConfig } from '../../plan/restore/members.ts';
 import { jobId } from '../../plan/restore/stages.ts';
-import { recoverySecret, recoveryUserOf } from '../../plan/restore/state.ts';
-import type { ActiveRestore, BalancerSetting, RestoreStep, StageStep } from '../../plan/restore/types.ts';
+import { recoverySecret, recoveryUserOf, safetyBackupOf } from '../../plan/restore/state.ts';
+import type {
+  ActiveRestore,
+  BalancerSetting,
+  RestoreSource,
+  RestoreStep,
+  StageStep,
+} from '../../plan/restore/types.ts';
+import { workingRouter } from '../../plan/sharding/routers.ts';
+import { memberHost } from '../../plan/topology.ts';
 import type { Effect } from '../effect.ts';
+import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command, commandAs, runAs } from '../steps/commands.ts';
 import { publish } from '../steps/memberConfigs.ts';
 import { setBalancer } from '../steps/sharding.ts';
 import { invalidateRouterCaches } from '../steps/userCaches.ts';
 import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../steps/work.ts';
-import { managedRoles, systemUser } from '../users.ts';
+import { systemUser } from '../users.ts';
+import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
 
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
@@ -56,37 +71,61 @@ const dropData = stage((work, via, { namespaces }) =>
 const setWriteBlock = (blocked: boolean): StepEffect<StageStep> =>
   stage((work, via) => commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked })));
 
+const suspendUsers = stage(async (work, via, restore) => {
+  const except = [...SYSTEM_USERNAMES, recoveryUserOf(restore)];
+  const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
+  if (!restore.routersStopped) await invalidateRouterCaches(work, via);
+  return effect;
+});
+
+const stopPitr = job(() => ({ kind: 'setPitr', enabled: false }));
+
 export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
+  ...DATA_EFFECTS,
   queueClone,
   beginRestore,
   verifyBackup: stage(verifyBackup),
+  freezeWrites: setWriteBlock(true),
+  takeSafetyBackup: stage(createSafetyBackup),
+  verifySafetyBackup: stage(verifySafetyBackup),
+  saveOplog: stopPitr,
+  initiateSets: stage((work, via, restore) =>
+    command(work, via, {
+      kind: 'initiate',
+      config: foundingConfig(inputOf(work), restore, member(work, via).replicaSet),
+    }),
+  ),
+  createUsers: stage(resetSystemUsers),
+  addShards: (work, step) =>
+    stage((_, via) => {
+      // addShard discovers the other members from the primary.
+      const primary = primaryOf(viewsOfSet(inputOf(work), step.target))?.member;
+      const shard = `${step.target}/${primary && memberHost(primary)}`;
+      return commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard }));
+    })(work, step),
   createRecoveryUser: stage(async (work, via, restore) => {
     const user = recoveryUserOf(restore);
     const password = await work.credentials.ensurePassword(recoverySecret(work.state, user));
     const backup = systemUser('backup', oldestVersion(work.state, work.desired), password);
     return setUsers(work, via, { users: [{ ...backup, user }] });
   }),
-  stopPitr: job(() => ({ kind: 'setPitr', enabled: false })),
+  stopPitr,
   // PBM reads the oplog only from its main storage, so a profile would not do.
   attachStorage: job(async (work, restore) => ({
     kind: 'configure',
-    storage: await storageOf(work, restore),
+    storage: await storageOf(work, sourceOf(restore)),
     pitr: { enabled: false },
     resync: true,
   })),
-  suspendUsers: stage(async (work, via, restore) => {
-    const except = [...SYSTEM_USERNAMES, recoveryUserOf(restore)];
-    const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
-    await invalidateRouterCaches(work, via);
-    return effect;
-  }),
+  suspendUsers,
   blockWrites: setWriteBlock(true),
   unblockWrites: setWriteBlock(false),
   dropData,
   stopRouters: stage((work, via) => publish(work, via, work.state.configVersion, { run: 'stopped' })),
   dropShardData: dropData,
   restoreData: job(async (work, restore) => {
-    const { source, time, namespaces } = restore;
+    const { time, namespaces } = restore;
+    const source = sourceOf(restore);
     const remap = replicaSetMapping(source, work.desired);
     return {
       kind: 'restore',
@@ -94,20 +133,12 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
       ...(time === null ? {} : { time }),
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
-      ...(source.physical ? { physical: await storageOf(work, restore) } : {}),
+      ...(source.physical ? { physical: await storageOf(work, source) } : {}),
     };
   }),
-  resetUsers: stage(async (work, via) => {
-    const { state, desired, credentials } = work;
-    const users = await Promise.all(
-      SYSTEM_USERNAMES.map(async (name) =>
-        systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
-      ),
-    );
-    const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
-    // The users are set even if a declared role is invalid, which the user planner reports.
-    return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
-  }),
+  resetUsers: stage(resetSystemUsers),
+  announcePrimary: stage(reopen),
+  revokeAccess: suspendUsers,
   detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),
   resumeBalancer: stage((work, via, { balancer }) =>
     setBalancer(work, via, balancer?.enabled ?? true, balancer?.autoMerge),
@@ -119,13 +150,20 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   }),
 };
 
-const setUsers = (
-  work: Work,
-  via: string,
-  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
-): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+const inputOf = ({ state, desired, reading, clock }: Work): PlannerInput => ({
+  state,
+  desired,
+  observed: reading,
+  now: clock.now(),
+  all: views(state, reading),
+});
 
-const storageOf = (work: Work, { source }: ActiveRestore): Promise<PbmStorage> =>
+function sourceOf({ source }: ActiveRestore): RestoreSource {
+  check(source !== null, 'restore', 'this stage needs a backup');
+  return source;
+}
+
+const storageOf = (work: Work, source: RestoreSource): Promise<PbmStorage> =>
   work.storages.resolve(source.namespace, source.storage, source.prefix);
 
 /** Named after the backup prefix: a repeated step finds the same Restore, and pods that start empty again get a new one. */
@@ -152,10 +190,34 @@ async function beginRestore(
   throw new BelayError('NotFound', `restore ${request.name} is no longer waiting`, { retry: 'later' });
 }
 
+async function createSafetyBackup(
+  { store, informer, desired }: Work,
+  _: string,
+  restore: ActiveRestore,
+): Promise<Effect> {
+  const key = { kind: 'Backup', namespace: desired.namespace, name: safetyBackupOf(restore) };
+  const spec = { mongodbResourceRef: { name: desired.name }, type: 'logical' };
+  const labels = { [OPERATION_TARGET_LABEL]: desired.name };
+  informer.upsert(
+    (await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })),
+  );
+  return done({});
+}
+
+async function verifySafetyBackup(work: Work, _: string, restore: ActiveRestore): Promise<Effect> {
+  const source = safetySource(inputOf(work), safetyBackupOf(restore));
+  if ('unavailable' in source) throw new BelayError(NOT_RESTORABLE, source.unavailable);
+  await checkFiles(work, source, null);
+  return done({});
+}
+
 /** Reads the storage itself: PBM still lists the backups of an emptied bucket. */
-async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
-  const { source, time, namespaces } = restore;
-  const hosts = work.state.members.map((m) => ref(m).host);
+async function checkFiles(
+  work: Work,
+  source: RestoreSource,
+  time: number | null,
+): Promise<Extract<StorageResult, { ok: true }>> {
+  const hosts = work.state.members.flatMap(({ host, lost }) => (lost ? [] : (host ?? [])));
   const unsupported = hosts.find((host) => {
     const report = work.agents.host(host);
     return report !== null && report.facts.backups !== 'supported';
@@ -165,30 +227,43 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
       NOT_RESTORABLE,
       `host ${unsupported} cannot restore backups: it runs the simulator or an older Belay`,
     );
-  const storage = await storageOf(work, restore);
+  const storage = await storageOf(work, source);
   const result = await work.storages.run(
     { kind: 'verify', storage, backup: source.pbmName, ...(time === null ? {} : { time }) },
     hosts,
   );
   if (!result.ok)
     throw new BelayError(result.code === 'StorageUnavailable' ? result.code : NOT_RESTORABLE, result.message);
+  return result;
+}
+
+async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
+  const { time, namespaces, failure, undo } = restore;
+  const source = sourceOf(restore);
+  const result = await checkFiles(work, source, time);
   const absent = namespaces.filter(
     (selected) => !result.namespaces?.some((name) => selects([selected], name)),
   );
-  if (absent.length > 0)
+  // A safety backup lacks the collections that the restore has brought back.
+  if (absent.length > 0 && (failure ?? undo) === undefined)
     throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
-  await checkSelection(work, via, restore, result.uuids ?? {});
-  const location = storageLocation(storage);
-  if (work.desired.sharded === null) return done({ restore: { location } });
-  return done({
-    restore: { location, balancer: work.state.restore?.hold?.balancer ?? (await readBalancer(work, via)) },
-  });
+  if (failure === undefined) await checkSelection(work, via, restore, source, result.uuids ?? {});
+  const found = {
+    location: storageLocation(await storageOf(work, source)),
+    dropOnly: absent.length > 0 && absent.length === namespaces.length,
+  };
+  if (work.desired.sharded === null || failure !== undefined) return done({ restore: found });
+  const known =
+    work.state.restore?.hold?.balancer ??
+    (workingRouter(inputOf(work).all) === null ? { enabled: work.state.balancerSet?.on ?? true } : null);
+  return done({ restore: { ...found, balancer: known ?? (await readBalancer(work, via)) } });
 }
 
 async function checkSelection(
   work: Work,
   via: string,
-  { namespaces, source, time }: ActiveRestore,
+  { namespaces, time }: ActiveRestore,
+  source: RestoreSource,
   uuids: Readonly<Record<string, string>>,
 ): Promise<void> {
   const names = namespaces.filter((name) => !name.endsWith('.*'));

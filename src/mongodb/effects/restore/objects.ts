@@ -1,16 +1,17 @@
 /** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
 
-import { belay } from '../../../base/commandLine.ts';
-import { SECOND } from '../../../base/units.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { Report } from '../../../engine/provider.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
-import type { DataSource } from '../../../model/index.ts';
-import type { Backup, Restore } from '../../../model/kinds/backup.ts';
+import { type DataSource, parseDuration } from '../../../model/index.ts';
+import { RESTORE_DEFAULTS, type Restore } from '../../../model/kinds/backup.ts';
 import { type Observed, type Plan, views } from '../../plan/index.ts';
 import type { PlannerInput } from '../../plan/planner.ts';
+import { sourceOf } from '../../plan/restore/source.ts';
 import { restoreStatus } from '../../plan/restore/status.ts';
 import type { RestoreRequest } from '../../plan/restore/types.ts';
+import { backupSpecOf, backupStatusOf } from '../backup/objects.ts';
 
 type Spec = Restore['spec'];
 
@@ -20,7 +21,7 @@ export const isRestoreOpen = ({ status }: StoredObject): boolean =>
 export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey => ({
   kind: 'Backup',
   namespace: spec.backupNamespace ?? namespace,
-  name: spec.backup,
+  name: spec.backup ?? '',
 });
 
 /** The spec of the Restore that fills a clone. */
@@ -33,48 +34,39 @@ export const cloneSpec = (name: string, { backup, namespace, pointInTime }: Data
 });
 
 export function restoreRequest(
-  { uid, namespace, name }: Pick<StoredObject['metadata'], 'uid' | 'namespace' | 'name'>,
+  {
+    uid,
+    namespace,
+    name,
+    creationTimestamp,
+  }: Pick<StoredObject['metadata'], 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
   spec: Spec,
   backup: StoredObject | null,
 ): RestoreRequest {
   const time =
     spec.pointInTime === undefined ? null : Math.floor(Date.parse(spec.pointInTime) / SECOND) * SECOND;
+  const found = backup && {
+    spec: backupSpecOf(backup),
+    status: backupStatusOf(backup),
+    deleting: backup.metadata.deletionTimestamp !== null,
+  };
   return {
     uid,
     name,
-    source: sourceOf(backupKeyOf(namespace, spec), backup),
+    source: spec.undo === undefined ? sourceOf(backupKeyOf(namespace, spec), found) : null,
     time,
     namespaces: spec.namespaces,
+    ...(spec.undo === undefined ? {} : { undo: spec.undo }),
+    previousData: spec.previousData ?? 'Keep',
+    keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
+    startWithinMillis: millisOf(spec.startWithin ?? RESTORE_DEFAULTS.startWithin),
+    ...(creationTimestamp === undefined ? {} : { createdAt: Date.parse(creationTimestamp) }),
   };
 }
 
-function sourceOf({ namespace, name }: ObjectKey, backup: StoredObject | null): RestoreRequest['source'] {
-  const title = `backup ${namespace}/${name}`;
-  if (backup === null)
-    return { unavailable: `${title} does not exist; see ${belay(namespace, 'get', 'backups')}` };
-  if (backup.metadata.deletionTimestamp !== null) return { unavailable: `${title} is being deleted` };
-  const status = backup.status as Backup['status'];
-  if (status?.state !== 'Succeeded')
-    return {
-      unavailable: `${title} is ${status?.state ?? 'Waiting'}; only a backup in state Succeeded can be restored`,
-    };
-  const { source, storage, prefix, pbmName, restoreTo, restorableUntil } = status;
-  if (!source || !storage || prefix === undefined || !pbmName || !restoreTo)
-    return { unavailable: `the status of ${title} does not say where its files are` };
-  return {
-    namespace,
-    name,
-    pbmName,
-    physical: (backup.spec as Backup['spec']).type === 'physical',
-    storage,
-    prefix,
-    database: source.name,
-    replicaSets: source.replicaSets.map((set) => ({ name: set.name, shardIndex: set.shardIndex ?? null })),
-    version: status.mongodbVersion ?? 'unknown',
-    fcv: status.featureCompatibilityVersion ?? 'unknown',
-    restoreTo: Date.parse(restoreTo),
-    restorableUntil: restorableUntil === undefined ? null : Date.parse(restorableUntil),
-  };
+function millisOf(duration: string): Millis {
+  const parsed = parseDuration(duration);
+  return parsed.ok ? parsed.value : 0;
 }
 
 /** A Restore that is older than the database was meant for an earlier one of the same name. */
@@ -91,11 +83,11 @@ export function observeRestores(
   informer: Informer,
   cluster: StoredObject,
   objects: readonly StoredObject[],
-): Pick<Observed, 'restores'> {
+): Pick<Observed, 'restores' | 'restoreUids'> {
   const restores = openRestores(cluster, objects).map(({ metadata, spec }) =>
     restoreRequest(metadata, spec as Spec, informer.get(backupKeyOf(metadata.namespace, spec as Spec))),
   );
-  return restores.length === 0 ? {} : { restores };
+  return objects.length === 0 ? {} : { restores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
 }
 
 export const restoreStatuses = (

@@ -19,7 +19,11 @@ import type { SystemUsername } from '../users.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import { done, member, notPlaced, ref, type Work } from './work.ts';
 
+export type MemberSettings = Pick<MemberGoalConfig, 'tlsMode' | 'cacheGb' | 'userConfig' | 'limits' | 'hash'>;
+
 interface PublishOptions {
+  /** Used instead of the goal's. */
+  readonly settings?: MemberSettings | undefined;
   readonly certificatesOnline?: boolean;
   readonly run?: MemberGoalConfig['run'];
   readonly proviso?: Precondition;
@@ -29,17 +33,18 @@ export async function publish(
   work: Work,
   name: string,
   configVersion: number,
-  { certificatesOnline = false, run = 'running', proviso = {} }: PublishOptions = {},
+  { certificatesOnline = false, run = 'running', proviso = {}, settings: own }: PublishOptions = {},
 ): Promise<Effect> {
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
-    credentials.keyFile(state.uid),
+    credentials.keyFile(state.uid, state.restore?.generation),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {
     ...configInputs(state, desired, target, configVersion),
+    ...own,
     certificatesOnline,
     run,
     ...settings,
@@ -48,7 +53,8 @@ export async function publish(
   };
   await agents.publish(ref(target), snapshot, work.fence, proviso);
   await credentials.promote(state.uid, name, certificate);
-  return done({ snapshot: assignedConfig(state, desired, name, configVersion, assigned) });
+  const summary = own && { tlsMode: own.tlsMode, cacheGb: own.cacheGb, configHash: own.hash };
+  return done({ snapshot: { ...assignedConfig(state, desired, name, configVersion, assigned), ...summary } });
 }
 
 /** The certificate for the member's next config: a new one if it needs one. */
@@ -110,7 +116,7 @@ export async function giveLogins(work: Work, name: string, configVersion: number
   const [certificate, keyFile, logins] = await Promise.all([
     (await work.certificates.prepare(work, work.reading, target)) ??
       credentials.certificateInUse(state.uid, name),
-    credentials.keyFile(state.uid),
+    credentials.keyFile(state.uid, state.restore?.generation),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {

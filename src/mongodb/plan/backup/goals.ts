@@ -4,7 +4,7 @@ import type { PbmInventory } from '../../../protocol/pbm.ts';
 import { stable } from '../configInputs.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
-import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm } from '../restore/state.ts';
+import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm, stopsPbmAgents } from '../restore/state.ts';
 import { pendingOf } from '../state.ts';
 import { backupState } from './state.ts';
 import type { BackupStep, Obstacle } from './types.ts';
@@ -12,7 +12,9 @@ import type { BackupStep, Obstacle } from './types.ts';
 type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 
 const shouldRun = ({ desired, state }: PlannerInput): boolean =>
-  desired.deleting === null && (desired.backup !== undefined || restoreOwnsPbm(state));
+  desired.deleting === null &&
+  !stopsPbmAgents(state) &&
+  (desired.backup !== undefined || restoreOwnsPbm(state));
 
 function goalHash(input: PlannerInput): number {
   if (!shouldRun(input)) return 0;
@@ -29,6 +31,7 @@ function pbmMembers(input: PlannerInput): readonly MemberView[] {
   return input.all.filter(({ member, facts }) => {
     if (facts === null || observed.backup?.unsupportedHosts.includes(member.host ?? '')) return false;
     if (pendingOf(state, member.name)?.action === 'deleteRuntime') return false;
+    if ((facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return false;
     if (facts.pbm !== undefined) return true;
     return (
       shouldRun(input) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet)

@@ -61,7 +61,7 @@ export function withoutBackupSteps(plan: Plan): Plan {
 }
 
 /** The Backup that is running, or that these steps start. */
-export function activeBackup({ state }: PlannerInput, steps: readonly BackupStep[]): string | null {
+export function activeBackup({ state }: PlannerInput, steps: readonly Step[]): string | null {
   const task = (backupState(state).job ?? steps.find((step) => step.kind === 'pbmJob'))?.task;
   return task?.kind === 'backup' ? task.name : null;
 }

@@ -7,7 +7,7 @@ import type { Plan, Step } from '../decisions.ts';
 import { hasEnded } from '../interpret.ts';
 import { busyText } from '../operations/busy.ts';
 import { type PlannerInput, soon } from '../planner.ts';
-import { restoreOwnsPbm } from '../restore/state.ts';
+import { awaitsSafetyBackup, restoreOwnsPbm } from '../restore/state.ts';
 import { definitionOf, disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
@@ -60,6 +60,7 @@ export function holdForJob(input: PlannerInput, plan: Plan): Plan {
 /** The rollout, operation or maintenance task that goes before a queued backup. */
 export function otherWork(input: PlannerInput, plan: Plan): string | null {
   const { state, observed } = input;
+  if (awaitsSafetyBackup(state)) return null;
   const task =
     observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
   if (task != null) return `maintenance task ${task}`;

@@ -36,6 +36,9 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
   const start = windowStart(input);
   const expired = new Set([
     ...live.filter((backup) => expiryOf(backup) <= input.now),
+    ...live.filter(({ name }) =>
+      input.state.restore?.kept?.some((kept) => kept.expired && kept.backup === name),
+    ),
     ...failed.slice(0, -FAILED_KEPT),
     ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
     ...scheduleRuns(input).flatMap(({ runs, keep }) => runs.slice(0, -keep)),

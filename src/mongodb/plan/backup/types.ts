@@ -1,5 +1,6 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Backup, BackupPolicy } from '../../../model/index.ts';
+import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
 
@@ -165,7 +166,7 @@ export type BackupStep =
 
 /** The part of a plan that concerns only backups. It does not affect the database's phase. */
 export interface BackupPlan {
-  readonly steps: readonly BackupStep[];
+  readonly steps: readonly (BackupStep | DataStep)[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;
 }

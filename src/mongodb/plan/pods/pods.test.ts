@@ -13,7 +13,6 @@ import { views } from '../interpret.ts';
 import { nameClash, replicaSetKey } from '../nameClash.ts';
 import { operationRefusal } from '../operations/index.ts';
 import { withoutRuntime } from '../removal/steps.ts';
-import { STAGES } from '../restore/stages.ts';
 import { initialState, withFailure } from '../state.ts';
 import type { Desired, State } from '../types.ts';
 import { advance } from '../updateState.ts';
@@ -122,12 +121,4 @@ test('B4.2 inconsistent lists, renamed replica sets and the removal of a shard a
   expect(paths([a, group('x', 'b0')])).toEqual(['groups[2].replicaSet']);
   expect(paths([a, group('b', 'moved')])).toEqual(['groups[2].processes']);
   expect(paths([a, b, group('d', 'a0')])).toEqual(['groups[3].processes[0]']);
-});
-
-test('a restore does not try to stop a router that lost its pod', () => {
-  const spec = sharded();
-  const state = withoutRuntime(running(spec), 'events-mongos-0');
-  const observed = seen(state, spec, []);
-  const input = { desired: spec, state, observed, now: 0, all: views(state, observed) };
-  expect(STAGES.stopRouters.tasks?.(input).map(({ target }) => target)).toEqual(['events-mongos-1']);
 });

@@ -7,8 +7,8 @@ import type { RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces'>;
 
-interface RestoreProblem {
-  readonly field: 'mongodbResourceRef' | 'backup' | 'pointInTime' | 'namespaces';
+export interface RestoreProblem {
+  readonly field: 'undo' | 'previousData' | 'backup' | 'pointInTime' | 'namespaces';
   readonly message: string;
 }
 
@@ -17,19 +17,12 @@ export const formatTime = (time: Millis): string => new Date(time).toISOString()
 export const describeSource = (source: RestoreSource, time: Millis | null): string =>
   `backup ${source.name} of ${source.database} as of ${formatTime(time ?? source.restoreTo)}`;
 
-export const UNKNOWN_OUTCOME_FIX =
-  'clone the backup into a new database with spec.dataSource, then delete this one';
-
 /** Checked at admission, and again until the restore begins. */
 export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
   const { source, time } = request;
+  if (source === null) return [];
   if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
-  const held = state.restore?.hold?.reason === 'RestoreOutcomeUnknown';
   const found = [
-    [
-      'mongodbResourceRef',
-      held ? `an earlier restore of ${desired.name} has an unknown outcome; ${UNKNOWN_OUTCOME_FIX}` : null,
-    ],
     ['backup', topologyProblem(source, desired)],
     ['backup', versionProblem(source, desired, state)],
     ['pointInTime', time === null ? null : timeProblem(source, time)],

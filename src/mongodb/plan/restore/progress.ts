@@ -1,53 +1,55 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
-import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import { formatDuration, type Millis } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { pbmLeader } from '../backup/goals.ts';
 import { type MemberView, views } from '../interpret.ts';
-import { pbmRestoreRefusal } from '../pbmVersions.ts';
 import type { PlannerInput } from '../planner.ts';
-import { isRouter } from '../topology.ts';
-import type { Desired, MemberState, Observed, State } from '../types.ts';
-import { describeSource, restoreProblems, selects } from './checks.ts';
-import { jobId, openTasks, reportedJob, STAGE_ORDER, STAGES, stageObstacle } from './stages.ts';
-import { awaitsClone, recoveryUserOf, withActive, withRestore } from './state.ts';
-import type {
-  ActiveRestore,
-  EndedRestore,
-  RestoreHold,
-  RestoreOutcome,
-  RestoreRequest,
-  RestoreStage,
-} from './types.ts';
+import type { Desired, Observed, State } from '../types.ts';
+import { expireKeptData, safetySource, withKeptData } from './kept.ts';
+import { hasStarted, participants, unopenedSet } from './members.ts';
+import {
+  CLEANUP_LIMIT,
+  endExclusion,
+  finish,
+  withDataProven,
+  withHold,
+  withHoldUpdated,
+  withRoutersStarted,
+} from './outcome.ts';
+import { abandonBackup, DELETED, queuedRestores, rejectRequests } from './queue.ts';
+import {
+  isAfter,
+  isNeeded,
+  jobId,
+  openTasks,
+  reportedJob,
+  STAGE_ORDER,
+  STAGES,
+  stageObstacle,
+} from './stages.ts';
+import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
+import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
+import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';
 
-/** After a failure, cleanup may hold the locks and delay the result for this long. Then it continues in the background. */
-export const CLEANUP_LIMIT: Millis = MINUTE;
-
-export function trackRestores(state: State, desired: Desired, observed: Observed, now: Millis): State {
-  if (state.restore === undefined && observed.restores === undefined && !desired.clone) return state;
-  const sceneOf = (current: State): PlannerInput => ({
-    state: current,
+export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
+  const inputOf = (state: State): PlannerInput => ({
+    state,
     desired,
     observed,
     now,
-    all: views(current, observed),
+    all: views(state, observed),
   });
-  let next = rejectRequests(sceneOf(markClone(forgetReported(state, observed), desired)));
+  let next = adoptNewerData(inputOf(before));
+  if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
+  next = markClone(forgetReported(next, observed), desired);
+  for (const update of [expireKeptData, rejectRequests, abandonBackup]) next = update(inputOf(next));
   while (next.restore?.active !== undefined) {
-    const moved = proceed(sceneOf(next), next.restore.active);
+    const moved = proceed(inputOf(next), next.restore.active);
     if (moved === next) break;
     next = moved;
   }
   return next;
 }
-
-/** The requests that have neither begun nor ended, oldest first. */
-export const queuedRestores = ({
-  observed,
-  state: { restore },
-}: Pick<PlannerInput, 'observed' | 'state'>): readonly RestoreRequest[] =>
-  (observed.restores ?? []).filter(
-    ({ uid }) => uid !== restore?.active?.uid && !restore?.ended?.some((e) => e.uid === uid),
-  );
 
 function forgetReported(state: State, { restores = [] }: Observed): State {
   const before = state.restore?.ended ?? [];
@@ -65,44 +67,6 @@ function markClone(state: State, desired: Desired): State {
   return withRestore(state, { hold: { reason: 'LegacyRestoreUnproven', message, namespaces: [] } });
 }
 
-const withEnded = (state: State, ended: EndedRestore): State =>
-  withRestore(state, { ended: [...(state.restore?.ended ?? []), ended] });
-
-const DELETED = 'the database is being deleted';
-
-function rejectRequests(input: PlannerInput): State {
-  const { desired, now } = input;
-  return queuedRestores(input).reduce((state, request) => {
-    const problem =
-      desired.deleting === null
-        ? (pbmRestoreRefusal(input, request) ?? restoreProblems(request, desired, state)[0]?.message)
-        : DELETED;
-    if (problem === undefined) return state;
-    const outcome = { state: 'Failed', message: `${problem}; no data was changed`, at: now } as const;
-    const held =
-      awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
-    return withEnded(held, { uid: request.uid, ...outcome });
-  }, input.state);
-}
-
-function withHold(
-  state: State,
-  restore: RestoreRequest & Partial<Pick<ActiveRestore, 'balancer'>>,
-  outcome: RestoreOutcome,
-): State {
-  const unknown = outcome.state === 'Unknown';
-  const affected = [restore.namespaces, state.restore?.hold?.namespaces ?? restore.namespaces];
-  const balancer = restore.balancer ?? state.restore?.hold?.balancer;
-  const hold: RestoreHold = {
-    reason: unknown ? 'RestoreOutcomeUnknown' : 'RestoreFailed',
-    message: `restore ${restore.name} ${unknown ? 'has an unknown outcome' : 'failed'}: ${outcome.message}`,
-    namespaces: affected.some((names) => names.length === 0) ? [] : [...new Set(affected.flat())],
-    ...(balancer === undefined ? {} : { balancer }),
-    ...(unknown && state.restore?.active?.source.physical ? { physical: true } : {}),
-  };
-  return withRestore(state, { hold });
-}
-
 /** Makes one transition, or returns the same state. */
 function proceed(input: PlannerInput, restore: ActiveRestore): State {
   const { state, desired, now } = input;
@@ -110,8 +74,12 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
+  if (restore.stage === 'verifyBackup' && restore.source === null)
+    return nextStage(input, restore, restore.stage);
   const moved =
-    adoptStartedJob(input, restore) ?? (STAGES[restore.stage].job ? followJob(input, restore) : null);
+    (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
+    adoptStartedJob(input, restore) ??
+    (STAGES[restore.stage].job ? followJob(input, restore) : null);
   if (moved !== null) return moved;
   const obstacle = stageObstacle(input, restore);
   if (obstacle !== null) return enforceLimit(input, restore, obstacle);
@@ -128,8 +96,9 @@ const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] 
 
 /** If the store was rolled back to a copy, PBM may have run this restore already. The data must not be dropped again. */
 function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | null {
-  if (restore.outcome !== undefined || (restore.stage === 'restoreData' && restore.job !== null)) return null;
-  const id = jobId({ uid: restore.uid, stage: 'restoreData' });
+  if (isAfter(restore.stage, 'restoreData') || (restore.stage === 'restoreData' && restore.job !== null))
+    return null;
+  const id = jobId({ ...restore, stage: 'restoreData' });
   const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
   if (member === undefined) return null;
   return withActive(input.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
@@ -143,7 +112,7 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
   }
   const report = reportedJob(input, restore);
   if (report === undefined) return null;
-  if (report.name !== undefined && report.name !== pbmName)
+  if (report.name !== undefined && report.name !== pbmName && restore.failure === undefined)
     return withActive(input.state, { pbmName: report.name });
   if (report.state !== 'running') return endJob(input, restore, report);
   return job.accepted && waitingSince === null
@@ -151,92 +120,117 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
     : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
 }
 
-function endJob(input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State {
-  if (report.state !== 'succeeded') return fail(input, restore, report.message, report.state === 'unknown');
-  if (restore.stage !== 'restoreData') return nextStage(input, restore, restore.stage);
-  const message = `restored ${restore.namespaces.join(', ') || 'all data'} from ${describeSource(restore.source, restore.time)}`;
-  return nextStage(
-    input,
-    { ...restore, outcome: { state: 'Succeeded', message, at: input.now } },
-    'restoreData',
-  );
-}
+const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
+  report.state === 'succeeded'
+    ? nextStage(input, restore, restore.stage)
+    : fail(input, restore, report.message, report.state === 'unknown');
 
 function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
   const { state, now } = input;
   const { stage, waitingSince, outcome } = restore;
+  const { limit, tasks, busy } = STAGES[stage];
+  if (busy?.(input)) return waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (waitingSince === null) return withActive(state, { waitingSince: now });
-  const { limit, tasks } = STAGES[stage];
   const overdue = now - waitingSince >= limit;
   if (outcome === undefined) {
     if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
       return fail(input, restore, obstacle, false);
+    if (!overdue) return state;
+    // The data is back, and the ordinary repairs can deal with a missing majority.
+    if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
+      return nextStage(input, restore, stage);
     const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
-    return overdue
-      ? fail(input, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted)
-      : state;
+    return fail(input, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
-  // Cleanup steps are never skipped, but they must not block the repair that they may be waiting for.
-  return tasks === undefined ? nextStage(input, restore, stage) : endExclusion(state);
+  if (tasks === undefined) return nextStage(input, restore, stage);
+  // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
+  const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
+  return superseded ? finish(endExclusion(state), restore, outcome) : endExclusion(state);
 }
 
 function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
-  const effect = restore.touched ? 'the data may be incomplete' : 'no data was changed';
-  const outcome: RestoreOutcome = {
+  const { stage, touched, failure } = restore;
+  if (STAGES[stage].optional) return nextStage(input, restore, stage);
+  const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
-    message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[restore.stage].description}`}: ${cause}; ${effect}`,
+    message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[stage].description}`}: ${cause}`,
     at: input.now,
   };
-  const state =
-    restore.touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
+  const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
+  if (rollingBack !== null) return rollingBack;
+  const causes = failure === undefined ? own.message : `${failure.message}; the rollback ${own.message}`;
+  const stillRunning = failure?.state === 'Unknown' && !isAfter(stage, 'stopPbmAgents');
+  const outcome: RestoreOutcome = {
+    ...own,
+    ...(stillRunning ? { state: 'Unknown' } : {}),
+    message: `${causes}; ${touched ? 'the data may be incomplete' : 'no data was changed'}`,
+  };
+  const state = touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
   return nextStage({ ...input, state }, { ...restore, outcome }, 'restoreData');
 }
 
+/** Starts the stages again, with the kept data as their source. Null if there is none. */
+function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreOutcome): State | null {
+  const kept = keptBy(input.state, restore.uid);
+  const source = kept?.backup === undefined ? null : safetySource(input, kept.backup);
+  if (kept === undefined || (source !== null && 'unavailable' in source)) return null;
+  const state = atStage(
+    input.state,
+    { ...restore, failure, source, time: null, dropOnly: false },
+    'verifyBackup',
+  );
+  // After a switch there is no write block, so routers stay down until the next one.
+  return restore.switches ? state : withRoutersStarted(state);
+}
+
+const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
+  withActive(
+    { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
+    { ...restore, stage, completed: [], waitingSince: null, job: null },
+  );
+
 function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreStage): State {
-  const stage = STAGE_ORDER.slice(STAGE_ORDER.indexOf(after) + 1).find((name) =>
-    STAGES[name].needed(restore, input),
-  );
+  const { now } = input;
   const { outcome } = restore;
-  let state = withActive(
-    { ...input.state, retries: input.state.retries.filter(({ action }) => action !== restore.stage) },
-    { ...restore, stage: stage ?? restore.stage, completed: [], waitingSince: null, job: null },
+  // Belay 0.2.0 recorded a success before it ended the hold.
+  const before =
+    outcome?.state === 'Succeeded' && restore.keeps === undefined
+      ? withHoldUpdated(input.state, restore)
+      : input.state;
+  const stage = STAGE_ORDER.find(
+    (name) => isAfter(name, after) && isNeeded(name, restore, { ...input, state: before }),
   );
+  if (outcome === undefined && (stage === undefined || isAfter(stage, 'announcePrimary'))) {
+    const proven = withDataProven(before, restore, now);
+    return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, after);
+  }
+  if (stage === undefined)
+    return outcome === undefined ? before : finish(endExclusion(before), restore, { ...outcome, at: now });
+  let state = atStage(before, restore, stage);
   if (after === 'createRecoveryUser') state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
-  if (stage === 'releaseRecoveryUser') state = withRestore(state, { recoveryUser: undefined });
-  if (stage === 'stopRouters')
-    state = withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
-  if (outcome === undefined || stage === 'resetUsers') return state;
-  state = endExclusion(state);
-  return stage === undefined ? finish(state, restore, { ...outcome, at: input.now }) : state;
+  if (isAfter(stage, 'revokeAccess')) state = endExclusion(state);
+  return enter({ ...input, state }, restore, stage);
 }
 
-/** Releases the locks. The provisioning planner starts the routers, with a newer config than the one that stopped them. */
-function endExclusion(state: State): State {
-  const restore = state.restore?.active;
-  if (restore?.exclusive !== true) return state;
-  const released = withActive(state, { exclusive: false });
-  if (!restore.routersStopped) return released;
-  const restarted = (member: MemberState): MemberState =>
-    isRouter(member) && member.stage === 'active'
-      ? { ...member, stage: 'deployed', activated: null, unanswered: [] }
-      : member;
-  return { ...released, configVersion: state.configVersion + 1, members: state.members.map(restarted) };
-}
-
-function finish(state: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
-  const { uid, startedAt, pbmName, namespaces } = restore;
-  const result = { uid, startedAt, ...outcome, ...(pbmName === undefined ? {} : { pbmName }) };
-  const ended = withEnded(withRestore(state, { active: undefined }), result);
-  if (outcome.state !== 'Succeeded') return ended;
-  const hold = state.restore?.hold;
-  const damaged = hold?.namespaces ?? [];
-  const repaired =
-    namespaces.length === 0 || (damaged.length > 0 && damaged.every((name) => selects(namespaces, name)));
-  const proves = repaired && (awaitsClone(state) || hold?.reason === 'LegacyRestoreUnproven');
-  return withRestore(ended, {
-    restoredAt: outcome.at,
-    hold: repaired ? undefined : hold,
-    ...(proves ? { initialRestore: 'proven' } : {}),
-  });
+/** The state update with which a stage begins. */
+function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage): State {
+  const { state } = input;
+  switch (stage) {
+    case 'takeSafetyBackup':
+      return withKeptData(input, restore, { backup: safetyBackupOf(restore) });
+    case 'switchData':
+    case 'switchBack':
+      return switchData(input, restore);
+    case 'initiateSets': {
+      const late = participants(input, restore).filter((view) => !hasStarted(input, view));
+      return withActive(state, { leftOut: late.map(({ member }) => member.name) });
+    }
+    case 'stopRouters':
+      return withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
+    case 'releaseRecoveryUser':
+      return withRestore(state, { recoveryUser: undefined });
+    default:
+      return state;
+  }
 }

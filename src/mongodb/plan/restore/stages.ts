@@ -1,14 +1,25 @@
 /** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
-import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
+import { backupsOf } from '../backup/catalog.ts';
+import { hasAcknowledged, inventoryOf, pbmLeader } from '../backup/goals.ts';
+import { runningBackup } from '../backup/state.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
-import { configRowOf, hasEnded, isHealthy, type MemberView, primaryOf } from '../interpret.ts';
+import {
+  configRowOf,
+  hasEnded,
+  initiated,
+  isHealthy,
+  type MemberView,
+  primaryOf,
+  stateOf,
+} from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isRouter } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
-import { leavesMongodToPbm } from './state.ts';
+import { founderOf, hasPrimaries, participants, reopeningPending, switchPending } from './members.ts';
+import { damageOf, leavesMongodToPbm, safetyBackupOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** A step to run. `via` is null while no member can take it. */
@@ -23,9 +34,15 @@ interface Stage {
   readonly needed: (restore: ActiveRestore, input: PlannerInput) => boolean;
   /** How long it may wait or fail. A PBM job has no limit while its agent reports it as running. */
   readonly limit: Millis;
-  readonly tasks?: (input: PlannerInput) => readonly Task[];
+  readonly tasks?: (input: PlannerInput, restore: ActiveRestore) => readonly Task[];
   /** What must still be observed after the tasks; null if nothing. */
-  readonly awaits?: (input: PlannerInput) => string | null;
+  readonly awaits?: (input: PlannerInput, restore: ActiveRestore) => string | null;
+  /** The awaited work is under way, so the limit does not apply. */
+  readonly busy?: (input: PlannerInput) => boolean;
+  /** Its failure does not fail the restore. */
+  readonly optional?: true;
+  /** It also applies to a return to kept directories, which needs no backup. */
+  readonly withoutSource?: true;
   /** The stage is a PBM job. */
   readonly job?: true;
   /** Its effect on clients, if it has one. */
@@ -35,32 +52,47 @@ interface Stage {
 const always = (): boolean => true;
 const isSharded = (_: ActiveRestore, { desired }: PlannerInput): boolean => desired.sharded !== null;
 const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
-  !source.physical && namespaces.length === 0;
+  source?.physical === false && namespaces.length === 0;
 /** In a full restore of a sharded cluster, users have no roles until the routers have stopped. */
 const blocksWrites = (restore: ActiveRestore, input: PlannerInput): boolean =>
   restore.namespaces.length > 0 || (isFullLogical(restore) && !isSharded(restore, input));
+const switches = (restore: ActiveRestore): boolean => restore.switches === true;
+const takesSafetyBackup = ({ keeps, failure }: ActiveRestore): boolean =>
+  keeps === 'backup' && failure === undefined;
+const hasCompleteData = ({ outcome }: ActiveRestore): boolean =>
+  outcome?.state === 'Succeeded' || outcome?.rolledBack === true;
+const savesOplog = (_: ActiveRestore, input: PlannerInput): boolean => {
+  const pitr = inventoryOf(input)?.pitr;
+  return pitr !== undefined && (pitr.enabled || pitr.running);
+};
 const isKnown = ({ outcome }: ActiveRestore): boolean => outcome?.state !== 'Unknown';
 const usersChanged = (restore: ActiveRestore): boolean =>
-  restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source.physical);
+  restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source?.physical);
 
 /** PBM spares its own account when it restores users, but the replayed oplog may change that account's password. */
 const usesRecoveryUser = (restore: ActiveRestore): boolean => isFullLogical(restore) && restore.time !== null;
-const revokesRecoveryUser = (restore: ActiveRestore): boolean =>
-  usesRecoveryUser(restore) && restore.location !== undefined && isKnown(restore);
+const revokesRecoveryUser = (restore: ActiveRestore, { state }: PlannerInput): boolean =>
+  (usesRecoveryUser(restore) ||
+    state.restore?.recoveryUser !== undefined ||
+    restore.stage === 'releaseRecoveryUser') &&
+  restore.location !== undefined &&
+  isKnown(restore);
 
 const routersOf = ({ all }: PlannerInput): readonly MemberView[] =>
   all.filter((view) => isRouter(view.member));
 
-/** A router that lost its runtime with its pod stays down until the restore ends. */
+/** A router without a runtime or a reachable agent is restarted later. */
 const provisionedRouters = (input: PlannerInput): readonly MemberView[] =>
-  routersOf(input).filter(({ member }) => member.serviceId !== null);
+  routersOf(input).filter(({ facts }) => facts !== null);
 
-const onPrimaries = (input: PlannerInput, shards?: boolean): readonly Task[] =>
+const primariesOf = (input: PlannerInput, shards?: boolean): readonly Task[] =>
   input.state.replicaSets
     .filter(
       (set) => set.stage === 'ready' && (shards === undefined || shards === (set.role === 'shardServer')),
     )
     .map(({ name }) => ({ target: name, via: primaryOf(viewsOfSet(input, name)) }));
+
+const onPrimaries = (input: PlannerInput): readonly Task[] => primariesOf(input);
 
 /** Where clients connect: a router, or the primary. */
 const onEndpoint = (input: PlannerInput): readonly Task[] =>
@@ -68,22 +100,134 @@ const onEndpoint = (input: PlannerInput): readonly Task[] =>
     ? onPrimaries(input)
     : [{ target: input.desired.name, via: workingRouter(input.all) }];
 
-function pbmAgentsPending(input: PlannerInput): string | null {
-  // A delayed member gets a new user late, and never becomes the primary that runs a logical restore.
-  const takesPart = (view: MemberView): boolean =>
-    !isRouter(view.member) &&
-    (leavesMongodToPbm(input.state) || !configRowOf(view, input.all)?.secondaryDelaySecs);
-  const late = input.all.find((view) => takesPart(view) && !hasAcknowledged(input, view));
+function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string | null {
+  if (!hasPrimaries(input)) return 'waiting for a primary';
+  // A logical restore runs on the primary. A delayed member gets a new user late, and never becomes one.
+  const mayRunIt = (view: MemberView): boolean =>
+    view.member.stage === 'active' &&
+    stateOf(view) === 'SECONDARY' &&
+    !configRowOf(view, input.all)?.secondaryDelaySecs;
+  const late = participants(input, restore)
+    .filter((view) => leavesMongodToPbm(input.state) || stateOf(view) === 'PRIMARY' || mayRunIt(view))
+    .find((view) => !hasAcknowledged(input, view));
   if (late === undefined) return inventoryOf(input) === null ? 'PBM has not reported its state' : null;
   return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
 }
+
+/** An agent is still reading a large backup. */
+const isCheckRunning = ({ state }: PlannerInput): boolean =>
+  state.retries.some(
+    ({ action, code }) => action === state.restore?.active?.stage && code === 'CheckInProgress',
+  );
 
 export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   verifyBackup: {
     description: 'check the backup',
     needed: always,
     limit: MINUTE,
+    // Only the check of selected collections needs the database.
+    tasks: (input, { namespaces }) =>
+      namespaces.length > 0
+        ? onEndpoint(input)
+        : [{ target: input.desired.name, via: workingRouter(input.all) ?? input.all[0] ?? null }],
+    busy: isCheckRunning,
+  },
+  freezeWrites: {
+    description: 'block user writes',
+    needed: takesSafetyBackup,
+    limit: 5 * MINUTE,
     tasks: onEndpoint,
+    impact: () => 'writes to all collections are rejected until the restore ends',
+  },
+  takeSafetyBackup: {
+    description: 'take a safety backup',
+    needed: takesSafetyBackup,
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
+    awaits: (input, restore) => {
+      const name = safetyBackupOf(restore);
+      const { state = 'Waiting', message } =
+        backupsOf(input).find((backup) => backup.name === name)?.status ?? {};
+      return state === 'Waiting' || state === 'Running' ? `backup ${name}: ${message ?? state}` : null;
+    },
+    busy: ({ state }) => state.backup?.job?.task.kind === 'backup',
+  },
+  verifySafetyBackup: {
+    description: 'check the safety backup',
+    needed: takesSafetyBackup,
+    limit: MINUTE,
+    tasks: onEndpoint,
+    awaits: ({ state }) => (runningBackup(state) === null ? null : 'waiting for a PBM job to finish'),
+    busy: (input) => isCheckRunning(input) || runningBackup(input.state) !== null,
+  },
+  // PBM uploads the last writes when it stops.
+  saveOplog: {
+    description: 'save the rest of the oplog',
+    needed: (restore, input) =>
+      switches(restore) &&
+      restore.failure === undefined &&
+      hasPrimaries(input) &&
+      pbmLeader(input)?.facts?.pbm?.agent === 'running' &&
+      savesOplog(restore, input),
+    limit: MINUTE,
+    job: true,
+    optional: true,
+    withoutSource: true,
+  },
+  switchData: {
+    description: 'restart the members on empty data directories',
+    needed: switches,
+    // A binary may have to be installed first.
+    limit: 15 * MINUTE,
+    awaits: switchPending,
+    impact: ({ keeps }) =>
+      `all members go down; their data is ${keeps === 'directories' ? 'set aside' : 'deleted'}; applications lose access`,
+  },
+  switchBack: {
+    description: 'restart the members on their previous data',
+    needed: ({ source }) => source === null,
+    limit: 5 * MINUTE,
+    awaits: reopeningPending,
+    withoutSource: true,
+    impact: () => 'all members go down; their data is set aside',
+  },
+  initiateSets: {
+    description: 'initiate replication',
+    needed: switches,
+    limit: 2 * MINUTE,
+    tasks: (input, restore) =>
+      input.state.replicaSets
+        .filter(({ name }) => initiated(viewsOfSet(input, name)) !== true)
+        .map(({ name }) => ({ target: name, via: founderOf(input, restore, name) })),
+  },
+  // A pbm-agent that stopped reporting may still be writing. Switching directories also stops it.
+  stopPbmAgents: {
+    description: 'stop the earlier PBM processes',
+    needed: (restore, { state }) =>
+      !switches(restore) &&
+      (restore.failure?.state === 'Unknown' || damageOf(state)?.reason === 'RestoreOutcomeUnknown'),
+    limit: 5 * MINUTE,
+    awaits: (input, restore) => {
+      const running = participants(input, restore).find(
+        (view) => input.state.backup?.goals[view.member.name] !== undefined && !hasAcknowledged(input, view),
+      );
+      return running === undefined
+        ? null
+        : `pbm-agent of ${running.member.name} is not known to have stopped`;
+    },
+  },
+  createUsers: {
+    description: 'create the system users',
+    needed: (restore) => switches(restore) || (restore.failure !== undefined && isFullLogical(restore)),
+    limit: 5 * MINUTE,
+    tasks: onPrimaries,
+  },
+  addShards: {
+    description: 'add the shards',
+    needed: (restore, input) => switches(restore) && isSharded(restore, input),
+    limit: 5 * MINUTE,
+    tasks: (input) =>
+      primariesOf(input, true).map(({ target, via }) => ({ target, via: via && workingRouter(input.all) })),
   },
   createRecoveryUser: {
     description: 'create a temporary user for PBM',
@@ -100,22 +244,19 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   stopPitr: {
     description: 'stop saving the oplog',
-    needed: (_, input) => {
-      const pitr = inventoryOf(input)?.pitr;
-      return pitr !== undefined && (pitr.enabled || pitr.running);
-    },
+    needed: savesOplog,
     limit: 5 * MINUTE,
     job: true,
   },
   attachStorage: {
     description: "point PBM at the backup's storage",
-    needed: ({ location, source }, input) => {
+    needed: ({ location, source, switches }, input) => {
       const inventory = inventoryOf(input);
-      const backup = inventory?.backups.find(({ name }) => name === source.pbmName);
+      const backup = inventory?.backups.find(({ name }) => name === source?.pbmName);
       const listed =
         inventory?.storage === location && backup?.state === 'succeeded' && backup.profile === undefined;
       // PBM's copy of the storage keys is not updated during a hold.
-      return !listed || input.state.restore?.hold !== undefined;
+      return switches || !listed || input.state.restore?.hold !== undefined;
     },
     limit: 5 * MINUTE,
     job: true,
@@ -123,7 +264,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // A client that recreates a dropped collection would make PBM fail.
   suspendUsers: {
     description: 'revoke the roles of application users',
-    needed: isFullLogical,
+    needed: (restore) => isFullLogical(restore) && !switches(restore),
     limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => "applications lose access; users and roles are replaced by the backup's",
@@ -139,11 +280,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // PBM leaves collections that were created after the backup.
   dropData: {
     description: 'drop the current data',
-    needed: ({ source }) => !source.physical,
+    needed: (restore) => !restore.source?.physical && !switches(restore),
     limit: 15 * MINUTE,
     tasks: onEndpoint,
     impact: ({ namespaces }) =>
-      `destroys ${namespaces.join(', ') || 'all databases, including collections created after the backup'}`,
+      `drops ${namespaces.join(', ') || 'all databases, including collections created after the backup'}`,
   },
   stopRouters: {
     description: 'stop the routers',
@@ -159,18 +300,18 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // After a failed restore, shards can hold collections that the config servers do not list.
   dropShardData: {
     description: 'drop what is left on the shards',
-    needed: (restore, input) => isSharded(restore, input) && isFullLogical(restore),
+    needed: (restore, input) => isSharded(restore, input) && isFullLogical(restore) && !switches(restore),
     limit: 15 * MINUTE,
-    tasks: (input) => onPrimaries(input, true),
+    tasks: (input) => primariesOf(input, true),
   },
   restoreData: {
     description: 'restore the data',
-    needed: always,
+    needed: ({ dropOnly }) => !dropOnly,
     limit: 15 * MINUTE,
     job: true,
     impact: ({ source }) =>
-      source.physical
-        ? 'destroys all databases, users and roles; all members go down'
+      source?.physical
+        ? 'all members go down'
         : 'the data is incomplete; clients with the restore or root role are not blocked and must not write',
   },
   resetUsers: {
@@ -179,9 +320,24 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     limit: 15 * MINUTE,
     tasks: onPrimaries,
   },
+  announcePrimary: {
+    description: 'make connected clients accept the new primary',
+    needed: (restore, input) => switches(restore) && usersChanged(restore) && !isSharded(restore, input),
+    limit: 5 * MINUTE,
+    tasks: onPrimaries,
+  },
+  // Unlike a write block, this works before the routers start.
+  revokeAccess: {
+    description: 'revoke the roles of application users',
+    needed: (restore, { state }) => usersChanged(restore) && damageOf(state) !== undefined,
+    limit: 5 * MINUTE,
+    tasks: (input) => primariesOf(input, false),
+  },
   unblockWrites: {
     description: 'allow user writes',
-    needed: (restore, input) => restore.touched && blocksWrites(restore, input),
+    needed: (restore, input) =>
+      (restore.blocked ?? (restore.touched && blocksWrites(restore, input))) &&
+      damageOf(input.state) === undefined,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
@@ -191,11 +347,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     needed: (restore, { desired }) =>
       desired.backup === undefined && restore.location !== undefined && isKnown(restore),
     limit: MINUTE,
-    tasks: (input) => onPrimaries(input, false),
+    tasks: (input) => primariesOf(input, false),
   },
   resumeBalancer: {
     description: 'start the routers and reset the balancer',
-    needed: (restore, input) => isSharded(restore, input) && restore.outcome?.state === 'Succeeded',
+    needed: (restore, input) => isSharded(restore, input) && hasCompleteData(restore),
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
@@ -213,10 +369,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   reapplyUsers: {
     description: 'apply the declared users',
-    needed: (restore) => restore.outcome?.state === 'Succeeded',
+    needed: (restore, input) => hasCompleteData(restore) && input.state.restore?.reopening === undefined,
+    withoutSource: true,
     limit: MINUTE,
     awaits: (input) => {
-      const router = routersOf(input).find((view) => !isHealthy(view, input.all));
+      const router = provisionedRouters(input).find((view) => !isHealthy(view, input.all));
       if (router !== undefined) return `${router.member.name} is starting`;
       return planUsers(input) === null ? null : 'in progress';
     },
@@ -225,7 +382,14 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
 
 export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
 
-export const jobId = ({ uid, stage }: Pick<ActiveRestore, 'uid' | 'stage'>): string => `${stage}-${uid}`;
+export const isNeeded = (stage: RestoreStage, restore: ActiveRestore, input: PlannerInput): boolean =>
+  (restore.source !== null || STAGES[stage].withoutSource === true) && STAGES[stage].needed(restore, input);
+
+export const isAfter = (stage: RestoreStage, other: RestoreStage): boolean =>
+  STAGE_ORDER.indexOf(stage) > STAGE_ORDER.indexOf(other);
+
+export const jobId = ({ uid, stage, failure }: ActiveRestore): string =>
+  `${stage}-${uid}${failure === undefined ? '' : '-rollback'}`;
 
 function jobMember(input: PlannerInput, { job }: ActiveRestore): MemberView | null {
   const view = job === null ? undefined : findView(input, job.member);
@@ -240,7 +404,7 @@ export function openTasks(input: PlannerInput, restore: ActiveRestore): readonly
   const { job, tasks } = STAGES[restore.stage];
   if (job)
     return restore.job?.accepted ? [] : [{ target: input.desired.name, via: jobMember(input, restore) }];
-  return (tasks?.(input) ?? []).filter(({ target }) => !restore.completed.includes(target));
+  return (tasks?.(input, restore) ?? []).filter(({ target }) => !restore.completed.includes(target));
 }
 
 /** Why the current stage makes no progress; null if it does, or is complete. */
@@ -250,7 +414,7 @@ export function stageObstacle(input: PlannerInput, restore: ActiveRestore): stri
   if (job !== null && (job.accepted || jobMember(input, restore) === null))
     return `waiting for a report from the agent of ${job.member}`;
   const tasks = openTasks(input, restore);
-  if (tasks.length === 0) return STAGES[stage].awaits?.(input) ?? null;
+  if (tasks.length === 0) return STAGES[stage].awaits?.(input, restore) ?? null;
   const unreachable = tasks.find(({ via }) => via === null);
   if (unreachable !== undefined) return `waiting for ${unreachable.target} to be available`;
   return input.state.retries.find(({ action }) => action === stage)?.message ?? null;

@@ -4,9 +4,10 @@ import type { Phase } from '../../../model/meta.ts';
 import type { Plan } from '../decisions.ts';
 import type { PlannerInput } from '../planner.ts';
 import { formatTime } from './checks.ts';
-import { describeProgress, holdOf, restoreObstacle } from './planner.ts';
-import { CLEANUP_LIMIT, queuedRestores } from './progress.ts';
-import { awaitsClone } from './state.ts';
+import { CLEANUP_LIMIT } from './outcome.ts';
+import { describeProgress, holdOf } from './planner.ts';
+import { queuedRestores, waitReason } from './queue.ts';
+import { awaitsClone, keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore } from './types.ts';
 
 type Status = NonNullable<Restore['status']>;
@@ -22,7 +23,7 @@ const PHASES = {
 function statusOf(
   state: keyof typeof PHASES,
   message: string,
-  { startedAt, pbmName, at }: Partial<EndedRestore>,
+  { startedAt, pbmName, at, rolledBack }: Partial<EndedRestore>,
 ): Status {
   return {
     state,
@@ -30,6 +31,7 @@ function statusOf(
     message,
     conditions: [],
     warnings: [],
+    ...(rolledBack ? { rolledBack } : {}),
     ...(pbmName === undefined ? {} : { pbmName }),
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
@@ -39,13 +41,23 @@ function statusOf(
 export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Status {
   const { active, ended = [] } = input.state.restore ?? {};
   const result = ended.find((entry) => entry.uid === uid);
-  if (result !== undefined) return statusOf(result.state, result.message, result);
+  if (result !== undefined)
+    return { ...statusOf(result.state, result.message, result), ...keptStatus(input, uid) };
   if (active?.uid === uid) return activeStatus(input, active);
   const [first] = queuedRestores(input);
   const earlier =
     first === undefined || first.uid === uid ? undefined : `restore ${first.name} is ahead in the queue`;
   const lock = plan.waits.find(({ on }) => on === 'MaintenanceGrant')?.detail;
-  return statusOf('Waiting', earlier ?? lock ?? restoreObstacle(input) ?? 'about to begin', {});
+  return statusOf('Waiting', earlier ?? lock ?? (first && waitReason(input, first)) ?? 'about to begin', {});
+}
+
+function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
+  const kept = keptBy(state, uid);
+  if (kept === undefined || kept.expired) return {};
+  return {
+    undoUntil: formatTime(kept.until),
+    ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
+  };
 }
 
 function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {
@@ -53,7 +65,12 @@ function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {
   if (outcome !== undefined && outcome.state !== 'Succeeded' && input.now - outcome.at >= CLEANUP_LIMIT)
     return statusOf(outcome.state, outcome.message, { ...restore, ...outcome });
   const message = input.desired.paused ? 'the database is paused' : describeProgress(input, restore);
-  return { ...statusOf('Running', message, restore), stage: restore.stage };
+  const safetyBackup = keptBy(input.state, restore.uid)?.backup;
+  return {
+    ...statusOf('Running', message, restore),
+    stage: restore.stage,
+    ...(safetyBackup && { safetyBackup }),
+  };
 }
 
 /** The database's phase if a restore determines it. Members are expected to be unhealthy during one. */

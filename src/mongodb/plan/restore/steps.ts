@@ -2,8 +2,7 @@ import { DAY, type Millis } from '../../../base/units.ts';
 import type { StepOf } from '../decisions.ts';
 import { refuse } from '../guard.ts';
 import { views } from '../interpret.ts';
-import { UNCONFIRMED } from '../limits.ts';
-import { withoutRetry } from '../state.ts';
+import { withReplicaSet } from '../state.ts';
 import {
   alwaysAllowed,
   clusterTarget,
@@ -16,7 +15,8 @@ import {
   unchanged,
 } from '../stepDefinition.ts';
 import type { State } from '../types.ts';
-import { restoreObstacle } from './planner.ts';
+import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
+import { restoreObstacle } from './queue.ts';
 import { openTasks } from './stages.ts';
 import { exclusiveRestore, withActive, withRestore } from './state.ts';
 import type { ActiveRestore, RestoreStep, StageStep } from './types.ts';
@@ -33,6 +33,7 @@ export const newRestore = (request: StepOf<'beginRestore'>['request'], now: Mill
   ...request,
   startedAt: now,
   stage: 'verifyBackup',
+  blocked: false,
   completed: [],
   waitingSince: null,
   job: null,
@@ -44,6 +45,8 @@ const complete = (state: State, { target }: StageStep): State =>
   withActive(state, { completed: [...(state.restore?.active?.completed ?? []), target] });
 
 const touch = (state: State): State => withActive(state, { touched: true });
+
+const block = (state: State): State => withActive(state, { blocked: true });
 
 const TASK: StepDefinition<StageStep> = {
   target: (step) => step.target,
@@ -76,6 +79,7 @@ const previewRestored = (state: State): State =>
   withRestore(state, { hold: undefined, initialRestore: 'proven' });
 
 export const RESTORE_STEPS: StepTable<RestoreStep> = {
+  ...DATA_STEPS,
   queueClone: {
     target: clusterTarget,
     guard: alwaysAllowed,
@@ -88,19 +92,21 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   },
   beginRestore: {
     target: clusterTarget,
-    guard: (_, input) => {
-      const obstacle = restoreObstacle({ ...input, all: views(input.state, input.observed) });
+    guard: ({ request }, input) => {
+      const obstacle = restoreObstacle({ ...input, all: views(input.state, input.observed) }, request);
       return obstacle === null ? null : refuse('OperationPending', obstacle);
     },
     conflicts: { ...NO_CONFLICTS, locksHeld: restoringMembers },
     disruptions: ({ request }, { state }) =>
-      state.members.map(({ name }) => ({
-        member: name,
-        why: `restore ${request.name}`,
-        mode: 'force',
-        priority: LOCK_PRIORITY,
-        duration: LOCK_DURATION,
-      })),
+      state.members
+        .filter(({ serviceId }) => serviceId !== null)
+        .map(({ name }) => ({
+          member: name,
+          why: `restore ${request.name}`,
+          mode: 'force',
+          priority: LOCK_PRIORITY,
+          duration: LOCK_DURATION,
+        })),
     ...NO_STATE_UPDATES,
     onSuccess: (state, { request }, _, { now }) => withRestore(state, { active: newRestore(request, now) }),
     // The preview of a MongoDB shows a queued restore as one step.
@@ -112,34 +118,34 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
         restores: (model.observed.restores ?? []).filter(({ uid }) => uid !== request.uid),
       },
     }),
-    describe: ({ request }) => ({ impact: `destroys ${request.namespaces.join(', ') || 'all databases'}` }),
+    describe: ({ request }) => ({ impact: `replaces ${request.namespaces.join(', ') || 'all databases'}` }),
   },
   verifyBackup: {
     ...TASK,
     onSuccess: (state, step, result) => withActive(complete(state, step), result.restore ?? {}),
   },
+  freezeWrites: { ...TASK, onIntent: block },
+  takeSafetyBackup: TASK,
+  verifySafetyBackup: TASK,
+  saveOplog: JOB,
+  initiateSets: TASK,
+  createUsers: TASK,
+  addShards: {
+    ...TASK,
+    onSuccess: (state, step) => withReplicaSet(complete(state, step), step.target, { registered: true }),
+  },
   createRecoveryUser: TASK,
   stopPitr: JOB,
   attachStorage: JOB,
   suspendUsers: { ...TASK, onIntent: touch },
-  blockWrites: { ...TASK, onIntent: touch },
+  blockWrites: { ...TASK, onIntent: block },
   dropData: { ...TASK, onIntent: touch },
   stopRouters: TASK,
   dropShardData: TASK,
   restoreData: { ...JOB, onIntent: touch },
-  resetUsers: {
-    ...TASK,
-    onSuccess: (state, step) => ({
-      ...complete(withoutRetry(state, 'reconcileSystemUsers', step.target), step),
-      users: state.users.map((user) => ({ ...user, hash: UNCONFIRMED })),
-      replicaSets: state.replicaSets.map((set) => {
-        if (set.name !== step.target) return set;
-        // A physical restore resets the version of the replica set config.
-        const { reconfigured: _, ...rest } = set;
-        return state.restore?.active?.source.physical ? rest : set;
-      }),
-    }),
-  },
+  resetUsers: { ...TASK, onSuccess: (state, step) => withUsersReset(complete(state, step), step.target) },
+  announcePrimary: TASK,
+  revokeAccess: TASK,
   unblockWrites: TASK,
   detachStorage: TASK,
   resumeBalancer: TASK,

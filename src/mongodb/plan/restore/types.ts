@@ -1,5 +1,6 @@
 /** What the planner observes and persists about restores. */
-import type { Millis } from '../../../base/units.ts';
+import type { Bytes, Millis } from '../../../base/units.ts';
+import type { AppliedUser, ReplicaSetState } from '../types.ts';
 
 /** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
 export interface RestoreSource {
@@ -17,6 +18,7 @@ export interface RestoreSource {
   }[];
   readonly version: string;
   readonly fcv: string;
+  readonly sizeBytes?: Bytes;
   readonly restoreTo: Millis;
   /** The end of the oplog that follows this backup without a gap. */
   readonly restorableUntil: Millis | null;
@@ -26,14 +28,71 @@ export interface RestoreSource {
 export interface RestoreRequest {
   readonly uid: string;
   readonly name: string;
-  readonly source: RestoreSource | { readonly unavailable: string };
+  /** Null for an undo, unless `resolveUndo` finds a safety backup. */
+  readonly source: RestoreSource | { readonly unavailable: string } | null;
   readonly time: Millis | null;
   /** Empty for a full restore. */
   readonly namespaces: readonly string[];
+  /** The name of the Restore to reverse. */
+  readonly undo?: string | undefined;
+  readonly previousData?: 'Keep' | 'Backup' | 'Discard' | undefined;
+  readonly keepForMillis?: Millis;
+  readonly createdAt?: Millis;
+  readonly startWithinMillis?: Millis;
+}
+
+/** Both are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
+export interface RestoreMethod {
+  /** The members switch to other data directories. */
+  readonly switches?: boolean;
+  readonly keeps?: 'directories' | 'backup' | 'nothing';
+}
+
+/** A request that can begin. Without a source, it returns to directories that were set aside. */
+export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
+  readonly source: RestoreSource | null;
+}
+
+/** The part of the state that describes the data in a set of directories. */
+export interface KeptDirectories {
+  readonly generation: number;
+  /** Every replica set had a primary. */
+  readonly available: boolean;
+  /** Pods reuse names, so the index is part of a member's identity. */
+  readonly members: readonly {
+    readonly name: string;
+    readonly index: number;
+    readonly directory: number;
+    readonly hasData: boolean;
+  }[];
+  readonly replicaSets: readonly ReplicaSetState[];
+  readonly users: readonly AppliedUser[];
+}
+
+/** The data from before a restore: directories that are set aside, or the name of a safety Backup. */
+export interface KeptData extends Pick<RestoreRequest, 'uid' | 'name' | 'namespaces'> {
+  readonly directories?: KeptDirectories;
+  readonly backup?: string;
+  readonly at: Millis;
+  readonly until: Millis;
+  /** The hold that applied to this data. */
+  readonly hold?: RestoreHold;
+  /** It is being deleted. */
+  readonly expired?: true;
 }
 
 export type RestoreStage =
   | 'verifyBackup'
+  | 'freezeWrites'
+  | 'takeSafetyBackup'
+  | 'verifySafetyBackup'
+  | 'saveOplog'
+  | 'switchData'
+  | 'switchBack'
+  | 'initiateSets'
+  | 'stopPbmAgents'
+  | 'createUsers'
+  | 'addShards'
   | 'createRecoveryUser'
   | 'startPbmAgents'
   | 'stopPitr'
@@ -45,6 +104,8 @@ export type RestoreStage =
   | 'dropShardData'
   | 'restoreData'
   | 'resetUsers'
+  | 'announcePrimary'
+  | 'revokeAccess'
   | 'unblockWrites'
   | 'detachStorage'
   | 'resumeBalancer'
@@ -61,11 +122,12 @@ export interface RestoreOutcome {
   readonly state: 'Succeeded' | 'Failed' | 'Unknown';
   readonly message: string;
   readonly at: Millis;
+  /** It failed, and the database has its previous data again. */
+  readonly rolledBack?: true;
 }
 
 /** The request is copied when the restore begins, so deleting an object cannot change it. */
-export interface ActiveRestore extends RestoreRequest {
-  readonly source: RestoreSource;
+export interface ActiveRestore extends AcceptedRestore {
   readonly startedAt: Millis;
   readonly stage: RestoreStage;
   /** The replica sets or members on which this stage is complete. */
@@ -78,12 +140,20 @@ export interface ActiveRestore extends RestoreRequest {
   readonly exclusive: boolean;
   /** Data or users may have been changed. */
   readonly touched: boolean;
+  /** Writes may have been blocked. */
+  readonly blocked?: boolean;
+  /** Members that did not start on their new directories in time. They join later, by initial sync. */
+  readonly leftOut?: readonly string[];
+  /** Present during the rollback, which runs the stages again with the kept data as their source. */
+  readonly failure?: RestoreOutcome;
+  /** The safety backup has none of the namespaces, so dropping them is enough. */
+  readonly dropOnly?: boolean;
   /** The `storageLocation` of the backup. */
   readonly location?: string;
   readonly balancer?: BalancerSetting;
   readonly routersStopped?: boolean;
   readonly pbmName?: string;
-  /** Set when PBM has ended or an earlier stage has failed. The remaining stages clean up. */
+  /** Set when the data is proven or cannot be repaired. The remaining stages clean up. */
   readonly outcome?: RestoreOutcome;
 }
 
@@ -97,6 +167,8 @@ export interface EndedRestore extends RestoreOutcome {
 export interface RestoreHold {
   readonly reason: 'RestoreFailed' | 'RestoreOutcomeUnknown' | 'LegacyRestoreUnproven';
   readonly message: string;
+  /** The Restore that caused it. */
+  readonly restore?: string;
   /** Empty if all data is affected. */
   readonly namespaces: readonly string[];
   /** The balancer stays off during a hold. This is its setting from before. */
@@ -110,20 +182,29 @@ export interface RestoreState {
   readonly generation?: number;
   /** The last switch of all members. */
   readonly epoch?: number;
+  /** Oldest first. */
+  readonly kept?: readonly KeptData[];
+  /** Replica sets that are back on kept directories, which have old passwords, members and PBM settings. */
+  readonly reopening?: readonly { readonly name: string; readonly pruned: boolean }[] | undefined;
+  /** After the store went back in time, directories that it does not list are kept until then. */
+  readonly keepUnlistedUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];
   readonly hold?: RestoreHold | undefined;
   /** The temporary account that pbm-agent logs in with instead of `backup`. */
   readonly recoveryUser?: string | undefined;
-  /** When the last successful restore ended. */
+  /** When the data was last replaced, by a restore, an undo or a rollback. */
   readonly restoredAt?: Millis;
   /** For `spec.dataSource`: `queued` once its Restore exists, `proven` once a full restore has succeeded. */
   readonly initialRestore?: 'pending' | 'queued' | 'proven';
 }
 
 /** The other stages only wait. */
-export type StageStepKind = Exclude<RestoreStage, 'startPbmAgents' | 'releaseRecoveryUser' | 'reapplyUsers'>;
+export type StageStepKind = Exclude<
+  RestoreStage,
+  'switchData' | 'switchBack' | 'stopPbmAgents' | 'startPbmAgents' | 'releaseRecoveryUser' | 'reapplyUsers'
+>;
 
 /** One stage's work on `target`, a replica set or a router. `restore` is the uid of the Restore. */
 export type StageStep = {
@@ -135,7 +216,24 @@ export type StageStep = {
   };
 }[StageStepKind];
 
+/** Steps that can outlast a restore, because their member or primary is unavailable. */
+export type DataStep =
+  | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
+  | {
+      readonly kind: 'reopenSet';
+      readonly replicaSet: string;
+      readonly via: string;
+      readonly primary: boolean;
+    }
+  | {
+      readonly kind: 'discardData';
+      readonly member: string;
+      readonly epoch: number;
+      readonly directories: readonly number[];
+    };
+
 export type RestoreStep =
   | { readonly kind: 'queueClone' }
-  | { readonly kind: 'beginRestore'; readonly request: RestoreRequest & { readonly source: RestoreSource } }
+  | { readonly kind: 'beginRestore'; readonly request: AcceptedRestore }
+  | DataStep
   | StageStep;

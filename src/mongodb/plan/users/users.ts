@@ -17,7 +17,7 @@ import {
   verdict,
   wait,
 } from '../planner.ts';
-import { awaitsClone } from '../restore/state.ts';
+import { withholdsUsers } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
@@ -109,8 +109,7 @@ export const userHash = (user: DesiredUser, cluster: Pick<PlannerInput, 'state' 
 
 /** Applies and drops MongoDBUsers and the MCP server's users. Others are not touched, and a failure blocks nothing. */
 export const planUsers: Planner = (input) => {
-  // Writes to a clone would be lost until its restore has succeeded.
-  if (awaitsClone(input.state) && input.state.restore?.active?.outcome?.state !== 'Succeeded') return null;
+  if (withholdsUsers(input.state)) return null;
   if (
     input.desired.deleting !== null ||
     input.desired.suspend ||

@@ -1,0 +1,90 @@
+/** Effects that start members on their data directories and make that data usable. */
+import { SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { configServerList } from '../../plan/configInputs.ts';
+import {
+  type Desired,
+  type MemberCommand,
+  type MemberState,
+  oldestVersion,
+  type State,
+} from '../../plan/index.ts';
+import type { DataStep } from '../../plan/restore/types.ts';
+import { isRouter, memberHost } from '../../plan/topology.ts';
+import type { Effect } from '../effect.ts';
+import { command } from '../steps/commands.ts';
+import { type MemberSettings, publish } from '../steps/memberConfigs.ts';
+import { done, type EffectTable, member, type Work } from '../steps/work.ts';
+import { managedRoles, systemUser } from '../users.ts';
+
+export const DATA_EFFECTS: EffectTable<DataStep> = {
+  startMember: async (work, { member: name, configVersion }) => {
+    const target = member(work, name);
+    const settings = currentSettings(work.state, target);
+    const facts = work.reading.members.find((each) => each.name === name)?.facts;
+    if (target.data === undefined || facts == null || facts.data !== undefined)
+      return publish(work, name, configVersion, { settings });
+    // An older agent would start the member on its old data.
+    await publish(work, name, configVersion, { settings, run: 'stopped' });
+    const message = `the agent on ${target.host} needs an upgrade to switch data directories`;
+    return { outcome: { kind: 'failed', code: 'Unsupported', message, retry: 'later' } };
+  },
+  reopenSet: async (work, { via, primary }) => {
+    const steps = [
+      () => reopen(work, via),
+      () => command(work, via, { kind: 'clearPbmConfig' }),
+      () => resetSystemUsers(work, via),
+    ];
+    for (const step of primary ? steps : steps.slice(0, 1)) {
+      const { outcome } = await step();
+      if (outcome.kind === 'unknown') return { outcome };
+      if (outcome.kind === 'failed' && (primary || outcome.code !== 'NotWritablePrimary'))
+        return { outcome: { ...outcome, retry: 'later' } };
+    }
+    return done({});
+  },
+  discardData: (work, { member: name, epoch, directories }) =>
+    command(work, name, { kind: 'discardData', epoch, directories }),
+};
+
+/** All members restart at once, so a change that has not been rolled out must not reach them. */
+function currentSettings(state: State, target: MemberState): MemberSettings | undefined {
+  const { activated } = target;
+  const fingerprint = /^\{.*\}/s.exec(activated?.configHash ?? '')?.[0];
+  if (activated === null || fingerprint === undefined) return undefined;
+  const { config, memoryBytes, cpus } = JSON.parse(fingerprint) as Pick<Desired, 'memoryBytes' | 'cpus'> & {
+    readonly config: Desired['mongodConfig'];
+  };
+  return {
+    tlsMode: activated.tlsMode,
+    cacheGb: activated.cacheGb,
+    userConfig: config,
+    limits: { memoryBytes, cpus },
+    hash: isRouter(target) ? `${fingerprint} ${configServerList(state) ?? ''}` : fingerprint,
+  };
+}
+
+export function reopen(work: Work, via: string): Promise<Effect> {
+  const { replicaSet, role } = member(work, via);
+  const hosts = work.state.members.flatMap((m) => (m.replicaSet === replicaSet && memberHost(m)) || []);
+  // The clients of a shard are the cluster's own processes, which have all restarted.
+  const epoch = role === 'replicaSet' ? (work.state.restore?.epoch ?? 0) : 0;
+  return command(work, via, { kind: 'reopenReplicaSet', hosts, epoch });
+}
+
+export const setUsers = (
+  work: Work,
+  via: string,
+  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
+): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+
+export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
+  const { state, desired, credentials } = work;
+  const users = await Promise.all(
+    SYSTEM_USERNAMES.map(async (name) =>
+      systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
+    ),
+  );
+  const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
+  // The users are set even if a declared role is invalid, which the user planner reports.
+  return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
+}

@@ -1,0 +1,126 @@
+/** Which members take part in a restore, and the replica sets that they form. */
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
+import { viewsOfSet } from '../cluster.ts';
+import { type MemberView, primaryOf, runsAssignedConfig } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { pendingOf } from '../state.ts';
+import { configRow, isRouter, memberHost, wantedMember } from '../topology.ts';
+import type { MemberState } from '../types.ts';
+import { keptBy, keptFor } from './state.ts';
+import type { ActiveRestore, KeptDirectories } from './types.ts';
+
+/** After this long, a restore continues without the members that have not started. */
+const START_LIMIT: Millis = 2 * MINUTE;
+const FAILED_STARTS = 3;
+
+export const hasPrimaries = (input: PlannerInput): boolean =>
+  input.state.replicaSets.every(({ name }) => primaryOf(viewsOfSet(input, name)) !== null);
+
+/** The member has a host, and no agent there can be asked to switch it. */
+export const isUnreachable = ({ observed }: PlannerInput, { member, observed: seen }: MemberView): boolean =>
+  member.serviceId !== null
+    ? seen?.connected !== true
+    : member.host !== null &&
+      !observed.hosts.some(({ name, connected }) => name === member.host && connected);
+
+export const keptMember = (
+  kept: KeptDirectories | undefined,
+  member: MemberState,
+): KeptDirectories['members'][number] | undefined =>
+  kept?.members.find(({ name, index }) => name === member.name && index === member.index);
+
+/** The directories that a restore without a source returns to. */
+export function returnTarget(
+  { state }: PlannerInput,
+  { source, failure, undo, uid }: ActiveRestore,
+): KeptDirectories | undefined {
+  if (source !== null) return undefined;
+  return (failure === undefined ? keptFor(state, undo) : keptBy(state, uid))?.directories;
+}
+
+export const participants = ({ all }: PlannerInput, { leftOut = [] }: ActiveRestore): readonly MemberView[] =>
+  all.filter(
+    ({ member }) => !isRouter(member) && member.stage !== 'removing' && !leftOut.includes(member.name),
+  );
+
+export const hasStarted = ({ state }: PlannerInput, view: MemberView): boolean =>
+  !view.member.awaitsStart && runsAssignedConfig(view) && pendingOf(state, view.member.name) === null;
+
+function keepsFailing({ member, facts }: MemberView): boolean {
+  if (facts?.process.kind !== 'exited' || facts.data?.epoch !== member.data?.epoch) return false;
+  return facts.process.nextStartAt === null || facts.process.failures >= FAILED_STARTS;
+}
+
+function notStarted({ state }: PlannerInput, { member, facts }: MemberView): string {
+  const cause =
+    state.retries.find((retry) => retry.member === member.name)?.message ??
+    (facts?.process.kind === 'exited' ? facts.process.message : '');
+  return `${member.name} has not started${cause ? `: ${cause}` : ''}`;
+}
+
+function stillStarting(input: PlannerInput, restore: ActiveRestore): MemberView | undefined {
+  if (input.now - (restore.waitingSince ?? input.now) >= START_LIMIT) return undefined;
+  return participants(input, restore).find(
+    (view) => !hasStarted(input, view) && !isUnreachable(input, view) && !keepsFailing(view),
+  );
+}
+
+/** Every replica set needs one member. The others are waited for while they may still start. */
+export function switchPending(input: PlannerInput, restore: ActiveRestore): string | null {
+  const members = participants(input, restore);
+  const started = new Set(
+    members.filter((view) => hasStarted(input, view)).map(({ member }) => member.replicaSet),
+  );
+  const late = stillStarting(input, restore) ?? members.find(({ member }) => !started.has(member.replicaSet));
+  return late === undefined ? null : notStarted(input, late);
+}
+
+/** A replica set whose kept data no member has opened. */
+export const unopenedSet = (input: PlannerInput): string | undefined =>
+  input.state.restore?.reopening?.find(
+    ({ name }) => !viewsOfSet(input, name).some(({ database }) => database?.initiated),
+  )?.name;
+
+/** Data that had no primary before is not expected to have one now. */
+export function reopeningPending(input: PlannerInput, restore: ActiveRestore): string | null {
+  const late = stillStarting(input, restore);
+  if (late !== undefined) return notStarted(input, late);
+  const unopened = restore.failure === undefined ? unopenedSet(input) : undefined;
+  if (unopened !== undefined) return `no member of ${unopened} has opened the data`;
+  const [set] = input.state.restore?.reopening ?? [];
+  return set !== undefined && returnTarget(input, restore)?.available
+    ? `waiting for a primary of ${set.name}`
+    : null;
+}
+
+/** The member that initiates a replica set. */
+export function founderOf(input: PlannerInput, restore: ActiveRestore, set: string): MemberView | null {
+  const members = participants(input, restore).filter(({ member }) => member.replicaSet === set);
+  return (
+    members.find(({ member }) => wantedMember(input.state, input.desired, member)?.priority) ??
+    members[0] ??
+    null
+  );
+}
+
+const ELECTABLE = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;
+
+/** The membership planner adds the other members and corrects the settings after the restore. */
+export function foundingConfig(input: PlannerInput, restore: ActiveRestore, set: string): ReplSetConfig {
+  const founder = founderOf(input, restore, set)?.member;
+  const members = participants(input, restore)
+    .filter(({ member }) => member.replicaSet === set)
+    .map(({ member }) => {
+      const wanted = wantedMember(input.state, input.desired, member) ?? {
+        ...ELECTABLE,
+        votes: 0,
+        priority: 0,
+      };
+      const settings = member === founder && wanted.priority === 0 ? ELECTABLE : wanted;
+      // A priority takeover would fail PBM's restore, and a delay would hold up its majority writes.
+      const priority = Math.sign(settings.priority);
+      return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');
+    });
+  return { _id: set, version: 1, ...(founder?.role === 'configServer' ? { configsvr: true } : {}), members };
+}

@@ -1,0 +1,75 @@
+/** Restores onto a damaged replica set on three hosts, whose FCV is below its binary's. The tests build on each other. */
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Database } from '../support/database.ts';
+import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
+import {
+  backUp,
+  contents,
+  insert,
+  range,
+  restore,
+  restoreDocument,
+  startWithDisk,
+  untilRestore,
+} from '../support/restores.ts';
+import { commandOf, kill, type Stack } from '../support/stack.ts';
+
+const BACKED_UP = { 'shop.orders': range(100) };
+let stack: Stack;
+let db: Database;
+
+beforeAll(async () => {
+  stack = await startWithDisk(['h1', 'h2', 'h3']);
+  db = await Database.create(stack, 'orders', {
+    type: 'ReplicaSet',
+    members: 3,
+    version: MONGODB_7,
+    backup: { storage: 'disk' },
+  });
+  await insert(db, 'shop.orders', range(100));
+  await backUp(db, 'first');
+  await db.change({ version: MONGODB_8 });
+});
+afterAll(() => stack?.stop());
+
+function powerOff(host: string): void {
+  stack.agents.get(host)?.kill('SIGKILL');
+  for (const pid of [...stack.mongods(), ...stack.pbmAgents()])
+    if (
+      commandOf(pid)
+        .join(' ')
+        .includes(`${stack.agentDir(host)}/`)
+    )
+      kill(pid);
+}
+
+const volumeOf = (host: string): string => globSync(`${stack.agentDir(host)}/volumes/*`)[0] as string;
+
+test('a majority that misses the restore joins it on its return, and takes part in the undo', async () => {
+  await insert(db, 'shop.orders', [100]);
+  for (const host of ['h2', 'h3']) powerOff(host);
+  await stack.apply(restoreDocument(db, 'alone', { backup: 'first' }));
+  expect(await untilRestore(stack, 'alone')).toMatchObject({ state: 'Succeeded' });
+  expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
+  for (const host of ['h2', 'h3']) await stack.startAgent(host);
+  expect(await db.ready()).toMatchObject({ readyMembers: 3 });
+  expect(await contents(db)).toEqual(BACKED_UP);
+  expect(await db.fcvs()).toEqual(['7.0']);
+  await restore(db, 'undo', { undo: 'alone' });
+  expect(await contents(db, 'orders-app')).toEqual({ 'shop.orders': range(101) });
+});
+
+test('corrupt, emptied and deleted volumes are restored with the same connection string and CA', async () => {
+  const login = await db.login();
+  for (const host of stack.agents.keys()) powerOff(host);
+  await stack.until(() => stack.mongods().length === 0, 'all members down');
+  writeFileSync(`${volumeOf('h1')}/data/WiredTiger.wt`, 'corrupt');
+  rmSync(`${volumeOf('h2')}/data`, { recursive: true });
+  rmSync(volumeOf('h3'), { recursive: true });
+  for (const host of ['h1', 'h2', 'h3']) await stack.startAgent(host);
+  await restore(db, 'rebuild', { backup: 'first' });
+  expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
+  expect(await db.login()).toEqual(login);
+  expect(readFileSync(`${volumeOf('h1')}/kept/0/WiredTiger.wt`, 'utf8')).toBe('corrupt');
+});

@@ -1,0 +1,158 @@
+import { expect, test } from 'vitest';
+import { MINUTE } from '../../../src/base/units.ts';
+import type { State } from '../../../src/mongodb/plan/index.ts';
+import { markRestored } from '../../../src/mongodb/plan/restoredState.ts';
+import { BAD_OPTION } from '../process.ts';
+import { RestoreRun } from './run.ts';
+
+const SUCCEEDED = { state: 'Succeeded' };
+const failed = (text: string) => ({ state: 'Failed', message: expect.stringContaining(text) });
+const machines = (run: RestoreRun) => [...run.world.machines.values()];
+
+const storedState = async ({ world, database }: RestoreRun) =>
+  (await world.people.loadState(database.metadata.uid))!;
+
+async function replaceState(run: RestoreRun, change: (state: State) => unknown): Promise<void> {
+  run.world.planes[0]?.kill('to replace the state');
+  const { value, version } = await storedState(run);
+  await run.world.people.commit({
+    state: { uid: run.database.metadata.uid, version, value: change(value as State) },
+  });
+}
+
+test('later restores, failed or not, leave the data that the first one kept', async () => {
+  const run = await new RestoreRun(1).setUp();
+  await run.restored();
+  await run.restored({ previousData: 'Discard' });
+  run.pbm.result = 'failed';
+  await run.restored({ previousData: 'Discard' });
+  expect(await run.restored({ undo: 'restore-1' })).toMatchObject(failed('no data from before'));
+  expect(await run.restored({ undo: 'restore-0' })).toMatchObject(SUCCEEDED);
+  await run.ready();
+  expect(run.pbm.live.data).toBe('current');
+});
+
+test('kept data expires with its Restore or in time, but not while the database has no primary', async () => {
+  const run = await new RestoreRun(2).setUp();
+  await run.restored();
+  await run.restored({ keepFor: '5m' });
+  expect(run.setAside).toBe(6);
+  await run.world.people.update(
+    { kind: 'Restore', namespace: 'default', name: 'restore-0' },
+    { delete: true },
+  );
+  await run.until(() => run.setAside === 3, MINUTE);
+  for (const machine of machines(run).slice(1)) machine.crash();
+  await run.idle(10 * MINUTE);
+  expect(run.setAside).toBe(3);
+  for (const machine of machines(run)) machine.boot();
+  await run.until(() => run.setAside === 0);
+});
+
+test('a restore that cannot start expires', async () => {
+  const run = await new RestoreRun(3).setUp();
+  for (const machine of machines(run)) machine.crash();
+  await run.idle(MINUTE);
+  expect(await run.restored({ startWithin: '2m' })).toMatchObject(failed('no member of orders is reachable'));
+  for (const machine of machines(run)) machine.boot();
+  await run.ready();
+  expect(run.steps).not.toContain('beginRestore');
+});
+
+test('a restore waits while a majority serves without its agents', async () => {
+  const run = await new RestoreRun(3).setUp();
+  for (const machine of machines(run).slice(1)) machine.crashAgent();
+  await run.idle(MINUTE);
+  expect(await run.restored({ startWithin: '2m' })).toMatchObject(failed('would keep serving the old data'));
+});
+
+test('a selective restore without a storage for its safety backup needs a choice', async () => {
+  const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
+  expect(await run.restored({ namespaces: ['shop.orders'] })).toMatchObject(
+    failed('--previous-data discard'),
+  );
+});
+
+test.each(['succeeded', 'failed'] as const)(
+  'an absent majority returns to a restore that %s',
+  async (result) => {
+    const run = await new RestoreRun(5).setUp();
+    run.pbm.result = result;
+    for (const machine of machines(run).slice(1)) machine.crash();
+    await run.restored();
+    for (const machine of machines(run)) machine.boot();
+    await run.ready();
+    expect(run.status?.readyMembers).toBe(3);
+    expect(run.pbm.live.data).toBe(result === 'failed' ? 'current' : 'restored');
+  },
+);
+
+test('an undo works after a majority of the members has been replaced', async () => {
+  const run = await new RestoreRun(6).setUp();
+  await run.restored();
+  for (const members of [1, 3]) {
+    await run.change({ members });
+    await run.ready();
+  }
+  expect(await run.restored({ undo: 'restore-0' })).toMatchObject(SUCCEEDED);
+  await run.ready();
+  expect([run.status?.readyMembers, run.pbm.live.data]).toEqual([3, 'current']);
+});
+
+test('an undo creates the shards that were added since', async () => {
+  const run = await new RestoreRun(7).setUp({ sharded: true });
+  await run.restored();
+  await run.change({ shardCount: 2 });
+  await run.ready();
+  expect(await run.restored({ undo: 'restore-0' })).toMatchObject(SUCCEEDED);
+  await run.ready();
+  expect(run.steps.slice(run.steps.indexOf('reopenSet'))).toContain('addShard');
+});
+
+test('an undo to data that no member can open returns to the restored data', async () => {
+  const run = await new RestoreRun(8).setUp();
+  await run.restored();
+  for (const { disk } of machines(run))
+    for (const { setAside } of disk.volumes.values()) setAside!.get(0)!.fcv = '4.4';
+  expect(await run.restored({ undo: 'restore-0' })).toMatchObject({ state: 'Failed', rolledBack: true });
+  await run.ready();
+  expect([run.pbm.live.data, run.setAside]).toEqual(['restored', 3]);
+});
+
+test('the option that a rollout is stuck on does not reach the other members', async () => {
+  const run = await new RestoreRun(9).setUp();
+  await run.change({ additionalMongodConfig: { setParameter: { [BAD_OPTION]: 1 } } });
+  await run.idle(2 * MINUTE);
+  expect(await run.restored()).toMatchObject(SUCCEEDED);
+  await run.change({ additionalMongodConfig: {} });
+  await run.ready();
+});
+
+test('a state from before a restore follows the members, and deletes nothing', async () => {
+  const run = await new RestoreRun(10).setUp();
+  const before = (await storedState(run)).value as State;
+  await run.restored();
+  await replaceState(run, () => markRestored(before, run.world.timeline.now));
+  await run.change({ members: 5 });
+  await run.ready();
+  expect([run.status?.readyMembers, run.pbm.live.data, run.setAside]).toEqual([5, 'restored', 3]);
+});
+
+test('a restore that Belay 0.2.0 began continues in place', async () => {
+  const run = await new RestoreRun(11).setUp();
+  run.pbm.storageDown = true;
+  await run.restore();
+  await run.until(() => run.steps.includes('verifyBackup'));
+  await replaceState(run, (state) => {
+    const released =
+      'uid name source time namespaces startedAt stage completed waitingSince job exclusive touched'.split(
+        ' ',
+      );
+    const fields = Object.entries(state.restore?.active ?? {}).filter(([key]) => released.includes(key));
+    return { ...state, restore: { active: Object.fromEntries(fields) } };
+  });
+  run.pbm.storageDown = false;
+  await run.finish();
+  expect(run.pbm).toMatchObject({ violations: [], live: { data: 'restored', writesBlocked: false } });
+  expect([run.status?.phase, run.setAside]).toEqual(['Ready', 0]);
+});
