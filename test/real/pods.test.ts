@@ -123,6 +123,22 @@ test('B2.4 B4.5 pods that start in order become ready, and use the build and the
     .toMatchObject({ [`orders-${i}`]: { IsInGoalState: true, ExpectedToBeUp: true, ReplicationStatus: 1 } });
 });
 
+test('a member is resynced on its own volume', async () => {
+  const i = ((await primary()) + 1) % ALL.length;
+  const request = { type: 'Resync', member: `orders-${i}`, mongodbResourceRef: { name: 'orders' } };
+  const operation = { kind: 'Operation', namespace: 'default', name: 'resync' };
+  const { startedAt } = (await status()).members[i]!;
+  await plane().store.create({ ...operation, spec: request });
+  await expect
+    .poll(() => plane().store.get(operation), WAIT)
+    .toMatchObject({ status: { state: 'Succeeded' } });
+  await reaches('Ready');
+  expect((await status()).members[i]).toMatchObject({
+    votes: 1,
+    startedAt: expect.not.stringMatching(startedAt!),
+  });
+});
+
 test('B2.2 a new certificate file is awaited, validated and loaded without a restart', async () => {
   const startTimes = async () => (await status()).members.map((m) => m.startedAt);
   const before = await startTimes();

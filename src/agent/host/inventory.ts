@@ -87,7 +87,7 @@ export class Inventory {
   // ── volumes ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   volumeIds(): readonly string[] {
-    return readdirSync(this.#layout.volumes);
+    return readdirSync(this.#layout.volumes).filter((id) => !isVacant(this.#layout.volume(id).folder));
   }
 
   /** Null: no such volume, or one without a readable owner (then `exists`). */
@@ -97,8 +97,9 @@ export class Inventory {
     return record?.id === id && record.owner ? record : null;
   }
 
+  /** An empty folder is what a wiped or unmounted disk leaves behind, and is not a volume. */
   volumeExists(id: string): boolean {
-    return isId(id) && existsSync(this.#layout.volume(id).folder);
+    return isId(id) && !isVacant(this.#layout.volume(id).folder);
   }
 
   volumePaths(id: string): ReturnType<Layout['volume']> {
@@ -205,3 +206,12 @@ export class Inventory {
 
 /** Ids are folder names; nothing that climbs out of its folder is one. */
 export const isId = (id: string): boolean => /^[A-Za-z0-9_-]{1,64}$/.test(id);
+
+/** An unreadable folder may hold data. */
+function isVacant(folder: string): boolean {
+  try {
+    return readdirSync(folder).length === 0;
+  } catch {
+    return !existsSync(folder);
+  }
+}

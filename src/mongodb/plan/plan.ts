@@ -13,7 +13,7 @@ import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
 import { planHealth } from './health.ts';
 import { views } from './interpret.ts';
 import { asMaintenance } from './maintenanceLocks.ts';
-import { planMembership } from './membership/membership.ts';
+import { planMembership, planRepairsDuringBootstrap } from './membership/membership.ts';
 import { planForcedReconfig } from './membership/quorum.ts';
 import { planRetirement, planUnusedRuntimes } from './membership/retirement.ts';
 import { planSuspension } from './operations/suspension.ts';
@@ -75,6 +75,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['deploy', planDeploy],
   ['supplied certificates', planSuppliedCertificates],
   ['publish', planFirstPublish],
+  ['repairs during bootstrap', planRepairsDuringBootstrap],
   ['changes before bootstrap', planChangedBeforeBootstrap],
   ['starting', planStarting],
   ['initiate', planInitiate],

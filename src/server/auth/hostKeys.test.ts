@@ -9,7 +9,7 @@ import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
 import { openMemoryStore } from '../../store/memory.ts';
-import { authenticateHost, enrollHost, renewHost } from './hostKeys.ts';
+import { authenticateExpired, authenticateHost, enrollHost, renewHost } from './hostKeys.ts';
 
 const HOST = { kind: 'Host', namespace: 'default', name: 'db1' };
 let clock: ManualClock;
@@ -90,4 +90,17 @@ test('the newest key from Belay 0.1.0 is adopted, unless it predates the Host or
   expect(await hostsOf(renewed)).toEqual(['db1']);
   expect(await hostsOf(first)).toEqual([null]);
   expect(await hostsOf(renewed, await join())).toEqual([null, 'db1']);
+});
+
+test('an expired certificate identifies its host only by a recorded key, and until a day after its renewal', async () => {
+  const old = await join();
+  clock.advance(200 * DAY);
+  const hostOf = (certificate: X509Certificate) => authenticateExpired(store, certificate, clock.now());
+  expect([await hostOf(old), await hostOf(await unrecorded())]).toEqual(['db1', null]);
+  const renewed = await renew(old);
+  expect(await hostOf(old)).toBe('db1');
+  clock.advance(200 * DAY);
+  expect([await hostOf(old), await hostOf(renewed)]).toEqual([null, 'db1']);
+  await store.update(HOST, { delete: true });
+  expect(await hostOf(renewed)).toBeNull();
 });

@@ -45,20 +45,30 @@ export const planMembership: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions = input.state.replicaSets
     .filter((r) => r.stage === 'ready')
-    .flatMap((set) => change(input, set));
+    .flatMap((set) => change(input, set, (...args) => repairWork(...args) ?? workOn(...args)));
   return verdict(
     decisions,
     decisions.some((d) => d.kind === 'act'),
   );
 };
 
-function change(input: PlannerInput, set: ReplicaSetState): readonly Decision[] {
+/** The bootstrap of a new shard hides `planMembership`, and must not hold up the repair of another replica set. */
+export const planRepairsDuringBootstrap: Planner = (input) => {
+  const { replicaSets } = input.state;
+  const ready = replicaSets.filter(({ stage }) => stage === 'ready');
+  if (ready.length === replicaSets.length) return null;
+  return verdict(
+    ready.flatMap((set) => change(input, set, repairWork)),
+    false,
+  );
+};
+
+function change(input: PlannerInput, set: ReplicaSetState, nextWork: typeof workOn): readonly Decision[] {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
   const config = configOf(members);
   const primary = primaryOf(members);
   if (isConfigStale(set, members)) return [behind(input, set.name)];
-  const work =
-    config === null ? null : (repairWork(input, members, config) ?? workOn(input, members, config));
+  const work = config === null ? null : nextWork(input, members, config);
   if (work === null || config === null || primary === null) return [];
   if (work.kind === 'wait') return [work.decision];
   // Checked before a step-down too, to avoid a pointless election.
