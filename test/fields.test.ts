@@ -51,6 +51,7 @@ interface Subject {
 /** Values for fields with a syntax of their own, by field name. */
 const SAMPLES: Loose = {
   additionalMongodConfig: { 'net.maxIncomingConnections': 500 },
+  autoReplaceAfter: '30m',
   cpu: '2',
   shutdownTimeout: '20s',
   indexBuildTimeout: '20s',
@@ -159,10 +160,10 @@ function databaseEffect(object: StoredObject): unknown {
 
 /** Where the members of a new replica set go. */
 async function hostEffect({ spec }: StoredObject): Promise<unknown> {
-  expect((await api.call('POST', '/api/v1/apply', { body: documentOf('Host', spec) })).status).toBeLessThan(
-    300,
-  );
   const key = { kind: 'Host', namespace: 'default', name: 'db2' };
+  // Written directly, because admission refuses `lost` for a connected host.
+  const { store } = api.deps;
+  await ((await store.get(key)) === null ? store.create({ ...key, spec }) : store.update(key, { spec }));
   await expect.poll(() => api.control.engine.informer.get(key)?.spec).toEqual(spec);
   const object = stored('MongoDB', { type: 'ReplicaSet', members: 3, version: '8.0.32-14' });
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });

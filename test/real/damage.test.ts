@@ -5,7 +5,7 @@
 import { globSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { makeRng } from '../../src/base/rng.ts';
 import type { Host } from '../../src/model/kinds/host.ts';
 import { Backups, documentOf, untilStatus } from '../support/backups.ts';
@@ -152,7 +152,7 @@ for (const word of SEEDS) {
   const damageCase = drawDamageCase(Number(word.replace('s', '')), word.startsWith('s'));
   test(`${word}${QUICK.includes(word) ? ' (quick)' : ''}: ${describeCase(damageCase)}`, {
     timeout: 900_000,
-  }, async () => {
+  }, async ({ onTestFinished }) => {
     const stack = await Stack.start({ agents: [], env: await pbmEnvironment() });
     const site = new Site(stack, includes(damageCase, 'diskFull'));
     onTestFinished(() => site.close());
