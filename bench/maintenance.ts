@@ -171,7 +171,7 @@ function hostChecks(): readonly BenchResult[] {
     role: 'replicaSet' as const,
     writeConcern: 'majority' as const,
     interruption: false,
-    members: [0, 1, 2].map((i) => ({ node: `s${s}-${i}`, votes: 1 as const, priority: 1, data: true })),
+    members: [0, 1, 2].map((i) => ({ node: `s${s}-${i}`, votes: 1 as const, priority: 1 })),
   }));
   const desk = new Desk(new Fleet({ nodes: members, replicaSets }));
   const ask = (host: number, dry: boolean): number =>

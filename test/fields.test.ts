@@ -7,13 +7,19 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
 import type { StoredObject } from '../src/engine/store.ts';
-import { healthUntil, taskSpecOf, topologyFleet } from '../src/maintenance/availability/index.ts';
+import {
+  healthUntil,
+  managedFleet,
+  taskSpecOf,
+  topologyFleet,
+} from '../src/maintenance/availability/index.ts';
 import {
   type BackupStorage,
   findKind,
   KINDS,
   type MaintenanceTask,
   type MongoDBSpec,
+  type MongoDBStatus,
   type Topology,
 } from '../src/model/index.ts';
 import type { Restore } from '../src/model/kinds/backup.ts';
@@ -155,7 +161,18 @@ function databaseEffect(object: StoredObject): unknown {
     volumeBytes: null,
   };
   const restore = restoreRequest(metadata, cloneSpec(metadata.name, (spec as MongoDBSpec).dataSource!), null);
-  return { ...desired, ...perMember, groups: groupsOf(desired), drill: scheduledDrill(object), restore };
+  const status = {
+    members: [{ name: 'router', role: 'router', hostName: 'db1' }],
+  } as unknown as MongoDBStatus;
+  const { limits } = managedFleet({ ...metadata, spec: spec as MongoDBSpec, status }, () => true);
+  return {
+    ...desired,
+    ...perMember,
+    lockLimits: limits,
+    groups: groupsOf(desired),
+    drill: scheduledDrill(object),
+    restore,
+  };
 }
 
 /** Where the members of a new replica set go. */

@@ -71,6 +71,13 @@ const database = union<DatabaseFacts>('kind', {
     primary: text.nullable(),
     peers: list(peer, 50),
     config: config.nullable(),
+    replication: object({
+      defaultWriteConcern: z.union([text, number]).exactOptional(),
+      fsyncLocked: flag.exactOptional(),
+      frozen: flag.exactOptional(),
+      newlyAdded: list(text, 50).exactOptional(),
+      syncSource: text.exactOptional(),
+    }).exactOptional(),
     initialSyncPercent: number.nullable(),
     authenticated: flag.nullable(),
     usersExist: flag.nullable(),

@@ -428,6 +428,10 @@ const listen = (command: Command): Command =>
     .option('--maintenance-step-down', 'step a primary down before granting its lock to a gRPC client')
     .option('--maintenance-tenants', 'show managed databases to gRPC clients as tenants, not storage nodes')
     .option(
+      '--maintenance-max-unavailable <limit>',
+      'limit on unavailable members and routers of all databases: 5, 10% or 5,10% (default: none)',
+    )
+    .option(
       '--maintenance-priority <number>',
       "priority of the control plane's own lock requests, from -100 (highest) to 100 (default: 100)",
       parsePriority,

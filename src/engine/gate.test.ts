@@ -21,7 +21,7 @@ function desk(): Desk {
     disks: [],
     cluster: 'default/orders',
   }));
-  const members = nodes.map(({ key }) => ({ node: key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map(({ key }) => ({ node: key, votes: 1 as const, priority: 1 }));
   const set = {
     key: 'default/orders',
     role: 'replicaSet' as const,

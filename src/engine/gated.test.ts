@@ -33,7 +33,7 @@ async function scene(
     disks: [],
     cluster: 'default/a',
   }));
-  const members = nodes.map(({ key }) => ({ node: key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map(({ key }) => ({ node: key, votes: 1 as const, priority: 1 }));
   const set = { key: 'default/a', role: 'replicaSet' as const, members, writeConcern: 'majority' as const };
   const desk = new Desk(new Fleet({ nodes, replicaSets: [{ ...set, interruption: false }] }));
   const held = new Set<string>();

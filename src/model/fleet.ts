@@ -50,9 +50,10 @@ function healthOf({ metadata, status }: MongoDB): Pick<FleetRow, 'health' | 'mes
   const drill = status?.drills?.lastFailed;
   if (drill !== undefined) return { health: 'warning', message: `restore drill failed: ${drill.message}` };
   if (phase !== 'Ready') return { health: 'changing', message };
-  return status?.observedGeneration === metadata.generation
-    ? { health: 'healthy', message }
-    : { health: 'changing', message: 'the latest change has not been reconciled yet' };
+  if (status?.observedGeneration !== metadata.generation)
+    return { health: 'changing', message: 'the latest change has not been reconciled yet' };
+  const warning = status?.warnings?.[0];
+  return warning === undefined ? { health: 'healthy', message } : { health: 'warning', message: warning };
 }
 
 export function fleetRow(database: MongoDB): FleetRow {

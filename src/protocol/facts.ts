@@ -119,6 +119,8 @@ export type DatabaseFacts =
       readonly usersExist: boolean | null;
       /** Absent if there are none, and for older agents. */
       readonly indexBuilds?: readonly IndexBuild[];
+      /** Absent for older agents and before authentication. */
+      readonly replication?: ReplicationFacts;
       /** Present only for a mongos. */
       readonly router?: RouterFacts;
     };
@@ -134,6 +136,19 @@ export interface KillFacts {
   readonly timeoutMillis: Millis;
   /** It was a working mongod when its shutdown began. */
   readonly responsive: boolean;
+}
+
+/** State that affects elections or write acknowledgement and is not in the replica set configuration. */
+export interface ReplicationFacts {
+  /** The `w` set with `setDefaultRWConcern`. In a sharded cluster the config servers report it. */
+  readonly defaultWriteConcern?: string | number;
+  readonly fsyncLocked?: boolean;
+  /** Within the period of a `replSetFreeze` or `replSetStepDown`. */
+  readonly frozen?: boolean;
+  /** host:port of the members whose vote does not count yet. */
+  readonly newlyAdded?: readonly string[];
+  /** host:port of the sync source, if that is a secondary. */
+  readonly syncSource?: string;
 }
 
 /** The status of a mongos. The replica set fields of its `DatabaseFacts` are empty. */

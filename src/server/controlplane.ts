@@ -8,6 +8,7 @@ import { type AgentServer, createAgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
 import { LEASE_TTL } from '../engine/limits.ts';
 import type { Store } from '../engine/store.ts';
+import type { NodeLimit } from '../maintenance/availability/index.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../maintenance/service/index.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../platforms/hosts/platform.ts';
@@ -51,6 +52,8 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly zerops?: ZeropsOptions | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
+  /** The limit on unavailable members and routers of all databases together. */
+  readonly maintenanceLimit?: NodeLimit | undefined;
   /** The O attribute of certificate subjects. */
   readonly organization?: string;
 }
@@ -182,7 +185,13 @@ async function compose(
   };
   const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
   const fleet = new InformerFleet(engine.informer, agents);
-  const maintenance = new MaintenanceService({ store, clock, log, source: fleet });
+  const maintenance = new MaintenanceService({
+    store,
+    clock,
+    log,
+    source: fleet,
+    fleetLimit: options.maintenanceLimit,
+  });
   undo.push(() => fleet.close());
   const provider = addProvider({
     ...common,

@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
+import type { NodeLimit } from '../maintenance/availability/index.ts';
 import { atomicWriteFile } from '../security/files.ts';
 import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -45,6 +46,8 @@ export interface ServerOptions {
   readonly zerops?: ZeropsOptions | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
+  /** The limit on unavailable members and routers of all databases together. */
+  readonly maintenanceLimit?: NodeLimit | undefined;
   /** Enables the gRPC maintenance endpoint. */
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
@@ -99,6 +102,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const { maintenancePriority } = options;
   const controlPlane = await openControlPlane({
     ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
+    maintenanceLimit: options.maintenanceLimit,
     storeUrl,
     dataDir,
     masterKey,

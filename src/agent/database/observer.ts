@@ -13,6 +13,7 @@ import {
   type DatabaseFacts,
   type IndexBuild,
   type PeerFacts,
+  type ReplicationFacts,
   type ReplSetConfig,
   ROUTER_UNREACHED,
   type RouterFacts,
@@ -42,6 +43,7 @@ import {
   replicaSetIdOf,
   type StatusReading,
 } from './reading.ts';
+import { ReplicationMonitor } from './replication.ts';
 import { readRouter } from './router.ts';
 
 export interface ObserverOptions {
@@ -66,6 +68,7 @@ interface Seen {
   hello: HelloReading;
   status: StatusReading | null;
   config: ReplSetConfig | null;
+  replication?: ReplicationFacts;
   fcv: string | null;
   authenticated: boolean | null;
   usersExist: boolean | null;
@@ -82,6 +85,7 @@ interface Watched {
 export class Observer {
   readonly #options: ObserverOptions;
   readonly #lags = new Map<number, LagMemory>();
+  #replication = new ReplicationMonitor();
   #facts: DatabaseFacts | null = null;
   #snapshot: MemberGoalConfig | null = null;
   #watched: Watched | null = null;
@@ -133,6 +137,7 @@ export class Observer {
     this.#reset();
     this.#reconnectWait = 0;
     this.#whole = !adopted;
+    this.#replication = new ReplicationMonitor();
     this.#snapshot = snapshot;
     this.#show({ kind: 'unreachable', message: `port ${snapshot.port} is not accepting connections yet` });
     void this.#probe(this.#round, PROBE_FIRST);
@@ -174,6 +179,7 @@ export class Observer {
     if (!this.#seen) return Promise.resolve();
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
+      this.#replication.invalidate();
       void this.#refresh(this.#round);
     });
   }
@@ -479,7 +485,8 @@ export class Observer {
   async #readAsMonitor(seen: Seen, client: MongoClient): Promise<void> {
     const db = client.db('admin');
     try {
-      const status = readStatus(await this.#bounded(db.command({ replSetGetStatus: 1 })));
+      const statusReply = await this.#bounded(db.command({ replSetGetStatus: 1 }));
+      const status = readStatus(statusReply);
       const moved = seen.config === null || status.configVersion !== seen.config.version;
       if (moved || status.term !== seen.status?.term) {
         const reply = await this.#bounded(db.command({ replSetGetConfig: 1 }));
@@ -492,6 +499,15 @@ export class Observer {
         if (id !== null) this.#options.identified(id);
       }
       seen.status = status;
+      seen.replication = await this.#replication.read(
+        (name, command) => this.#bounded(client.db(name).command(command)),
+        {
+          status: statusReply,
+          config: seen.config,
+          isShard: this.#snapshot?.role === 'shardServer',
+          now: this.#options.clock.now(),
+        },
+      );
       await this.#readFcv(seen, client);
       seen.indexBuilds = await this.#bounded(readIndexBuilds(client)).catch(() => seen.indexBuilds ?? []);
     } catch (failure) {
@@ -550,6 +566,7 @@ export class Observer {
       peers: hello.initiated ? this.#settlePeers(status?.peers ?? []) : [],
       config: seen.config,
       ...(status?.tooStale && { tooStale: true }),
+      ...(seen.replication === undefined ? {} : { replication: seen.replication }),
       initialSyncPercent: status?.initialSyncPercent ?? null,
       ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
       authenticated: seen.authenticated,

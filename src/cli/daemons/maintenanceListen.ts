@@ -11,15 +11,19 @@ export interface MaintenanceListen {
   readonly maintenanceStepDown?: boolean;
   readonly maintenanceTenants?: boolean;
   readonly maintenancePriority?: number;
+  readonly maintenanceMaxUnavailable?: string;
 }
 
 /** Where and how YDB's maintenance service is served, and how urgent our own work is, as options say it. */
 export function maintenanceOf(
   options: MaintenanceListen,
-): Pick<ServerOptions, 'maintenance' | 'maintenancePriority'> {
+): Pick<ServerOptions, 'maintenance' | 'maintenancePriority' | 'maintenanceLimit'> {
   const { maintenanceListen: at, maintenanceCompat: compat = false, maintenanceTopology: topology } = options;
-  const { maintenancePriority } = options;
-  const own = maintenancePriority === undefined ? {} : { maintenancePriority };
+  const { maintenancePriority, maintenanceMaxUnavailable: limit } = options;
+  const own = {
+    ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
+    ...(limit === undefined ? {} : { maintenanceLimit: parseLimit(limit) }),
+  };
   const settings = {
     ...(options.maintenanceScope === undefined ? {} : { scopes: parseScopes(options.maintenanceScope) }),
     ...(options.maintenanceStepDown === true ? { stepDown: true } : {}),
@@ -44,6 +48,16 @@ export function maintenanceOf(
 
 const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });
+
+function parseLimit(text: string): ServerOptions['maintenanceLimit'] {
+  const [, nodes, percent] = /^(?:([1-9]\d{0,8})(?:,(?=.)|$))?(?:(100|[1-9]\d?)%)?$/.exec(text) ?? [];
+  if (nodes === undefined && percent === undefined)
+    throw usage(
+      `--maintenance-max-unavailable ${text} is not a limit`,
+      'use a positive number (5), a percentage up to 100 (10%), or both (5,10%)',
+    );
+  return { nodes: Number(nodes ?? 0), percent: Number(percent ?? 0) };
+}
 
 type Scopes = NonNullable<NonNullable<ServerOptions['maintenance']>['scopes']>;
 

@@ -9,7 +9,7 @@ import type { Answer } from './answers.ts';
 import type { Desk } from './desk.ts';
 import { resolve } from './resolve.ts';
 import { refuse } from './rules/look.ts';
-import type { Entry, Permission, Refusal } from './types.ts';
+import { type Entry, HOLD, type Permission, type Refusal } from './types.ts';
 
 const MAKER = Symbol('maintenance service');
 
@@ -42,8 +42,6 @@ export const memberKey = (namespace: string, member: string): string => `${names
 
 /** Owner of everything the control plane holds for itself. */
 export const ENGINE_OWNER = 'belay';
-/** Begins the names of what the control plane holds for itself. */
-export const HOLD = 'hold:';
 const uidOf = (id: string): string => `${HOLD}${id}`;
 
 /** Whether an entry is a hold of the control plane and no task of a person. */

@@ -4,8 +4,9 @@ import { itemsOf, type Target } from './resolve.ts';
 import { checkVdisk } from './rules/groups.ts';
 import { checkLimits, checkNodeFree, checkTablets } from './rules/limits.ts';
 import { allFreeAt, blockingLock, freeAt, lockedRefusal, type Pass } from './rules/look.ts';
+import { checkPrimaries } from './rules/primaries.ts';
 import { checkRing } from './rules/rings.ts';
-import { checkMember, checkPrimaries } from './rules/sets.ts';
+import { checkMembers } from './rules/sets.ts';
 import type { Action, Refusal } from './types.ts';
 
 /** Temporary locks of a pass, to be taken back (C5.2). Costs what was touched. */
@@ -110,7 +111,7 @@ function checkNode(pass: Pass, log: UndoLog, n: number, ref: LockRef): Refusal |
     checkNodeFree(pass, n) ??
     checkLimits(pass, n) ??
     checkVdisks(pass, log, pass.fleet.vdisksOf(n), ref) ??
-    checkMember(pass, n) ??
+    checkMembers(pass, [n]) ??
     checkRing(pass, n) ??
     checkTablets(pass, n)
   );

@@ -14,6 +14,7 @@ import {
 } from './answers.ts';
 import { BETTER, type Compat, compatOf } from './compat.ts';
 import { Evictions } from './evictions.ts';
+import { ExpiredLocks } from './expiredLocks.ts';
 import type { Fleet } from './fleet.ts';
 import { type HandOver, handOversOf } from './handOver.ts';
 import { type Ask, type Grantable, Judge } from './judge.ts';
@@ -41,6 +42,7 @@ interface Draft extends Omit<Entry, 'pending' | 'held'> {
 }
 
 export class Desk {
+  readonly expired = new ExpiredLocks();
   #fleet: Fleet;
   #options: Required<DeskOptions>;
   readonly #register = new Register();
@@ -63,6 +65,7 @@ export class Desk {
   #load(book: Book): void {
     this.#outages.load(book.announcements);
     this.#evictions.load(book.evicting);
+    this.expired.all = book.expired ?? [];
     this.#register.reset(book);
     this.#earliest = Number.POSITIVE_INFINITY;
     for (const entry of book.entries) this.#put(entry);
@@ -78,6 +81,7 @@ export class Desk {
     return {
       ...this.#register.book(),
       announcements: this.#outages.all,
+      expired: this.expired.all,
       evicting: this.#evictions.book(),
     };
   }
@@ -86,7 +90,7 @@ export class Desk {
   replaceFleet(fleet: Fleet): void {
     const changed = this.takeChanges();
     const book = this.book();
-    // Its locks stay behind in the old fleet, which nobody uses any more.
+    this.#locks.clear();
     this.#fleet = fleet;
     this.#locks = new Locks(fleet, this.#options.compat);
     this.#judge = new Judge(fleet, this.#locks, this.#outages, this.#options);
@@ -261,6 +265,7 @@ export class Desk {
    * members settle; left out: nothing was done, or it is known how they are.
    */
   complete(permissionId: string, workedOn?: Millis): boolean {
+    this.expired.removeLock(permissionId);
     const entry = this.#register.holderOf(permissionId);
     if (entry === undefined) return false;
     const ended = entry.held.filter((p) => p.id === permissionId);
@@ -305,6 +310,7 @@ export class Desk {
     if (entry === undefined) return false;
     if (workedOn !== undefined) for (const p of entry.held) this.#settleMembers(entry, p, workedOn);
     this.#evictions.forget(id);
+    this.expired.removeTask(entry.uid ?? id);
     this.#put({ ...entry, pending: [], held: [] });
     return true;
   }
@@ -346,10 +352,6 @@ export class Desk {
   #settleMembers(entry: Entry, permission: Permission, from: Millis): void {
     const outage = settling(this.#fleet, entryName(entry), permission, from);
     if (outage !== null) this.announce(outage);
-  }
-
-  withdraw(id: string): void {
-    this.#outages.withdraw(id);
   }
 
   /** How far a drain is; null: it has ended. */
@@ -402,7 +404,9 @@ export class Desk {
       if (!kept.has(p) && endOf(p) + MEMBER_SETTLE >= now) this.#settleMembers(entry, p, endOf(p));
     }
     if (entry.evict && held.length === 0) this.#evictions.forget(entry.id);
-    const last = Math.max(...entry.held.filter((p) => !kept.has(p)).map(endOf));
+    const ended = entry.held.filter((p) => !kept.has(p));
+    if (!late) this.expired.add(entry, ended, now);
+    const last = Math.max(...ended.map(endOf));
     const after = stirred({ ...entry, held, pending: late ? [] : entry.pending }, last);
     this.#put(after);
     if (this.#register.get(entry.id) !== undefined) this.#forgetEntry(after, now);

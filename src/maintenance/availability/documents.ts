@@ -4,6 +4,7 @@ import { DEFAULT_NAMESPACE, type MaintenanceTask, parseDuration } from '../../mo
 import { DEFAULT_DURATION } from './limits.ts';
 import { askByOf } from './patience.ts';
 import { isFinal, isReason } from './reasons.ts';
+import { ALSO_AFFECTED } from './rules/affected.ts';
 import type { TaskSpec } from './tasks.ts';
 import type { Action, Blocker, DiskRef, Entry, Pending, Permission, Refusal, Scope } from './types.ts';
 
@@ -175,7 +176,7 @@ const pendingState = ({ at, refusal }: Pending, whole: boolean): ActionState => 
   action: at[1],
   state: 'pending',
   reason: refusal?.reason ?? 'NotTried',
-  message: refusal?.message ?? '',
+  message: (whole ? refusal?.message : refusal?.message.split(ALSO_AFFECTED)[0]) ?? '',
   ...(refusal === null || refusal.retryAt === null ? {} : { retryAfter: iso(refusal.retryAt) }),
   ...(refusal?.ownLocks ? { ownLocks: true } : {}),
   blockers: whole ? (refusal?.by.map((b) => ({ ...b })) ?? []) : [],

@@ -33,7 +33,7 @@ const placed: FleetSpec = {
       role: 'replicaSet',
       writeConcern: 'majority',
       interruption: false,
-      members: [0, 1, 2].map((i) => ({ node: `default/a-${i}`, votes: 1, priority: 1, data: true })),
+      members: [0, 1, 2].map((i) => ({ node: `default/a-${i}`, votes: 1, priority: 1 })),
     },
   ],
 };

@@ -4,21 +4,19 @@
  * touches and nothing else. Locks are counted references, so that taking one back needs no memory of what was there.
  */
 import type { Millis } from '../../base/units.ts';
-import type { Erasure, FleetSpec, NodeSpec, NodeState, SetMemberSpec } from './fleetSpec.ts';
+import { NO_FAULTS } from '../../mongodb/plan/availability/check.ts';
+import type { Erasure, FleetSpec, NodeLimit, NodeSpec, NodeState } from './fleetSpec.ts';
 import {
-  isElectable,
   type LimitSet,
   layoutDisks,
   layoutGroups,
-  layoutLimits,
   layoutNodes,
   layoutRings,
-  layoutSets,
   type ReplicaSet,
-  type Ring,
   type StateStorage,
 } from './layout.ts';
-import type { Permission } from './types.ts';
+import { NodeTable } from './nodeTable.ts';
+import type { Permission, Scope } from './types.ts';
 
 /** Why a component counts as locked. `pass`: temporarily, by an action granted a moment ago in the same check (C5.2). */
 export type LockRef =
@@ -56,15 +54,13 @@ export interface Item {
 }
 
 export const VDISK = { ok: 0, down: 1, locked: 2 } as const;
-const STATE: Readonly<Record<NodeState, number>> = { up: 0, down: 1, unknown: 2 };
-const STATES: readonly NodeState[] = ['up', 'down', 'unknown'];
+/** The name of the part given to the constructor. */
+const BASE = '';
 
 /** What a fleet's verdicts are made from. Owned by one thread; nothing in it is durable. */
 export class Fleet {
-  readonly nodes: readonly NodeSpec[];
-  readonly limitSets: readonly LimitSet[];
+  readonly nodes: readonly (NodeSpec | undefined)[];
   readonly storages: readonly StateStorage[];
-  readonly sets: readonly ReplicaSet[];
   readonly groupIds: readonly number[];
   /** For sentences: `1 of ydb`. */
   readonly groupNames: readonly string[];
@@ -85,43 +81,36 @@ export class Fleet {
   readonly vdiskStart: Int32Array;
   readonly groupStart: Int32Array;
   readonly groupMembers: Int32Array;
-  readonly #told: NodeSpec[];
-  readonly #state: Uint8Array;
-  readonly #started: Float64Array;
+  readonly #table: NodeTable;
   readonly #diskOk: Uint8Array;
   readonly #vdiskOk: Uint8Array;
-  readonly #nodeRefs: (LockRef[] | undefined)[];
-  readonly #deviceRefs = new Map<number, LockRef[]>();
-  readonly #asideRefs = new Map<number, LockRef[]>();
-  readonly #diskRefs = new Map<number, LockRef[]>();
-  readonly #vdiskRefs = new Map<number, LockRef[]>();
-  readonly #hostRefs = new Map<number, LockRef[]>();
-  /** 0 available, 1 down, 2 locked, 3 unknown: as limits count it. */
-  readonly #class: Uint8Array;
-  readonly #nodeSets: readonly (readonly number[])[];
+  readonly #locks: Readonly<Record<Item['kind'], Map<number, LockRef[]>>> = {
+    node: new Map(),
+    device: new Map(),
+    aside: new Map(),
+    disk: new Map(),
+    vdisk: new Map(),
+    host: new Map(),
+  };
   readonly #nodeRing: readonly (readonly [storage: number, ring: number] | undefined)[];
-  readonly #nodeSet: Int32Array;
-  readonly #member: readonly (SetMemberSpec | undefined)[];
-  readonly #byKey: ReadonlyMap<string, number>;
-  readonly #byHost: ReadonlyMap<string, readonly number[]>;
-  readonly #hostNames: readonly string[];
-  readonly #hostNumbers: ReadonlyMap<string, number>;
   readonly #diskById: ReadonlyMap<string, number>;
   readonly #diskByPath: ReadonlyMap<string, number>;
 
   readonly #spec: FleetSpec;
+  readonly #limit: NodeLimit | undefined;
+  #healthy: Fleet | undefined;
 
-  constructor(spec: FleetSpec) {
+  /** `limit` applies to all MongoDB members and routers together. */
+  constructor(spec: FleetSpec, limit?: NodeLimit) {
+    this.#limit = limit;
     this.#spec = spec;
     const places = layoutNodes(spec);
     const disks = layoutDisks(places.nodes);
     const groups = spec.groups ?? [];
     const laid = layoutGroups(groups, places.byKey, disks);
-    this.nodes = places.nodes;
-    this.#byKey = places.byKey;
-    this.#byHost = places.byHost;
-    this.#hostNames = [...places.byHost.keys()];
-    this.#hostNumbers = new Map(this.#hostNames.map((host, h) => [host, h]));
+    this.#table = new NodeTable((n) => this.nodeOccupied(n), limit);
+    this.#table.setPart(BASE, { ...spec, nodes: places.nodes });
+    this.nodes = this.#table.nodes;
     this.diskStart = disks.diskStart;
     this.diskNode = disks.diskNode;
     this.#diskOk = disks.diskOk;
@@ -140,66 +129,65 @@ export class Fleet {
     this.groupIds = groups.map((g) => g.id);
     this.groupNames = groups.map((g) => (g.cluster === undefined ? `${g.id}` : `${g.id} of ${g.cluster}`));
     this.erasures = groups.map((g) => g.erasure);
-    const limits = layoutLimits(spec.limits ?? [], places);
-    this.limitSets = limits.limitSets;
-    this.#nodeSets = limits.ofNode;
     const rings = layoutRings(spec, places);
     this.storages = rings.storages;
     this.#nodeRing = rings.ofNode;
-    const sets = layoutSets(spec.replicaSets ?? [], places);
-    this.sets = sets.sets;
-    this.#nodeSet = sets.ofNode;
-    this.#member = sets.member;
-
-    const count = this.nodes.length;
-    this.#told = [...this.nodes];
-    this.#state = Uint8Array.from(this.nodes, (n) => STATE[n.state]);
-    this.#started = Float64Array.from(this.nodes, (n) => n.startedAt ?? Number.NEGATIVE_INFINITY);
-    this.#nodeRefs = new Array(count);
-    this.#class = new Uint8Array(count);
     this.vdiskStatus = new Uint8Array(this.vdiskGroup.length);
     this.groupLocked = new Int32Array(groups.length);
     this.groupDown = new Int32Array(groups.length);
     this.realmOut = new Int32Array(groups.length * this.realms);
     for (let v = 0; v < this.vdiskGroup.length; v++) this.#countVdisk(v, VDISK.ok, this.#vdiskNow(v));
-    for (let n = 0; n < count; n++) this.#start(n);
+    for (const n of places.nodes.keys()) this.#countRing(n);
   }
 
-  /** The same components, all of them well and none of them locked: what no waiting makes better than. */
-  allWell(): Fleet {
-    const { nodes, groups = [] } = this.#spec;
-    return new Fleet({
-      ...this.#spec,
-      nodes: nodes.map((n) => ({
-        ...n,
-        state: 'up',
-        stopped: false,
-        startedAt: null,
-        disks: n.disks.map((disk) => ({ ...disk, ok: true })),
-      })),
-      groups: groups.map((g) => ({ ...g, vdisks: g.vdisks.map((v) => ({ ...v, ok: true })) })),
-    });
+  /**
+   * Adds, replaces or removes a part that has no disks or rings: a MongoDB database or a host. Returns true if nodes or
+   * hosts were added, moved or removed; the caller must then apply its locks again.
+   */
+  setPart(name: string, part: FleetSpec | undefined): boolean {
+    return this.#table.setPart(name, part);
+  }
+
+  /** A copy without faults or locks, valid until the next call. Of the replaceable parts it has only those in `scopes`. */
+  healthyCopy(scopes: readonly Scope[]): Fleet {
+    this.#healthy ??= new Fleet(withoutFaults(this.#spec), this.#limit);
+    const copy = this.#healthy.#table;
+    for (const name of copy.partNames()) if (name !== BASE) copy.setPart(name, undefined);
+    const hosts = scopes.flatMap((s) =>
+      s.kind === 'host' && this.hostAt(s.host) !== undefined ? s.host : [],
+    );
+    const nodes = [
+      ...hosts.flatMap((host) => this.host(host) ?? []),
+      ...scopes.flatMap((s) => (s.kind === 'node' ? (this.node(s.node) ?? []) : [])),
+    ];
+    copy.setPart('requested hosts', { nodes: [], hosts });
+    for (const name of new Set(nodes.map((n) => this.#table.slot(n)?.part ?? BASE))) {
+      const part = this.#table.part(name);
+      if (name !== BASE && part !== undefined) copy.setPart(name, withoutFaults(part));
+    }
+    if (copy.fleetLimit !== undefined) copy.fleetLimit.total = this.#table.fleetLimit?.total ?? 0;
+    return this.#healthy;
   }
 
   // ── looking up ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Index of a node by its key; undefined: there is none. */
   node(key: string): number | undefined {
-    return this.#byKey.get(key);
+    return this.#table.indexOf(key);
   }
   /** Nodes of a host; undefined: there is no such host. */
   host(name: string): readonly number[] | undefined {
-    return this.#byHost.get(name);
+    return this.#table.hosts.nodesOf(name);
   }
   hosts(): Iterable<string> {
-    return this.#hostNames;
+    return this.#table.hosts.names();
   }
   /** Index of a host, for a lock on the host itself; undefined: there is no such host. */
   hostAt(name: string): number | undefined {
-    return this.#hostNumbers.get(name);
+    return this.#table.hosts.indexOf(name);
   }
   hostName(h: number): string {
-    return this.#hostNames[h] ?? '';
+    return this.#table.hosts.nameOf(h);
   }
   disk(n: number, id: number): number | undefined {
     return this.#diskById.get(`${n}/${id}`);
@@ -208,29 +196,30 @@ export class Fleet {
     return this.#diskByPath.get(`${host}\n${path}`);
   }
   state(n: number): NodeState {
-    return STATES[this.#state[n] as number] as NodeState;
+    return this.nodes[n]?.state ?? 'unknown';
   }
-  /** A node as it was told last; `nodes` has it as it was laid out. */
-  told(n: number): NodeSpec | undefined {
-    return this.#told[n];
-  }
-  startedAt(n: number): Millis {
-    return this.#started[n] as number;
-  }
-  limitSetsOf(n: number): readonly number[] {
-    return this.#nodeSets[n] ?? [];
+  limitSetsOf(n: number): readonly LimitSet[] {
+    return this.#table.slot(n)?.limits ?? [];
   }
   ringOf(n: number): readonly [storage: number, ring: number] | undefined {
     return this.#nodeRing[n];
   }
   setOf(n: number): ReplicaSet | undefined {
-    return this.sets[this.#nodeSet[n] as number];
+    return this.#table.slot(n)?.set;
   }
-  memberOf(n: number): SetMemberSpec | undefined {
-    return this.#member[n];
+  /** The config server replica set of a shard. */
+  configSetOf({ spec }: ReplicaSet): ReplicaSet | undefined {
+    return spec.configSet === undefined ? undefined : this.#table.replicaSet(spec.configSet);
+  }
+  /** The keys of the shards that depend on a config server replica set. */
+  shardsOf({ spec, nodes }: ReplicaSet): readonly string[] {
+    if (spec.role !== 'config') return [];
+    const part = this.#table.part(this.#table.slot(nodes[0] ?? -1)?.part ?? BASE);
+    return (part?.replicaSets ?? []).filter((set) => set.configSet === spec.key).map((set) => set.key);
   }
   /** Virtual disks of a node lie in a row. */
   vdisksOf(n: number): readonly [from: number, to: number] {
+    if (n + 1 >= this.diskStart.length) return [0, 0];
     return [
       this.vdiskStart[this.diskStart[n] as number] as number,
       this.vdiskStart[this.diskStart[n + 1] as number] as number,
@@ -254,74 +243,35 @@ export class Fleet {
 
   /** Locks on one component, in the order they were taken. */
   refs(item: Item): readonly LockRef[] {
-    switch (item.kind) {
-      case 'node':
-        return this.#nodeRefs[item.index] ?? NONE;
-      case 'device':
-        return this.#deviceRefs.get(item.index) ?? NONE;
-      case 'aside':
-        return this.#asideRefs.get(item.index) ?? NONE;
-      case 'disk':
-        return this.#diskRefs.get(item.index) ?? NONE;
-      case 'vdisk':
-        return this.#vdiskRefs.get(item.index) ?? NONE;
-      case 'host':
-        return this.#hostRefs.get(item.index) ?? NONE;
-    }
+    return this.#locks[item.kind].get(item.index) ?? NONE;
   }
 
   lock(item: Item, ref: LockRef): void {
-    const refs = this.#refsFor(item);
-    refs.push(ref);
-    if (refs.length === 1) this.#moved(item);
+    const refs = this.#locks[item.kind].get(item.index) ?? [];
+    this.#locks[item.kind].set(item.index, refs);
+    if (refs.push(ref) === 1) this.#moved(item);
   }
 
   unlock(item: Item, ref: LockRef): void {
-    const refs = this.#refsFor(item);
+    const refs = this.#locks[item.kind].get(item.index) ?? [];
     const at = refs.lastIndexOf(ref);
     if (at < 0) return;
     refs.splice(at, 1);
     if (refs.length > 0) return;
-    if (item.kind !== 'node') this.#mapOf(item.kind).delete(item.index);
+    this.#locks[item.kind].delete(item.index);
     this.#moved(item);
   }
 
-  #refsFor(item: Item): LockRef[] {
-    if (item.kind === 'node') {
-      const known = this.#nodeRefs[item.index];
-      if (known !== undefined) return known;
-      const made: LockRef[] = [];
-      this.#nodeRefs[item.index] = made;
-      return made;
-    }
-    const map = this.#mapOf(item.kind);
-    const known = map.get(item.index);
-    if (known !== undefined) return known;
-    const made: LockRef[] = [];
-    map.set(item.index, made);
-    return made;
+  isAvailable(n: number): boolean {
+    return this.state(n) === 'up' && !this.nodeLocked(n);
   }
-
-  #mapOf(kind: Exclude<Item['kind'], 'node'>): Map<number, LockRef[]> {
-    if (kind === 'host') return this.#hostRefs;
-    if (kind === 'aside') return this.#asideRefs;
-    if (kind === 'device') return this.#deviceRefs;
-    return kind === 'disk' ? this.#diskRefs : this.#vdiskRefs;
-  }
-
   /** Whether the node itself is locked (not merely one of its disks). */
   nodeLocked(n: number): boolean {
-    return (this.#nodeRefs[n]?.length ?? 0) > 0;
+    return this.#locks.node.has(n);
   }
   /** Whether the node fills a place in the limits by a lock of its own or of one of its disks. */
   nodeOccupied(n: number): boolean {
-    return this.#class[n] === CLASS.locked;
-  }
-  diskLocked(d: number): boolean {
-    return this.#diskRefs.has(d);
-  }
-  vdiskLocked(v: number): boolean {
-    return this.#vdiskRefs.has(v);
+    return this.nodeLocked(n) || this.#locks.device.has(n) || this.#locks.aside.has(n);
   }
 
   /** The first lock came or the last one went. */
@@ -332,7 +282,7 @@ export class Fleet {
         return;
       case 'device':
       case 'aside':
-        this.#classify(item.index);
+        this.#table.recount(item.index);
         return;
       case 'disk': {
         const [from, to] = this.vdisksOfDisk(item.index);
@@ -349,106 +299,36 @@ export class Fleet {
 
   // ── what is observed ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  setNode(n: number, state: NodeState, startedAt?: Millis | null): void {
-    const was = this.#badReplica(n);
-    const wasUp = this.#availableMember(n);
-    this.#state[n] = STATE[state];
-    if (startedAt !== undefined && startedAt !== null) this.#started[n] = startedAt;
-    this.#after(n, was, wasUp);
-    const ring = this.#ring(n);
-    if (ring !== undefined) ring.lastStart = Math.max(...ring.nodes.map((m) => this.#started[m] as number));
-  }
-
-  /** All that is known of a node now; what it is and where does not change. */
-  tell(n: number, node: NodeSpec): void {
-    this.#told[n] = node;
-    this.setNode(n, node.state, node.startedAt);
-  }
-
-  setDisk(d: number, ok: boolean): void {
-    this.#diskOk[d] = ok ? 1 : 0;
-    const [from, to] = this.vdisksOfDisk(d);
-    for (let v = from; v < to; v++) this.#refreshVdisk(v);
-  }
-
-  setVdisk(v: number, ok: boolean): void {
-    this.#vdiskOk[v] = ok ? 1 : 0;
-    this.#refreshVdisk(v);
+  /** Replaces a node's state, role, version and start time. Its host and disks must be unchanged. */
+  updateNode(n: number, node: NodeSpec): void {
+    const before = this.nodes[n];
+    if (before === undefined) return;
+    this.#table.nodes[n] = { ...node, disks: before.disks, startedAt: node.startedAt ?? before.startedAt };
+    this.#nodeMoved(n);
   }
 
   // ── counters ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #nodeMoved(n: number): void {
-    const locked = this.nodeLocked(n);
-    const down = this.#state[n] !== STATE.up;
-    // Locked and down move together with the first lock: what it was before is the other value of `locked`.
-    this.#after(n, down || !locked, !down && locked);
-  }
-
-  #after(n: number, wasBad: boolean, wasAvailable: boolean): void {
-    this.#classify(n);
+    this.#table.recount(n);
     const [from, to] = this.vdisksOf(n);
     for (let v = from; v < to; v++) this.#refreshVdisk(v);
-    const ring = this.#ring(n);
-    const bad = this.#badReplica(n);
-    if (ring !== undefined && bad !== wasBad) ring.bad += bad ? 1 : -1;
-    const available = this.#availableMember(n);
-    if (available !== wasAvailable) this.#countMember(n, available ? 1 : -1);
+    this.#countRing(n);
   }
 
-  #start(n: number): void {
-    this.#classify(n);
-    const ring = this.#ring(n);
-    if (ring !== undefined && this.#badReplica(n)) ring.bad++;
-    if (this.#availableMember(n)) this.#countMember(n, 1);
-  }
-
-  #ring(n: number): Ring | undefined {
+  #countRing(n: number): void {
     const at = this.#nodeRing[n];
-    return at === undefined ? undefined : this.storages[at[0]]?.rings[at[1]];
-  }
-  #badReplica(n: number): boolean {
-    return this.#state[n] !== STATE.up || this.nodeLocked(n);
-  }
-  #availableMember(n: number): boolean {
-    return this.#state[n] === STATE.up && !this.nodeLocked(n);
-  }
-
-  #countMember(n: number, by: number): void {
-    const set = this.sets[this.#nodeSet[n] as number];
-    const member = this.#member[n];
-    if (set === undefined || member === undefined) return;
-    if (member.votes === 1) set.upVoters += by;
-    if (member.votes === 1 && member.data) set.upDataVoters += by;
-    if (member.data && member.delayed !== true) set.upAcknowledging += by;
-    if (member.data) set.upCopies += by;
-    if (isElectable(member)) set.electable += by;
-  }
-
-  #classify(n: number): void {
-    const locked = this.nodeLocked(n) || this.#deviceRefs.has(n) || this.#asideRefs.has(n);
-    const now = locked ? CLASS.locked : (CLASS_OF_STATE[this.#state[n] as number] as number);
-    const was = this.#class[n] as number;
-    if (now === was) return;
-    this.#class[n] = now;
-    for (const s of this.#nodeSets[n] ?? []) {
-      const set = this.limitSets[s] as LimitSet;
-      if (was === CLASS.locked) set.locked--;
-      if (was === CLASS.down) set.down--;
-      if (was === CLASS.unknown) set.unknown--;
-      if (now === CLASS.locked) set.locked++;
-      if (now === CLASS.down) set.down++;
-      if (now === CLASS.unknown) set.unknown++;
-      if (now !== CLASS.available) set.out.add(n);
-      else set.out.delete(n);
-    }
+    const ring = at === undefined ? undefined : this.storages[at[0]]?.rings[at[1]];
+    if (ring === undefined) return;
+    ring.bad = ring.nodes.filter((m) => !this.isAvailable(m)).length;
+    ring.lastStart = Math.max(...ring.nodes.map((m) => this.nodes[m]?.startedAt ?? Number.NEGATIVE_INFINITY));
   }
 
   #vdiskNow(v: number): number {
     const n = this.vdiskNode[v] as number;
     const d = this.vdiskDisk[v] as number;
-    if (this.nodeLocked(n) || this.#diskRefs.has(d) || this.#vdiskRefs.has(v)) return VDISK.locked;
-    const ok = this.#state[n] === STATE.up && this.#diskOk[d] === 1 && this.#vdiskOk[v] === 1;
+    if (this.nodeLocked(n) || this.#locks.disk.has(d) || this.#locks.vdisk.has(v)) return VDISK.locked;
+    const ok = this.state(n) === 'up' && this.#diskOk[d] === 1 && this.#vdiskOk[v] === 1;
     return ok ? VDISK.ok : VDISK.down;
   }
 
@@ -473,5 +353,20 @@ export class Fleet {
 }
 
 const NONE: readonly LockRef[] = [];
-const CLASS = { available: 0, down: 1, locked: 2, unknown: 3 } as const;
-const CLASS_OF_STATE = [CLASS.available, CLASS.down, CLASS.unknown];
+
+const withoutFaults = (spec: FleetSpec): FleetSpec => ({
+  ...spec,
+  nodes: spec.nodes.map(({ backup: _, ...node }) => ({
+    ...node,
+    state: 'up',
+    stopped: false,
+    startedAt: null,
+    disks: node.disks.map((disk) => ({ ...disk, ok: true })),
+  })),
+  groups: (spec.groups ?? []).map((g) => ({ ...g, vdisks: g.vdisks.map((v) => ({ ...v, ok: true })) })),
+  replicaSets: (spec.replicaSets ?? []).map((set) => ({
+    ...set,
+    members: set.members.map((member) => ({ ...member, ...NO_FAULTS })),
+    otherMembers: (set.otherMembers ?? []).map((member) => ({ ...member, ...NO_FAULTS, healthy: true })),
+  })),
+});

@@ -1,5 +1,6 @@
 /** A fleet as plain data: what the topology documents and the managed databases say about components and their health. */
 import type { Millis } from '../../base/units.ts';
+import type { DefaultWriteConcern, MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
 
 /** `unknown`: nobody has reported it. It counts as down and is never healthy (C5.3). */
 export type NodeState = 'up' | 'down' | 'unknown';
@@ -83,33 +84,33 @@ export interface StateStorageSpec {
 
 /** A limit on unavailable nodes (C4). 0 stands for no limit. */
 export interface LimitSetSpec {
-  readonly kind: 'cluster' | 'tenant' | 'tablets' | 'routers';
+  readonly kind: 'cluster' | 'tenant' | 'tablets' | 'routers' | 'database' | 'fleet';
   readonly name: string;
   readonly nodes: readonly string[];
   readonly nodesLimit: number;
   readonly percentLimit: number;
 }
 
-export interface SetMemberSpec {
+/** A limit on unavailable nodes, as a number and as a percentage. 0 means no limit. */
+export interface NodeLimit {
+  readonly nodes: number;
+  readonly percent: number;
+}
+
+export interface SetMemberSpec extends MemberTraits {
   readonly node: string;
-  readonly votes: 0 | 1;
-  readonly priority: number;
-  /** False for an arbiter. */
-  readonly data: boolean;
-  /** A delayed member holds a copy, but acknowledges too late to count for a write concern. */
-  readonly delayed?: boolean;
-  /** The replica set configuration omits the member. */
-  readonly excluded?: boolean;
 }
 
 /** A MongoDB replica set. */
-export interface ReplicaSetSpec {
+export interface ReplicaSetSpec extends DefaultWriteConcern {
   /** Unique in the fleet: `default/orders`, `default/events/shard-0`. */
   readonly key: string;
   readonly role: 'replicaSet' | 'shard' | 'config';
   readonly members: readonly SetMemberSpec[];
-  /** Default write concern of the set. */
-  readonly writeConcern: 'majority' | number;
+  /** Configured members that are not nodes of the fleet. They count, but cannot be locked. */
+  readonly otherMembers?: readonly SetMember[];
+  /** Nodes that belong to the replica set but are not in its configuration. */
+  readonly excluded?: readonly string[];
   /** The spec accepts an outage of a set that cannot spare a member (`spec.maintenance.interruption`). */
   readonly interruption: boolean;
   /** For a shard: the config-server set it depends on. */

@@ -25,7 +25,7 @@ function set(key: string, hosts: readonly string[], more: Partial<ReplicaSetSpec
       role: i === 0 ? 'PRIMARY' : 'SECONDARY',
     }),
   );
-  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1 }));
   const about = { role: 'replicaSet' as const, writeConcern: 'majority' as const, interruption: false };
   return { nodes, replicaSets: [{ key: `default/${key}`, members, ...about, ...more }] };
 }
@@ -53,7 +53,7 @@ const told = (reply: TaskReply): readonly string[] =>
 
 function leads(desk: Desk, key: string, role: string): void {
   const n = desk.fleet.node(key) as number;
-  desk.fleet.tell(n, { ...(desk.fleet.nodes[n] as NodeSpec), role });
+  desk.fleet.updateNode(n, { ...(desk.fleet.nodes[n] as NodeSpec), role });
 }
 
 const ask = (id: string, node: string, priority: number) => ({
@@ -129,7 +129,7 @@ test('C5.3 a member nobody reports may lead, unless another one is known to', ()
   const desk = deskOf(set('a', ['h0', 'h1', 'h2', 'h3', 'h4']));
   const n = desk.fleet.node('default/a-0') as number;
   const { role: _, ...unknown } = desk.fleet.nodes[n] as NodeSpec;
-  desk.fleet.tell(n, { ...unknown, state: 'unknown' });
+  desk.fleet.updateNode(n, { ...unknown, state: 'unknown' });
   const reply = createTask(desk, task('t', ['h0'], { mode: 'weak' }), 0);
   expect(reply.groups[0]?.[0]?.details).toBe(
     'the state of a-0 is unknown and it may be the primary of default/a; wait for its agent to report, or request the lock without step-down',

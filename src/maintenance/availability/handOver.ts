@@ -1,5 +1,6 @@
+import { checkAvailability } from '../../mongodb/plan/availability/check.ts';
 import type { Fleet } from './fleet.ts';
-import { isElectable } from './layout.ts';
+import { modelOf } from './rules/sets.ts';
 import type { Entry, Mode, Pending } from './types.ts';
 
 /** A member that somebody's task waits for to hand over. */
@@ -38,8 +39,7 @@ export function handOversOf(entries: Iterable<Entry>): readonly HandOver[] {
 
 /** Whether a node leads its set and another could take over, so that it may hand over before it goes down. */
 export function canHandOver(fleet: Fleet, n: number): boolean {
-  const [set, member] = [fleet.setOf(n), fleet.memberOf(n)];
-  if (set === undefined || member === undefined || fleet.told(n)?.role !== 'PRIMARY') return false;
-  const itself = fleet.state(n) === 'up' && !fleet.nodeLocked(n) && isElectable(member) ? 1 : 0;
-  return set.electable > itself;
+  const [set, node] = [fleet.setOf(n), fleet.nodes[n]];
+  if (set === undefined || node?.role !== 'PRIMARY') return false;
+  return checkAvailability(modelOf(fleet, set), [node.key]).electable.length > 0;
 }

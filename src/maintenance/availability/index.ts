@@ -23,6 +23,7 @@ export {
 } from './admit.ts';
 export { type Answer, numberOf, type RequestInput } from './answers.ts';
 export { BETTER, type Compat, ORIGINAL } from './compat.ts';
+export { confirmedPart } from './confirmed.ts';
 export { Desk, type DeskOptions } from './desk.ts';
 export * from './documents.ts';
 export { Fleet, type Item, type LockRef } from './fleet.ts';

@@ -13,14 +13,16 @@ import { Locks } from './locks.ts';
 import { Outages } from './outages.ts';
 import { isFinal } from './reasons.ts';
 import { resolve } from './resolve.ts';
+import { withAffectedDatabases } from './rules/affected.ts';
 import { type Pass, refuse } from './rules/look.ts';
 import { Tally } from './tally.ts';
-import { type Action, type Code, type Entry, type Pending, type Refusal, softer } from './types.ts';
+import { type Action, type Code, type Entry, HOLD, type Pending, type Refusal, softer } from './types.ts';
 
 /** What a verdict depends on of a request. */
 export type Case = Pick<
   Entry,
   | 'id'
+  | 'uid'
   | 'mode'
   | 'priority'
   | 'partial'
@@ -91,10 +93,14 @@ export class Judge {
   }
 
   #touchesTablets(action: Action): boolean {
-    if (this.#fleet.limitSets.every((set) => set.spec.kind !== 'tablets')) return false;
+    return this.#nodesOf(action).some((n) =>
+      this.#fleet.limitSetsOf(n).some(({ spec }) => spec.kind === 'tablets'),
+    );
+  }
+
+  #nodesOf(action: Action): readonly number[] {
     const target = resolve(this.#fleet, action);
-    const isTablets = (s: number): boolean => this.#fleet.limitSets[s]?.spec.kind === 'tablets';
-    return target.kind === 'nodes' && target.nodes.some((n) => this.#fleet.limitSetsOf(n).some(isTablets));
+    return target.kind === 'nodes' ? target.nodes : [];
   }
 
   /** Looks at actions in this order and grants at most `cap` of them (null: all that may be). Nothing is changed by it. */
@@ -103,7 +109,25 @@ export class Judge {
     const mayBeVain =
       !request.partial && verdict.code === 'DISALLOW_TEMP' && verdict.pending.some(isInTheWay);
     const never = mayBeVain ? this.#never(request, asks, now) : null;
-    return never === null ? verdict : this.#nothing(request, asks, never.pending, never.code, now);
+    const result = never === null ? verdict : this.#nothing(request, asks, never.pending, never.code, now);
+    if (request.partial || result.refusal === null) return result;
+    const refusal = this.#withAffected(this.#newPass(request, now), result.refusal, asks);
+    const pending = result.pending.map((p) => (p.refusal === result.refusal ? { ...p, refusal } : p));
+    return { ...result, refusal, pending };
+  }
+
+  #withAffected(pass: Pass, refusal: Refusal, asks: readonly Ask[]): Refusal {
+    const nodes = [...new Set(asks.flatMap(({ action }) => this.#nodesOf(action)))];
+    return this.#withOutages(pass.now, 0, () => withAffectedDatabases(pass, refusal, nodes));
+  }
+
+  /** Runs `check` with the outages of the next `span` applied as locks. */
+  #withOutages<T>(now: Millis, span: Millis, check: () => T): T {
+    const outages = this.#outages.during(this.#fleet, now, now + span);
+    for (const [item, ref] of outages) this.#fleet.lock(item, ref);
+    const result = check();
+    for (const [item, ref] of outages) this.#fleet.unlock(item, ref);
+    return result;
   }
 
   /** As things are now; whether waiting helps is not asked. */
@@ -149,7 +173,7 @@ export class Judge {
         granted.push({ ...ask, duration });
         continue;
       }
-      waiting.push({ ...ask, refusal });
+      waiting.push({ ...ask, refusal: request.partial ? this.#withAffected(pass, refusal, [ask]) : refusal });
       code = softer(code, refusal.code);
       if (refusal.reason === 'PrimaryStepsDown') handing++;
       else if (!request.partial) stopped = true;
@@ -163,10 +187,7 @@ export class Judge {
     const target = resolve(this.#fleet, action);
     // A drained or cordoned node goes on serving, so nothing can stand in the way.
     if (action.type !== 'lock') return target.kind === 'none' ? target.refusal : null;
-    const announced = this.#outages.during(this.#fleet, pass.now, pass.now + span);
-    for (const [item, ref] of announced) this.#fleet.lock(item, ref);
-    const refusal = checkAction(pass, log, action, target);
-    for (const [item, ref] of announced) this.#fleet.unlock(item, ref);
+    const refusal = this.#withOutages(pass.now, span, () => checkAction(pass, log, action, target));
     // Whoever wants it more urgently could have asked again by now: nobody knows when they will.
     const past = refusal !== null && refusal.retryAt !== null && refusal.retryAt <= pass.now;
     return past ? { ...refusal, retryAt: null } : refusal;
@@ -199,7 +220,8 @@ export class Judge {
   /** As things would be with all else well; null: the original does not ask that. */
   #idealVerdict(request: Case, asks: readonly Ask[], now: Millis): Verdict | null {
     if (this.#compatOf(request).hopelessStaysPending) return null;
-    this.#ideal ??= this.#withAllWell();
+    const healthy = this.#fleet.healthyCopy(asks.map(({ action }) => action.scope));
+    this.#ideal ??= new Judge(healthy, new Locks(healthy, this.#terms.compat), new Outages(), this.#terms);
     const { id, mode, duration, ignoreTenants } = request;
     const about: Case = { ...ALONE, id, mode, duration, ignoreTenants };
     return this.#ideal.#weigh(about, this.#ideal.sorted(asks), null, now);
@@ -218,11 +240,6 @@ export class Judge {
     const final = { ...refusal, code: 'DISALLOW', reason: 'TooManyTogether', message } as const;
     const pending = verdict.pending.map((p) => (p === refused ? { ...p, refusal: final } : p));
     return { ...verdict, code: final.code, pending, refusal: final };
-  }
-
-  #withAllWell(): Judge {
-    const well = this.#fleet.allWell();
-    return new Judge(well, new Locks(well, this.#terms.compat), new Outages(), this.#terms);
   }
 
   #nothing(
@@ -268,6 +285,7 @@ export class Judge {
       number: ++this.#passes,
       now,
       entry: request.id,
+      internal: request.uid?.startsWith(HOLD) === true,
       mode: request.mode,
       priority: request.priority,
       partial: request.partial,
@@ -286,7 +304,7 @@ export class Judge {
 }
 
 /** A group whose task holds nothing, is not urgent, and lets nobody hand over. */
-const ALONE = { priority: 0, partial: false, maxInFlight: 0, held: [] } as const;
+const ALONE = { uid: null, priority: 0, partial: false, maxInFlight: 0, held: [] } as const;
 
 /** It is refused, and not only until a primary has handed over. */
 const isInTheWay = (pending: Pending): boolean => pending.refusal !== null && !handsOver(pending);

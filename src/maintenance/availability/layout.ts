@@ -1,17 +1,10 @@
 /** How a fleet lies in memory: numbers for everything, and rows of what belongs together. Made once for each topology. */
 import type { Millis } from '../../base/units.ts';
-import type {
-  FleetSpec,
-  GroupSpec,
-  LimitSetSpec,
-  NodeSpec,
-  ReplicaSetSpec,
-  SetMemberSpec,
-} from './fleetSpec.ts';
+import type { FleetSpec, GroupSpec, LimitSetSpec, NodeSpec, ReplicaSetSpec } from './fleetSpec.ts';
 
 export interface LimitSet {
   readonly spec: LimitSetSpec;
-  readonly total: number;
+  total: number;
   locked: number;
   down: number;
   /** Nodes nobody has reported. They count as down (C5.3); the original leaves them out. */
@@ -34,24 +27,10 @@ export interface StateStorage {
   readonly rings: readonly Ring[];
 }
 
-/** A replica set with what is available of it now: healthy and not locked. */
 export interface ReplicaSet {
   readonly spec: ReplicaSetSpec;
+  /** The node index of each of `spec.members`. */
   readonly nodes: readonly number[];
-  readonly voters: number;
-  readonly majority: number;
-  readonly dataVoters: number;
-  readonly dataMembers: number;
-  readonly config: number;
-  /** Names of the sets that depend on this one (config servers). */
-  readonly shards: readonly string[];
-  upVoters: number;
-  upDataVoters: number;
-  /** Copies that acknowledge writes in time. */
-  upAcknowledging: number;
-  /** Copies of the data. */
-  upCopies: number;
-  electable: number;
 }
 
 // ── nodes ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -59,21 +38,11 @@ export interface ReplicaSet {
 export interface NodeLayout {
   readonly nodes: readonly NodeSpec[];
   readonly byKey: ReadonlyMap<string, number>;
-  readonly byHost: ReadonlyMap<string, readonly number[]>;
 }
 
 export function layoutNodes(spec: FleetSpec): NodeLayout {
   const nodes = withPlaceholders(spec);
-  const byKey = new Map<string, number>();
-  const byHost = new Map<string, number[]>((spec.hosts ?? []).map((host) => [host, []]));
-  nodes.forEach((node, n) => {
-    byKey.set(node.key, n);
-    if (node.host === '') return;
-    const there = byHost.get(node.host);
-    if (there === undefined) byHost.set(node.host, [n]);
-    else there.push(n);
-  });
-  return { nodes, byKey, byHost };
+  return { nodes, byKey: new Map(nodes.map((node, n) => [node.key, n])) };
 }
 
 // ── disks ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -181,27 +150,7 @@ function sharedGroups(
   return shared;
 }
 
-// ── limits, rings, replica sets ────────────────────────────────────────────────────────────────────────────────────
-
-/** Limits, and by node which of them it belongs to. Nothing is counted yet. */
-export function layoutLimits(
-  limits: readonly LimitSetSpec[],
-  { nodes, byKey }: NodeLayout,
-): { readonly limitSets: readonly LimitSet[]; readonly ofNode: readonly (readonly number[])[] } {
-  const ofNode: number[][] = Array.from({ length: nodes.length }, () => []);
-  limits.forEach((limit, i) => {
-    for (const key of limit.nodes) ofNode[byKey.get(key) ?? 0]?.push(i);
-  });
-  const limitSets = limits.map((spec) => ({
-    spec,
-    total: spec.nodes.length,
-    locked: 0,
-    down: 0,
-    unknown: 0,
-    out: new Set<number>(),
-  }));
-  return { limitSets, ofNode };
-}
+// ── rings ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 type RingPlace = readonly [storage: number, ring: number];
 
@@ -223,64 +172,6 @@ export function layoutRings(
     }),
   }));
   return { storages, ofNode };
-}
-
-export interface SetLayout {
-  readonly sets: readonly ReplicaSet[];
-  /** By node; -1: it is in none. */
-  readonly ofNode: Int32Array;
-  readonly member: readonly (SetMemberSpec | undefined)[];
-}
-
-export function layoutSets(sets: readonly ReplicaSetSpec[], { nodes, byKey }: NodeLayout): SetLayout {
-  const at = new Map(sets.map((set, i) => [set.key, i]));
-  const shardsOf = new Map<string, string[]>();
-  for (const set of sets) {
-    if (set.configSet === undefined) continue;
-    const shards = shardsOf.get(set.configSet);
-    if (shards === undefined) shardsOf.set(set.configSet, [set.key]);
-    else shards.push(set.key);
-  }
-  const ofNode = new Int32Array(nodes.length).fill(-1);
-  const member: (SetMemberSpec | undefined)[] = new Array(nodes.length);
-  const made = sets.map((set, s) => {
-    const members = set.members.map((m) => byKey.get(m.node) ?? 0);
-    set.members.forEach((m, i) => {
-      ofNode[members[i] as number] = s;
-      member[members[i] as number] = m;
-    });
-    const config = set.configSet === undefined ? -1 : (at.get(set.configSet) ?? -1);
-    return emptySet(set, members, config, shardsOf.get(set.key) ?? []);
-  });
-  return { sets: made, ofNode, member };
-}
-
-/** Whether a member can become primary. */
-export const isElectable = (member: SetMemberSpec): boolean =>
-  member.data && member.votes === 1 && member.priority > 0;
-
-function emptySet(
-  spec: ReplicaSetSpec,
-  nodes: readonly number[],
-  config: number,
-  shards: readonly string[],
-): ReplicaSet {
-  const voters = spec.members.filter((m) => m.votes === 1);
-  return {
-    spec,
-    nodes,
-    config,
-    shards,
-    voters: voters.length,
-    majority: Math.floor(voters.length / 2) + 1,
-    dataVoters: voters.filter((m) => m.data).length,
-    dataMembers: spec.members.filter((m) => m.data && m.excluded !== true).length,
-    upVoters: 0,
-    upDataVoters: 0,
-    upAcknowledging: 0,
-    upCopies: 0,
-    electable: 0,
-  };
 }
 
 /** Names without a node or a disk behind them become unavailable ones: what is not there cannot be relied on (MNT-14). */

@@ -1,5 +1,5 @@
 /** Numbers of this room, each with its reason. */
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
 /** How long a component is locked when neither action nor request says so (CMS: DefaultPermissionDuration). */
 export const DEFAULT_DURATION: Millis = 5 * MINUTE;
@@ -32,3 +32,6 @@ export const MAX_DESCRIPTION_LENGTH = 128;
 export const MAX_HOST_LENGTH = 255;
 /** Highest priority there is: what a person has approved by hand. */
 export const APPROVED_PRIORITY = -1_000_000;
+/** Expired locks are stored with every decision, so their age and number are bounded. */
+export const EXPIRED_LOCK_TTL: Millis = DAY;
+export const EXPIRED_LOCKS_KEPT = 100;

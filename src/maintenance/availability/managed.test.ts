@@ -29,7 +29,7 @@ test('C5.3 S13 a member nobody reports keeps the vote it had: it is no member th
 test('C2.5 who joins has no vote yet, and a configuration that gives none is believed', () => {
   expect(
     votesOf([member(0, { votes: 1 }), member(1, { stage: 'syncing' }), member(2, { votes: 0 })]),
-  ).toEqual([1, 0, 0]);
+  ).toEqual([1, 0]);
 });
 
 const fleetOf = (
@@ -92,7 +92,7 @@ test('C2.5 MNT-23 a set is what its document and its configuration say: interrup
     interruption: true,
     paused: true,
   });
-  expect(set({})?.members.map((m) => [m.node, m.priority, m.data])).toEqual([
+  expect(set({})?.members.map((m) => [m.node, m.priority, !m.arbiter])).toEqual([
     ['default/orders-0', 0, true],
     ['default/orders-1', 1, false],
   ]);

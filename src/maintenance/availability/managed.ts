@@ -1,9 +1,10 @@
 /** Managed databases as a part of the fleet: what their documents want and their statuses say. */
 
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
+import type { MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
 import { replicaSetKey } from '../../mongodb/plan/nameClash.ts';
 import { memberKey } from './admit.ts';
-import type { FleetSpec, LimitSetSpec, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
+import type { FleetSpec, LimitSetSpec, NodeLimit, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
 import { DEFAULT_LIMIT_PERCENT } from './limits.ts';
 
 /** A managed database as the store has it. */
@@ -13,6 +14,8 @@ export interface ManagedDatabase {
   readonly spec: MongoDBSpec;
   readonly status: MongoDBStatus | null;
 }
+
+const DEFAULT_ROUTER_LIMIT: NodeLimit = { nodes: 0, percent: DEFAULT_LIMIT_PERCENT };
 
 /** Members that hold or will hold no data yet, and such whose runtime was removed on purpose. */
 const NOT_THERE: ReadonlySet<string> = new Set(['planned', 'suspended']);
@@ -26,30 +29,35 @@ const SERVES: ReadonlySet<string> = new Set(['active', 'reloading', 'upgrading']
  */
 export function managedFleet(database: ManagedDatabase, hostUp: (host: string) => boolean): FleetSpec {
   const { namespace, name, status } = database;
-  const members = (status?.members ?? []).filter(
-    (m) => m.hostName !== undefined && !NOT_THERE.has(m.stage ?? ''),
-  );
+  const members = (status?.members ?? []).filter(hasRuntime);
   const cluster = `${namespace}/${name}`;
   const backup = status?.backup?.running;
   const nodes = members.map((m) => ({
     ...nodeOf(namespace, cluster, m, hostUp),
     ...(backup === undefined ? {} : { backup }),
   }));
-  const routers = members.filter((m) => m.role === 'router').map((m) => memberKey(namespace, m.name));
-  const limits: readonly LimitSetSpec[] =
-    routers.length === 0
-      ? []
-      : [
-          {
-            kind: 'routers',
-            name: cluster,
-            nodes: routers,
-            nodesLimit: 0,
-            percentLimit: DEFAULT_LIMIT_PERCENT,
-          },
-        ];
-  return { nodes, replicaSets: setsOf(database, members), limits };
+  const limit = (
+    kind: LimitSetSpec['kind'],
+    of: readonly NodeSpec[],
+    { nodes: nodesLimit, percent }: NodeLimit,
+  ): LimitSetSpec => ({
+    kind,
+    name: cluster,
+    nodes: of.map((node) => node.key),
+    nodesLimit,
+    percentLimit: percent,
+  });
+  const configured = database.spec.maintenance?.limits;
+  const routers = nodes.filter((node) => node.kind === 'router');
+  const limits = [
+    ...(routers.length === 0 ? [] : [limit('routers', routers, configured?.routers ?? DEFAULT_ROUTER_LIMIT)]),
+    ...(configured?.database === undefined ? [] : [limit('database', nodes, configured.database)]),
+  ];
+  return { nodes, replicaSets: setsOf(database), limits };
 }
+
+const hasRuntime = ({ hostName, stage = 'active' }: MemberStatus): boolean =>
+  hostName !== undefined && !NOT_THERE.has(stage);
 
 function nodeOf(
   namespace: string,
@@ -81,38 +89,58 @@ function stateOf({ health }: MemberStatus): NodeState {
   return health === 'unhealthy' ? 'down' : 'unknown';
 }
 
-function setsOf(database: ManagedDatabase, members: readonly MemberStatus[]): readonly ReplicaSetSpec[] {
-  const { namespace, name, spec } = database;
-  const bySet = new Map<string, MemberStatus[]>();
-  for (const member of members) {
-    if (member.role === 'router') continue;
-    const set = member.replicaSet ?? name;
-    const known = bySet.get(set);
-    if (known === undefined) bySet.set(set, [member]);
-    else known.push(member);
-  }
+function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly ReplicaSetSpec[] {
+  const mongods = (status?.members ?? []).filter((m) => m.role !== 'router');
+  const bySet = [...Map.groupBy(mongods, (m) => m.replicaSet ?? name)].filter(([, all]) =>
+    all.some(hasRuntime),
+  );
   const keyOf = (set: string): string => replicaSetKey(namespace, name, set);
-  const config = [...bySet].find(([, of]) => of[0]?.role === 'config')?.[0];
-  return [...bySet].map(([set, of]): ReplicaSetSpec => {
-    // Who is not in the set's configuration has no vote yet. Where that is not known, whoever ever served counts (C5.3).
-    const unlisted = (m: MemberStatus): number =>
-      of.every((other) => other.votes === undefined) || SERVES.has(m.stage ?? '') ? 1 : 0;
-    const role = of[0]?.role === 'config' ? 'config' : of[0]?.role === 'shard' ? 'shard' : 'replicaSet';
+  const config = bySet.find(([, all]) => all[0]?.role === 'config')?.[0];
+  return bySet.map(([set, all]): ReplicaSetSpec => {
+    const live = status?.replicaSets?.find((r) => r.name === set);
+    // Only the primary's configuration proves that a member that has served is no longer in it.
+    const isExcluded = (m: MemberStatus): boolean =>
+      m.votes === undefined &&
+      m.voteSent !== true &&
+      all.some((other) => other.votes !== undefined) &&
+      (live?.configVersion !== undefined || !SERVES.has(m.stage ?? ''));
+    const running = all.filter(hasRuntime);
+    const role = all[0]?.role === 'config' || all[0]?.role === 'shard' ? all[0].role : 'replicaSet';
+    const excluded = running.filter(isExcluded).map((m) => memberKey(namespace, m.name));
+    const otherMembers = [
+      ...all
+        .filter((m) => !hasRuntime(m) && m.votes !== undefined)
+        .map((m): SetMember => ({ ...traitsOf(m), name: m.name, healthy: false })),
+      ...(live?.unmanagedMembers ?? []).map(
+        ({ host, votes, ...rest }): SetMember => ({ ...rest, name: host, votes: votes === 0 ? 0 : 1 }),
+      ),
+    ];
     return {
       key: keyOf(set),
       role,
-      writeConcern: 'majority',
+      writeConcern: live?.defaultWriteConcern ?? 'majority',
+      writeConcernTags: live?.writeConcernTags,
       interruption: spec.maintenance?.interruption === 'Allowed',
+      members: running
+        .filter((m) => !isExcluded(m))
+        .map((m) => ({ node: memberKey(namespace, m.name), ...traitsOf(m) })),
+      ...(excluded.length === 0 ? {} : { excluded }),
+      ...(otherMembers.length === 0 ? {} : { otherMembers }),
       ...(spec.paused ? { paused: true } : {}),
-      members: of.map((m) => ({
-        node: memberKey(namespace, m.name),
-        // One that may vote by now counts, and is not counted on: the set can spare nobody in either case (C5.3).
-        votes: m.voteSent !== true && (m.votes ?? unlisted(m)) === 0 ? 0 : 1,
-        priority: m.priority ?? 1,
-        data: m.state !== 'ARBITER',
-        ...(m.voteSent !== true && m.votes === undefined && unlisted(m) === 0 ? { excluded: true } : {}),
-      })),
       ...(role === 'shard' && config !== undefined ? { configSet: keyOf(config) } : {}),
     };
   });
 }
+
+/** A member whose vote is unknown, or is being granted, counts as a voter. */
+const traitsOf = (m: MemberStatus): MemberTraits => ({
+  votes: m.votes === 0 && m.voteSent !== true ? 0 : 1,
+  priority: m.priority ?? 1,
+  ...(m.state === 'ARBITER' ? { arbiter: true } : {}),
+  ...(m.secondaryDelaySecs ? { delayed: true } : {}),
+  ...(m.tags === undefined ? {} : { tags: m.tags }),
+  ...(m.newlyAdded ? { newlyAdded: true } : {}),
+  ...(m.frozen ? { frozen: true } : {}),
+  ...(m.fsyncLocked ? { fsyncLocked: true } : {}),
+  ...(m.syncBlocked ? { syncBlocked: true } : {}),
+});

@@ -9,7 +9,7 @@ export function memberIds(nodes: readonly NodeSpec[]): ReadonlyMap<string, numbe
   const ids = new Map<string, number>();
   const taken = new Set<number>();
   for (const key of nodes.flatMap((node) => (node.id === undefined ? node.key : [])).sort()) {
-    let id = 1 + (hash(key) % MAX_ID);
+    let id = taken.size < MAX_ID ? 1 + (hash(key) % MAX_ID) : taken.size + 1;
     while (taken.has(id)) id = (id % MAX_ID) + 1;
     ids.set(key, id);
     taken.add(id);

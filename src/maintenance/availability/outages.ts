@@ -34,10 +34,6 @@ export class Outages {
     this.#all = [...this.#all, announcement];
   }
 
-  withdraw(id: string): void {
-    this.#all = this.#all.filter((a) => a.id !== id);
-  }
-
   /** Those all of whose actions are over are forgotten. */
   expire(now: Millis): void {
     this.#all = this.#all.filter((a) => a.actions.some((action) => endOf(a, action) >= now));
@@ -74,7 +70,7 @@ export function settling(
 ): Announcement | null {
   const target = action.type === 'lock' ? resolve(fleet, action) : null;
   if (target?.kind !== 'nodes') return null;
-  const members = target.nodes.filter((n) => fleet.memberOf(n) !== undefined);
+  const members = target.nodes.filter((n) => fleet.setOf(n) !== undefined);
   if (members.length === 0) return null;
   const actions = members.map(
     (n): Action => ({

@@ -18,7 +18,7 @@ const HOSTS = ['h0', 'h1', 'h2'];
 
 function set(more: Partial<NodeSpec> = {}): FleetSpec {
   const nodes = HOSTS.map((host, i) => memberNode(host, i, i === 0 ? more : {}));
-  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1 }));
   const about = { role: 'replicaSet' as const, writeConcern: 'majority' as const, interruption: false };
   return { nodes, replicaSets: [{ key: 'default/a', members, ...about }] };
 }
@@ -79,11 +79,11 @@ test('C3.1 C1.3 whoever asks again keeps the place, and has it again after it wa
   }
   desk.expire(90 * MINUTE);
   expect(desk.task('t')?.stale).toBe(true);
-  desk.fleet.setNode(0, 'up');
+  desk.fleet.updateNode(0, { ...desk.fleet.nodes[0]!, state: 'up' });
   expect(routine(desk, 90 * MINUTE)).toBe('granted');
-  desk.fleet.setNode(0, 'down');
+  desk.fleet.updateNode(0, { ...desk.fleet.nodes[0]!, state: 'down' });
   expect([waits(90 * MINUTE), desk.task('t')?.stale]).toEqual(['WouldLoseMajority', undefined]);
-  desk.fleet.setNode(0, 'up');
+  desk.fleet.updateNode(0, { ...desk.fleet.nodes[0]!, state: 'up' });
   expect(routine(desk, 90 * MINUTE)).toBe('HigherPriorityPending');
   expect(refreshTask(desk, 't', 91 * MINUTE).groups.flat()[0]?.status).toBe('PERFORMED');
 });

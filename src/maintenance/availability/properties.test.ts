@@ -163,7 +163,7 @@ class Bench {
           ...this.spec,
           nodes: this.spec.nodes.map((n, i) => (i === at ? { ...n, state: e.state } : n)),
         };
-        this.#fleet.setNode(at, e.state);
+        this.#fleet.updateNode(at, { ...this.#fleet.nodes[at]!, state: e.state });
         return null;
       }
       case 'wait':
@@ -350,8 +350,7 @@ test('MNT-04 S13 counters return to where they were when everything is given bac
       expect([...fleet.groupLocked]).toEqual([...fresh.groupLocked]);
       expect([...fleet.groupDown]).toEqual([...fresh.groupDown]);
       expect([...fleet.realmOut]).toEqual([...fresh.realmOut]);
-      expect(fleet.sets).toEqual(fresh.sets);
-      expect(fleet.limitSets).toEqual(fresh.limitSets);
+      for (const n of fleet.nodes.keys()) expect(fleet.limitSetsOf(n)).toEqual(fresh.limitSetsOf(n));
       expect(fleet.storages).toEqual(fresh.storages);
     }),
     RUNS,

@@ -36,7 +36,7 @@ function rings(): FleetSpec {
 
 function set(): FleetSpec {
   const nodes = nodesOf(5, 'member');
-  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1 }));
   const replicaSets = [
     {
       key: 's',

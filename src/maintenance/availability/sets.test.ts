@@ -29,7 +29,7 @@ function set(key: string, letters: string, more: Partial<ReplicaSetSpec> = {}, f
     node: `${key}-${i}`,
     votes: c === 'n' || c === 'z' ? (0 as const) : (1 as const),
     priority: c === 'a' || c === 'n' || c === 'z' ? 0 : 1,
-    data: c !== 'a',
+    arbiter: c === 'a',
     delayed: c === 'z',
   }));
   return {
@@ -233,10 +233,13 @@ test('C1.2 MNT-05 a refusal names lock, holder, task, deadline and the members i
   hosts('kernel', 'h0');
   const second = hosts('disk', 'h1');
   expect(second.refusal?.message).toBe(
-    'a would have 1 of 3 voting members available, but a majority is 2; unavailable: a-0 (locked by eve-p-1 of task kernel (owner eve) until 1970-01-01T00:10:00Z) on h0',
+    'a would have 1 of 3 voting members available, but a majority is 2; unavailable: a-0 (locked by eve-p-1 of task kernel (owner eve) until 1970-01-01T00:10:00Z) on h0; also affected: b (loses its majority)',
   );
   expect([second.refusal?.by, second.retryAt]).toEqual([
-    [{ kind: 'replicaSet', set: 'a', out: ['a-0'] }],
+    [
+      { kind: 'replicaSet', set: 'a', out: ['a-0'] },
+      { kind: 'replicaSet', set: 'b', out: ['b-0'] },
+    ],
     // The lock ends, and the member has settled.
     10 * MINUTE + MEMBER_SETTLE,
   ]);

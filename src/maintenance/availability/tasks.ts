@@ -4,14 +4,24 @@
  */
 import { type Millis, SECOND } from '../../base/units.ts';
 import { inFlightProblem, LOCK_DURATION } from '../../model/index.ts';
-import { HOLD, isHold } from './admit.ts';
+import { isHold } from './admit.ts';
 import { type Answer, numberOf, priorityProblem } from './answers.ts';
 import { BETTER, type Compat, ORIGINAL } from './compat.ts';
 import type { Desk } from './desk.ts';
 import { MAX_ACTIONS, MAX_DESCRIPTION_LENGTH, MAX_HOST_LENGTH, MAX_UID_LENGTH } from './limits.ts';
 import { resolve } from './resolve.ts';
 import { refuse } from './rules/look.ts';
-import type { Action, Code, Entry, Mode, Pending, Permission, ReasonCode, Refusal } from './types.ts';
+import {
+  type Action,
+  type Code,
+  type Entry,
+  HOLD,
+  type Mode,
+  type Pending,
+  type Permission,
+  type ReasonCode,
+  type Refusal,
+} from './types.ts';
 
 /** YDB's status of an operation; REST maps it to codes of errors. */
 export type TaskStatus = 'SUCCESS' | 'BAD_REQUEST' | 'UNSUPPORTED' | 'UNAVAILABLE' | 'INTERNAL_ERROR';
@@ -136,6 +146,7 @@ export function createTask(desk: Desk, spec: TaskSpec, now: Millis, options: Tas
   );
   const status = STATUS[answer.code];
   if (status !== 'SUCCESS') return failed(status, spec.uid, answer.refusal?.message ?? answer.code);
+  if (!spec.dryRun) desk.expired.removeTask(spec.uid);
   return spec.dryRun ? dryReply(spec, answer, composite, now, options) : replyOf(desk, spec.uid, answer, now);
 }
 
@@ -235,6 +246,16 @@ export function refreshTask(desk: Desk, uid: string, now: Millis): TaskReply {
   return replyOf(desk, uid, answer, now);
 }
 
+/** The request for the expired, uncompleted actions of a task that has ended; null if there are none. */
+export function expiredTask(desk: Desk, uid: string, now: Millis): TaskSpec | null {
+  desk.expire(now);
+  const locks = desk.expired.ofTask(uid, now);
+  if (locks[0] === undefined || desk.task(uid) !== undefined) return null;
+  const { partial, ...task } = locks[0].task;
+  const actions = locks.map(({ action }) => action);
+  return { ...task, uid, dryRun: false, groups: partial ? actions.map((action) => [action]) : [actions] };
+}
+
 /** How a task stands; nothing is tried. */
 export function getTask(desk: Desk, uid: string, now: Millis): TaskReply {
   desk.expire(now);
@@ -283,6 +304,7 @@ export function listTasks(desk: Desk, owner: string, now: Millis): readonly stri
 /** The task goes with everything it holds and wants. */
 export function dropTask(desk: Desk, uid: string, now: Millis, options: TaskOptions = {}): TaskReply {
   desk.expire(now);
+  desk.expired.removeTask(uid);
   const entry = personsTask(desk, uid);
   if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
   const undone = entry.held.some((p) => p.action.type !== 'lock');

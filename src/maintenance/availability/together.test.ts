@@ -22,7 +22,7 @@ function nodesOf(kind: NodeSpec['kind'], count: number): readonly NodeSpec[] {
 
 function set(count: number): FleetSpec {
   const nodes = nodesOf('member', count);
-  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1 }));
   const about = { role: 'replicaSet' as const, writeConcern: 'majority' as const, interruption: false };
   return { nodes, replicaSets: [{ key: 'default/a', members, ...about }] };
 }

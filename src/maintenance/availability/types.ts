@@ -165,6 +165,22 @@ export interface Entry {
   readonly held: readonly Permission[];
 }
 
+/** The uid prefix of Belay's own lock requests. */
+export const HOLD = 'hold:';
+
+/** A lock that expired before its task completed it. */
+export interface ExpiredLock {
+  readonly id: string;
+  readonly action: Action;
+  readonly expiredAt: Millis;
+  readonly task: Required<
+    Pick<
+      Entry,
+      'uid' | 'owner' | 'description' | 'mode' | 'priority' | 'partial' | 'maxInFlight' | 'stepDown'
+    >
+  >;
+}
+
 /** An outage that nobody asked for: somebody has told of it, or it follows work that has just ended. */
 export interface Announcement {
   readonly id: string;
@@ -179,6 +195,7 @@ export interface Announcement {
 export interface Book {
   readonly entries: readonly Entry[];
   readonly announcements: readonly Announcement[];
+  readonly expired?: readonly ExpiredLock[] | undefined;
   readonly evicting: readonly { readonly host: string; readonly entry: string }[];
   /** Number of the next permission, and of the next request. */
   readonly nextPermission: number;

@@ -79,5 +79,10 @@ test('an expired observation is repeated a bounded number of times; then the mem
     now += CONFIRMATION_AGE + 1;
   }
   confirmation.require(live.fleet, [{ action: host('h1') }]);
-  expect(confirmation.nodes(live).map((node) => node.state)).toEqual(['unknown', 'unknown', 'unknown']);
+  expect(
+    confirmation
+      .parts(live)
+      .get('mongodb/default/a')
+      ?.nodes.map((node) => node.state),
+  ).toEqual(['unknown', 'unknown', 'unknown']);
 });

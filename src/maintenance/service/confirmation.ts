@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
-import { type Action, type Fleet, type NodeSpec, resolve } from '../availability/index.ts';
+import { type Action, confirmedPart, type Fleet, type FleetSpec, resolve } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';
 import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS, OBSERVED_AT_ONCE } from './limits.ts';
 import type { FleetSource } from './ports.ts';
@@ -31,7 +31,7 @@ export class Confirmation {
 
   /** Throws `Unconfirmed` unless every managed database that these actions lock has just been observed. */
   require(fleet: Fleet, granted: readonly { readonly action: Action }[]): void {
-    if (this.#source.observe === undefined || fleet.sets.length === 0) return;
+    if (this.#source.observe === undefined) return;
     const databases = granted.flatMap(({ action }) => databasesOf(fleet, action));
     const missing =
       this.#now() > this.#expiresAt ? databases : databases.filter((name) => !this.#health.has(name));
@@ -55,26 +55,20 @@ export class Confirmation {
     this.#expiresAt = this.#now() + CONFIRMATION_AGE;
   }
 
-  /** The observed nodes. A node is up only if its status and the observation both say so. */
-  nodes(live: LiveFleet): readonly NodeSpec[] {
-    return [...this.#health].flatMap(([database, health]) =>
-      (live.part(`mongodb/${database}`)?.nodes ?? []).map((node) => confirmed(node, health?.get(node.name))),
-    );
+  /** The observed databases, by part name. */
+  parts(live: LiveFleet): ReadonlyMap<string, FleetSpec> {
+    const parts = new Map<string, FleetSpec>();
+    for (const [database, health] of this.#health) {
+      const name = `mongodb/${database}`;
+      const part = live.part(name);
+      if (part !== undefined) parts.set(name, confirmedPart(part, health ?? new Map()));
+    }
+    return parts;
   }
 
   #now(): Millis {
     return this.#clock.monotonic?.() ?? this.#clock.now();
   }
-}
-
-function confirmed(node: NodeSpec, fresh: FreshHealth | undefined): NodeSpec {
-  const observed = fresh === undefined ? 'unknown' : fresh.healthy ? 'up' : 'down';
-  return {
-    ...node,
-    state: node.state === 'up' ? observed : node.state,
-    stopped: fresh?.stopped === true,
-    ...(fresh?.primary ? { role: 'PRIMARY' } : {}),
-  };
 }
 
 function databasesOf(fleet: Fleet, action: Action): readonly string[] {

@@ -1,86 +1,84 @@
-/** Keeps the fleet in sync with its source. Health changes update counters; other changes rebuild the fleet. */
+/**
+ * Keeps the fleet in sync with its source. A database or host is replaced in place. Only a change to a YDB topology,
+ * other than the health of a small one's nodes, rebuilds the fleet.
+ */
 import type { Millis } from '../../base/units.ts';
-import { Fleet, type FleetSpec, joinFleets, type NodeSpec } from '../availability/index.ts';
+import { Fleet, type FleetSpec, joinFleets, type NodeLimit, type NodeSpec } from '../availability/index.ts';
 import { SMALL_PART } from './limits.ts';
 import type { FleetSource } from './ports.ts';
 
-/** Each part serialized without its health fields. */
-const shapes = new WeakMap<FleetSpec, string>();
-
-function shapeOf(part: FleetSpec): string {
-  const known = shapes.get(part);
-  if (known !== undefined) return known;
-  const nodes = part.nodes.map(
-    ({ state: _s, stopped: _p, startedAt: _a, role: _r, version: _v, note: _n, backup: _b, ...rest }) => rest,
-  );
-  const shape = JSON.stringify({ ...part, nodes });
-  shapes.set(part, shape);
-  return shape;
-}
-
 export class LiveFleet {
-  readonly #source: FleetSource;
-  #parts: ReadonlyMap<string, FleetSpec> = new Map();
   fleet = new Fleet({ nodes: [] });
-  /** The latest version of each node, by key. */
-  #nodes = new Map<string, FleetSpec['nodes'][number]>();
-  #overrides: ReadonlyMap<string, NodeSpec> = new Map();
+  /** Unsubscribes from the source. */
+  readonly close: () => void;
+  readonly #source: FleetSource;
+  readonly #limit: NodeLimit | undefined;
+  /** The parts as of the last refresh. */
+  #parts = new Map<string, FleetSpec>();
+  /** The names of the parts that have changed since then; null before the first refresh. */
+  #changed: Set<string> | null = null;
 
-  constructor(source: FleetSource) {
+  constructor(source: FleetSource, limit?: NodeLimit) {
     this.#source = source;
+    this.#limit = limit;
+    this.close = source.onChange((name) => this.#changed?.add(name));
   }
 
-  /** Returns true if `fleet` was replaced. */
+  /** Returns true if nodes or hosts were added, moved or removed. The locks must then be applied to `fleet` again. */
   refresh(now: Millis): boolean {
     const parts = this.#source.parts(now);
-    const names = new Set([...parts.keys(), ...this.#parts.keys()]);
-    const changed = [...names].filter((name) => parts.get(name) !== this.#parts.get(name));
-    if (changed.length === 0) return false;
-    const light = changed.every((name) => sameShape(this.#parts.get(name), parts.get(name)));
-    this.#parts = parts;
-    if (light) {
-      for (const name of changed) this.#move(parts.get(name) as FleetSpec);
-      return false;
+    const changed = this.#changed;
+    this.#changed = new Set();
+    if (
+      changed === null ||
+      [...changed].some((name) => needsRebuild(this.#parts.get(name), parts.get(name)))
+    ) {
+      this.#parts = new Map(parts);
+      this.fleet = new Fleet(joinFleets([...parts.values()].filter(isTopology)), this.#limit);
+      for (const [name, part] of parts) if (!isTopology(part)) this.fleet.setPart(name, part);
+      return true;
     }
-    this.fleet = new Fleet(joinFleets([...parts.values()]));
-    this.#nodes = new Map(this.fleet.nodes.map((node) => [node.key, node]));
-    return true;
+    return [...changed].map((name) => this.#update(name, parts.get(name))).includes(true);
   }
 
-  /** The latest version of a node. The fleet's own copy may have older health fields. */
-  node(key: string): FleetSpec['nodes'][number] | undefined {
-    return this.#nodes.get(key);
+  node(key: string): NodeSpec | undefined {
+    return this.fleet.nodes[this.fleet.node(key) ?? -1];
   }
-  nodes(): Iterable<FleetSpec['nodes'][number]> {
-    return this.#nodes.values();
+  nodes(): readonly NodeSpec[] {
+    return [...this.#parts.values()].flatMap((part) => part.nodes);
   }
   part(name: string): FleetSpec | undefined {
     return this.#parts.get(name);
   }
 
-  /** Decisions see these nodes in place of the source's, until the next call. */
-  override(nodes: readonly NodeSpec[]): void {
-    const before = this.#overrides;
-    this.#overrides = new Map(nodes.map((node) => [node.key, node]));
-    for (const key of [...before.keys(), ...this.#overrides.keys()]) this.#update(key);
+  /** Decisions see these versions of some databases, with the same nodes, until the returned function is called. */
+  override(parts: ReadonlyMap<string, FleetSpec>): () => void {
+    for (const [name, part] of parts) this.fleet.setPart(name, part);
+    return () => {
+      for (const name of parts.keys()) this.fleet.setPart(name, this.#parts.get(name));
+    };
   }
 
-  #move(part: FleetSpec): void {
-    for (const node of part.nodes) {
-      this.#nodes.set(node.key, node);
-      this.#update(node.key);
-    }
-  }
-
-  #update(key: string): void {
-    const n = this.fleet.node(key);
-    const node = this.#overrides.get(key) ?? this.#nodes.get(key);
-    if (n !== undefined && node !== undefined) this.fleet.tell(n, node);
+  #update(name: string, part: FleetSpec | undefined): boolean {
+    if (part === undefined) this.#parts.delete(name);
+    else this.#parts.set(name, part);
+    if (!isTopology(part)) return this.fleet.setPart(name, part);
+    for (const node of part?.nodes ?? []) this.fleet.updateNode(this.fleet.node(node.key) ?? -1, node);
+    return false;
   }
 }
 
-function sameShape(before: FleetSpec | undefined, after: FleetSpec | undefined): boolean {
-  if (before === undefined || after === undefined) return false;
-  if (before.nodes.length > SMALL_PART || after.nodes.length > SMALL_PART) return false;
-  return shapeOf(before) === shapeOf(after);
+const isTopology = (part: FleetSpec | undefined): boolean =>
+  part?.nodes.some(({ kind }) => kind === 'storage' || kind === 'dynamic') === true;
+
+function needsRebuild(before: FleetSpec | undefined, after: FleetSpec | undefined): boolean {
+  if (!isTopology(before) && !isTopology(after)) return false;
+  if (before === undefined || after === undefined || after.nodes.length > SMALL_PART) return true;
+  return shapeOf(before) !== shapeOf(after);
+}
+
+/** The part without the health of its nodes. */
+function shapeOf(part: FleetSpec): string {
+  const nodes = part.nodes.map(({ state: _s, startedAt: _a, version: _v, note: _n, ...rest }) => rest);
+  return JSON.stringify({ ...part, nodes });
 }

@@ -2,19 +2,17 @@ import type { Millis } from '../../base/units.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
 import type { FleetSpec, HandOver } from '../availability/index.ts';
 
-/**
- * Supplies the fleet as one part per topology or database. An unchanged part keeps its identity, so detecting changes
- * is cheap.
- */
+/** Supplies the fleet as one part per topology, database or host. */
 export interface FleetSource {
+  /** The current parts by name. A later call may update the same map. */
   parts(now: Millis): ReadonlyMap<string, FleetSpec>;
   /**
    * Observes the members of a managed database (`namespace/name`) now, in bounded time. Members that do not answer are
    * left out. A source whose parts are always current does not need it.
    */
   observe?(database: string): Promise<ReadonlyMap<string, FreshHealth>>;
-  /** Only notifies; the parts are read on demand. */
-  onChange(listener: () => void): () => void;
+  /** Reports the name of each part that changes, at the latest during `parts`. */
+  onChange(listener: (part: string) => void): () => void;
 }
 
 /** A maintenance task that holds a lock. A null `until` means until the task is deleted. */

@@ -15,6 +15,7 @@ import {
   type Admission,
   admitMember,
   BETTER,
+  type Book,
   type CompleteReply,
   completeActions,
   createTask,
@@ -23,6 +24,7 @@ import {
   type DeskOptions,
   dropTask,
   type Entry,
+  expiredTask,
   extendActions,
   Fleet,
   getTask,
@@ -30,6 +32,7 @@ import {
   type HandOver,
   isHold,
   listTasks,
+  type NodeLimit,
   ORIGINAL,
   refreshTask,
   releaseMember,
@@ -74,6 +77,8 @@ export interface MaintenanceServiceOptions {
   readonly log: Log;
   readonly source: FleetSource;
   readonly desk?: DeskOptions;
+  /** The limit on unavailable members and routers of all databases together. */
+  readonly fleetLimit?: NodeLimit | undefined;
 }
 
 type Work<T> = (desk: Desk, now: Millis) => T | Promise<T>;
@@ -101,7 +106,7 @@ export class MaintenanceService {
   constructor(options: MaintenanceServiceOptions) {
     this.#options = options;
     this.#taskStore = new TaskStore(options.store);
-    this.#live = new LiveFleet(options.source);
+    this.#live = new LiveFleet(options.source, options.fleetLimit);
     this.#desk = new Desk(new Fleet({ nodes: [] }), undefined, options.desk);
     const { store, clock, log } = options;
     this.#feed = new TaskFeed(
@@ -129,6 +134,7 @@ export class MaintenanceService {
     this.#abort.abort();
     this.#cancelTimer?.();
     this.#stopSource();
+    this.#live.close();
     await this.#following;
     await this.#turn.catch(() => undefined);
   }
@@ -255,6 +261,11 @@ export class MaintenanceService {
     });
   }
 
+  /** The request that repeats an ended task's expired actions; null if there are none. */
+  expiredTask(uid: string): Promise<TaskSpec | null> {
+    return this.#transact((desk, now) => expiredTask(desk, uid, now));
+  }
+
   complete(ids: readonly (ActionRef | string)[], by = ''): Promise<CompleteReply> {
     return this.#transact((desk, now) => completeActions(desk, ids, now), { by });
   }
@@ -366,7 +377,7 @@ export class MaintenanceService {
   hosts(): Promise<readonly HostView[]> {
     return this.#transact((desk, now) => {
       desk.expire(now);
-      return hostViews(desk, [...this.#live.nodes()], now);
+      return hostViews(desk, this.#live.nodes(), now);
     });
   }
 
@@ -401,8 +412,7 @@ export class MaintenanceService {
 
   /** The part of the fleet with this name, `topology/NAME` or a database's `mongodb/NAMESPACE/NAME`. */
   part(name: string): ReturnType<LiveFleet['part']> {
-    this.#live.refresh(this.#options.clock.now());
-    return this.#live.part(name);
+    return this.#options.source.parts(this.#options.clock.now()).get(name);
   }
 
   // ── transactions ───────────────────────────────────────────────────────────────────────────────────────────────────
@@ -411,13 +421,13 @@ export class MaintenanceService {
   async #transact<T>(work: Work<T>, { by = '', readOnly = false } = {}): Promise<T> {
     const confirmation = new Confirmation(this.#options.source, this.#options.clock);
     const confirmed: Work<T> = async (desk, now) => {
-      this.#live.override(confirmation.nodes(this.#live));
+      const revert = this.#live.override(confirmation.parts(this.#live));
       desk.beforeGrant = (granted) => confirmation.require(desk.fleet, granted);
       try {
         return await work(desk, now);
       } finally {
         desk.beforeGrant = null;
-        this.#live.override([]);
+        revert();
       }
     };
     for (;;) {
@@ -436,11 +446,10 @@ export class MaintenanceService {
     for (let left = ATTEMPTS; ; left--) {
       await this.#catchUp();
       const book = this.#desk.book();
-      const before = new Map(book.entries.map((entry) => [entry.id, entry]));
       const disabled = this.#disabled;
       try {
         const result = await work(this.#desk, this.#options.clock.now());
-        await this.#write(before, disabled !== this.#disabled, by);
+        await this.#write(book, disabled !== this.#disabled, by);
         return result;
       } catch (failure) {
         // The decision may not have been stored. Roll back until the next load, so that a failed release is repeated.
@@ -458,7 +467,6 @@ export class MaintenanceService {
     if (!this.#loaded || !(await this.#taskStore.isCurrent())) {
       this.#loaded = false;
       const loaded = await this.#taskStore.load();
-      this.#live.refresh(clock.now());
       this.#disabled = loaded.disabled;
       this.#switched = loaded.switched;
       this.#taskRefs = new Map(loaded.places);
@@ -467,8 +475,7 @@ export class MaintenanceService {
       this.#feed.found(loaded.undecided);
       for (const key of loaded.ended) this.#clear(key);
     }
-    this.#live.refresh(clock.now());
-    if (this.#desk.fleet !== this.#live.fleet) this.#desk.replaceFleet(this.#live.fleet);
+    if (this.#live.refresh(clock.now())) this.#desk.replaceFleet(this.#live.fleet);
     this.#desk.configure({ disabled: this.#disabled });
     this.#desk.takeChanges();
   }
@@ -482,10 +489,11 @@ export class MaintenanceService {
     });
   }
 
-  async #write(before: ReadonlyMap<string, Entry>, switches: boolean, by: string): Promise<void> {
+  async #write(previous: Book, switches: boolean, by: string): Promise<void> {
+    const before = new Map(previous.entries.map((entry) => [entry.id, entry]));
     const ids = this.#desk.takeChanges();
     const real = ids.filter((id) => before.get(id) !== this.#desk.entry(id));
-    if (real.length === 0 && !switches) return;
+    if (real.length === 0 && !switches && previous.expired === this.#desk.expired.all) return;
     const changed: { place: StoredTaskRef; entry: Entry | null }[] = [];
     const events: NewEvent[] = [];
     const now = this.#options.clock.now();

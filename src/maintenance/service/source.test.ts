@@ -93,22 +93,20 @@ const stateOf = (fleet: InformerFleet, part: string, now = 0) => fleet.parts(now
 
 test('C6.3 the fleet is made of topologies, databases by their namespace, and hosts; a part that stays is the same object', () => {
   const { fleet, put, drop, toldNow } = stage(topology('y'), database('a', ['h0']), object('Host', 'h0', {}));
-  const first = fleet.parts(0);
-  expect([...first.keys()].sort()).toEqual(['hosts', 'mongodb/default/a', 'topology/y']);
-  expect(first.get('hosts')).toEqual({ nodes: [], hosts: ['h0'] });
-  expect(fleet.parts(0)).toBe(first);
+  const first = new Map(fleet.parts(0));
+  expect([...first.keys()].sort()).toEqual(['host/h0', 'mongodb/default/a', 'topology/y']);
+  expect(first.get('host/h0')).toEqual({ nodes: [], hosts: ['h0'] });
   put(database('b', ['h1'], 'other'));
   put(object('Host', 'h1', {}));
   put(object('MongoDBUser', 'u', {}));
   expect(toldNow()).toBe(2);
   const second = fleet.parts(0);
   expect(second.get('mongodb/other/b')?.nodes.map((n) => [n.key, n.host])).toEqual([['other/b-0', 'h1']]);
-  expect(second.get('hosts')?.hosts).toEqual(['h0', 'h1']);
+  expect(second.get('host/h1')?.hosts).toEqual(['h1']);
   expect(second.get('mongodb/default/a')).toBe(first.get('mongodb/default/a'));
-  expect(first.has('mongodb/other/b'), 'what was given before stays as it was').toBe(false);
   drop(database('a', ['h0']));
   drop(topology('y'));
-  expect([...fleet.parts(0).keys()].sort()).toEqual(['hosts', 'mongodb/other/b']);
+  expect([...fleet.parts(0).keys()].sort()).toEqual(['host/h0', 'host/h1', 'mongodb/other/b']);
 });
 
 test('C5.3 behind a host that is not heard nothing is known, and again when it is; of one nobody here has heard of the status is believed', () => {
@@ -138,12 +136,12 @@ test('C5.3 behind a host that is not heard nothing is known, and again when it i
 test('C5.3 C6.3 pushed health is believed until it is too old, from then on nothing is known, until it is pushed again', () => {
   const { fleet, put, drop } = stage(topology('y', 0), topology('z', 0, '0s'));
   expect(stateOf(fleet, 'topology/y', 59_999)).toBe('down');
-  const fresh = fleet.parts(59_999);
-  expect(fleet.parts(59_999)).toBe(fresh);
+  const fresh = fleet.parts(59_999).get('topology/y');
+  expect(fleet.parts(59_999).get('topology/y')).toBe(fresh);
   expect(stateOf(fleet, 'topology/y', 60_000)).toBe('unknown');
   expect(stateOf(fleet, 'topology/z', 60_000)).toBe('down');
-  const old = fleet.parts(60_000);
-  expect(fleet.parts(90_000), 'nothing is made anew for what stays unknown').toBe(old);
+  const old = fleet.parts(60_000).get('topology/y');
+  expect(fleet.parts(90_000).get('topology/y')).toBe(old);
   put(topology('y', 90_000));
   expect(stateOf(fleet, 'topology/y', 90_000)).toBe('down');
   drop(topology('y', 90_000));

@@ -13,25 +13,24 @@ import type { FleetSource } from './ports.ts';
 /** The kinds that the informer must cache. */
 export const FLEET_KINDS = ['MongoDB', 'Host', 'Topology'] as const;
 
-const HOSTS = 'hosts';
-
 export const partName = (kind: string, namespace: string, name: string): string =>
-  kind === 'Topology' ? `topology/${name}` : `mongodb/${namespace}/${name}`;
+  kind === 'MongoDB' ? `mongodb/${namespace}/${name}` : `${kind.toLowerCase()}/${name}`;
 
 /** Call `close` to unsubscribe. */
 export class InformerFleet implements FleetSource {
   readonly #informer: Pick<Informer, 'all' | 'onChange'>;
   readonly #agents: Pick<Agents, 'host' | 'observe' | 'onChange'>;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(part: string) => void>();
   readonly #stop: readonly (() => void)[];
-  #parts: ReadonlyMap<string, FleetSpec> = new Map();
-  /** The parts to rebuild, by name; null means all. */
-  #dirty: Map<string, StoredObject | null> | null = null;
+  readonly #parts = new Map<string, FleetSpec>();
+  /** The names of the parts to rebuild. */
+  readonly #dirty = new Set<string>();
+  #loaded = false;
   /** When pushed health expires, by part name. */
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
-  /** MongoDB objects by part name. */
-  readonly #databases: Map<string, StoredObject>;
+  /** By part name. */
+  readonly #objects = new Map<string, StoredObject>();
 
   constructor(
     informer: Pick<Informer, 'all' | 'onChange'>,
@@ -39,11 +38,10 @@ export class InformerFleet implements FleetSource {
   ) {
     this.#informer = informer;
     this.#agents = agents;
-    this.#databases = new Map(informer.all('MongoDB').map((object) => [nameOf(object), object]));
     this.#stop = [
-      informer.onChange((change) => this.#learn(change)),
+      informer.onChange((change) => this.#objectChanged(change)),
       agents.onChange((change) => {
-        if (change.kind === 'host') this.#hostChanged(change.host);
+        if (change.kind === 'host') for (const name of this.#byHost.get(change.host) ?? []) this.#mark(name);
       }),
     ];
   }
@@ -52,34 +50,27 @@ export class InformerFleet implements FleetSource {
     for (const stop of this.#stop) stop();
   }
 
-  onChange(listener: () => void): () => void {
+  onChange(listener: (part: string) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   parts(now: Millis): ReadonlyMap<string, FleetSpec> {
-    for (const [name, until] of this.#until) if (until <= now) this.#markTopology(name);
-    if (this.#dirty !== null && this.#dirty.size === 0) return this.#parts;
-    const parts = new Map(this.#parts);
-    if (this.#dirty === null) {
-      parts.clear();
-      for (const kind of ['Topology', 'MongoDB']) {
-        for (const object of this.#informer.all(kind)) this.#make(parts, nameOf(object), object, now);
-      }
-      parts.set(HOSTS, this.#hosts());
-    } else {
-      for (const [name, object] of this.#dirty) {
-        if (name === HOSTS) parts.set(HOSTS, this.#hosts());
-        else this.#make(parts, name, object, now);
+    if (!this.#loaded) {
+      this.#loaded = true;
+      for (const object of FLEET_KINDS.flatMap((kind) => this.#informer.all(kind))) {
+        this.#objects.set(nameOf(object), object);
+        this.#dirty.add(nameOf(object));
       }
     }
-    this.#dirty = new Map();
-    this.#parts = parts;
-    return parts;
+    for (const [name, until] of this.#until) if (until <= now) this.#mark(name);
+    for (const name of this.#dirty) this.#rebuild(name, this.#objects.get(name) ?? null, now);
+    this.#dirty.clear();
+    return this.#parts;
   }
 
   async observe(database: string): Promise<ReadonlyMap<string, FreshHealth>> {
-    const object = this.#databases.get(`mongodb/${database}`);
+    const object = this.#objects.get(`mongodb/${database}`);
     const members = (object?.status as MongoDBStatus | null | undefined)?.members ?? [];
     const facts = await Promise.all(
       members.map(({ hostName: host, serviceId }) =>
@@ -91,23 +82,21 @@ export class InformerFleet implements FleetSource {
     return freshHealth(members, facts, timingFrom((object?.spec as MongoDBSpec | undefined)?.timing));
   }
 
-  #hosts(): FleetSpec {
-    return { nodes: [], hosts: this.#informer.all('Host').map((host) => host.metadata.name) };
-  }
-
-  #make(parts: Map<string, FleetSpec>, name: string, object: StoredObject | null, now: Millis): void {
+  #rebuild(name: string, object: StoredObject | null, now: Millis): void {
     this.#until.delete(name);
-    if (object === null) {
-      parts.delete(name);
-      return;
+    for (const { host } of this.#parts.get(name)?.nodes ?? []) {
+      this.#byHost.get(host)?.delete(name);
+      if (this.#byHost.get(host)?.size === 0) this.#byHost.delete(host);
     }
-    const part = object.kind === 'Topology' ? this.#topology(name, object, now) : this.#database(object);
-    for (const host of new Set(part.nodes.map((node) => node.host))) {
-      const names = this.#byHost.get(host);
-      if (names === undefined) this.#byHost.set(host, new Set([name]));
-      else names.add(name);
+    if (object === null) this.#parts.delete(name);
+    else if (object.kind === 'Host') this.#parts.set(name, { nodes: [], hosts: [object.metadata.name] });
+    else if (object.kind === 'Topology') this.#parts.set(name, this.#topology(name, object, now));
+    else {
+      const part = this.#database(object);
+      for (const { host } of part.nodes)
+        this.#byHost.set(host, (this.#byHost.get(host) ?? new Set()).add(name));
+      this.#parts.set(name, part);
     }
-    parts.set(name, part);
   }
 
   #topology(name: string, object: StoredObject, now: Millis): FleetSpec {
@@ -130,33 +119,19 @@ export class InformerFleet implements FleetSource {
     return managedFleet(database, (host) => this.#agents.host(host)?.connected !== false);
   }
 
-  #learn({ before, after }: ObjectChanged): void {
+  #objectChanged({ before, after }: ObjectChanged): void {
     const object = after ?? before;
-    if (object === null) return;
-    if (after?.kind === 'MongoDB') this.#databases.set(nameOf(after), after);
-    // After a relist, a deletion can be reported after the creation of a database with the same name.
-    else if (this.#databases.get(nameOf(object))?.metadata.uid === object.metadata.uid)
-      this.#databases.delete(nameOf(object));
-    if (object.kind === 'Host') this.#mark(HOSTS, null);
-    else if (object.kind === 'Topology' || object.kind === 'MongoDB') this.#mark(nameOf(object), after);
+    if (object === null || !FLEET_KINDS.some((kind) => kind === object.kind)) return;
+    const name = nameOf(object);
+    if (after !== null) this.#objects.set(name, after);
+    // After a relist, a deletion can be reported after the creation of an object with the same name.
+    else if (this.#objects.get(name)?.metadata.uid === object.metadata.uid) this.#objects.delete(name);
+    this.#mark(name);
   }
 
-  #hostChanged(host: string): void {
-    for (const name of this.#byHost.get(host) ?? []) {
-      const object = this.#databases.get(name);
-      if (object !== undefined) this.#mark(name, object);
-    }
-  }
-
-  #markTopology(name: string): void {
-    const object = this.#informer.all('Topology').find((o) => nameOf(o) === name);
-    if (object !== undefined) this.#mark(name, object);
-    else this.#until.delete(name);
-  }
-
-  #mark(name: string, object: StoredObject | null): void {
-    this.#dirty?.set(name, object);
-    for (const listener of this.#listeners) listener();
+  #mark(name: string): void {
+    this.#dirty.add(name);
+    for (const listener of this.#listeners) listener(name);
   }
 }
 

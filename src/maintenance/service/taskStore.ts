@@ -33,6 +33,7 @@ interface Head {
   /** The control plane's own locks and pending requests. */
   readonly holds: readonly Entry[];
   readonly announcements: readonly Announcement[];
+  readonly expired?: Book['expired'];
   readonly evicting: Book['evicting'];
   readonly disabled: boolean;
   readonly switched?: Switched;
@@ -105,8 +106,8 @@ export class TaskStore {
     }
     entries.push(...this.#head.holds);
     entries.sort((a, b) => a.createdAt - b.createdAt || numberOf(a.id) - numberOf(b.id));
-    const { nextPermission, nextRequest, announcements, evicting, disabled, switched } = this.#head;
-    const book = { entries, announcements, evicting, nextPermission, nextRequest };
+    const { nextPermission, nextRequest, announcements, evicting, expired, disabled, switched } = this.#head;
+    const book = { entries, announcements, evicting, expired, nextPermission, nextRequest };
     return { book, disabled, switched, version: this.#version, places, undecided, ended };
   }
 
@@ -145,7 +146,7 @@ export class TaskStore {
     disabled: boolean,
     switched: Switched | undefined,
   ): Promise<void> {
-    const { nextPermission, nextRequest, announcements, evicting } = book;
+    const { nextPermission, nextRequest, announcements, evicting, expired = [] } = book;
     const decisions = this.#head.decisions + 1;
     const head: Head = {
       schema: 1,
@@ -155,6 +156,7 @@ export class TaskStore {
       holds,
       announcements,
       evicting,
+      ...(expired.length === 0 ? {} : { expired }),
       disabled,
       ...(switched === undefined ? {} : { switched }),
     };

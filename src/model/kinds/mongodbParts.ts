@@ -77,8 +77,28 @@ const windowSchema = z.strictObject({
 });
 export type MaintenanceWindow = DeepReadonly<z.output<typeof windowSchema>>;
 
+const unavailableLimit = z.strictObject({
+  nodes: wholeNumber(0, 100_000)
+    .default(0)
+    .describe('Maximum number of unavailable processes; 0 for no limit.'),
+  percent: wholeNumber(0, 100)
+    .default(0)
+    .describe('Maximum percentage of unavailable processes; 0 for no limit.'),
+});
+
 /** When and how the database may be disturbed (C7.1, S1). */
 export const maintenanceSchema = z.strictObject({
+  limits: z
+    .strictObject({
+      database: unavailableLimit
+        .optional()
+        .describe('Limit for all members and routers together. Default: none.'),
+      routers: unavailableLimit.optional().describe('Limit for the routers. Default: 13 percent.'),
+    })
+    .optional()
+    .describe(
+      'Limits on unavailable processes during maintenance. One host is always allowed while all others are available.',
+    ),
   windows: z
     .array(windowSchema)
     .default([])

@@ -79,6 +79,10 @@ export const memberStatusSchema = z.strictObject({
     .record(z.string(), z.string())
     .optional()
     .describe('Tags in the current replica set configuration.'),
+  newlyAdded: z.boolean().optional().describe('MongoDB ignores the vote until initial sync has finished.'),
+  frozen: z.boolean().optional().describe('The member is not electable after rs.freeze() or rs.stepDown().'),
+  fsyncLocked: z.boolean().optional().describe('The member is under fsyncLock.'),
+  syncBlocked: z.boolean().optional().describe('The member replicates through one that is under fsyncLock.'),
   tlsMode: z.string().optional().describe('TLS mode in effect.'),
   volumeBytes: z
     .number()
@@ -116,6 +120,29 @@ export const replicaSetStatusSchema = z.strictObject({
   healthyVoters: z.int().optional().describe('Voting members known to be healthy.'),
   majority: z.int().optional().describe('Votes needed to elect a primary and to acknowledge writes.'),
   featureCompatibilityVersion: z.string().optional().describe('Current feature compatibility version.'),
+  defaultWriteConcern: z
+    .union([z.int(), z.string()])
+    .optional()
+    .describe('The w value set with setDefaultRWConcern. Absent if it is majority or was never set.'),
+  writeConcernTags: z
+    .record(z.string(), z.number())
+    .optional()
+    .describe('For a custom default write concern, the number of different values required of each tag.'),
+  unmanagedMembers: z
+    .array(
+      z.strictObject({
+        host: z.string().describe('Host and port in the replica set configuration.'),
+        healthy: z.boolean().describe('Heartbeats show the member as reachable and caught up.'),
+        votes: z.int().describe('Votes of the member.'),
+        priority: z.number().describe('Election priority.'),
+        arbiter: z.boolean().describe('Whether the member is an arbiter.'),
+        delayed: z.boolean().describe('Whether the member has a replication delay.'),
+        newlyAdded: z.boolean().describe('MongoDB ignores the vote until initial sync has finished.'),
+        tags: z.record(z.string(), z.string()).describe('Replica set tags.'),
+      }),
+    )
+    .optional()
+    .describe('Members of the replica set configuration that Belay does not manage.'),
   registered: z.boolean().optional().describe('Whether the replica set has been added as a shard.'),
 });
 export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSchema>>;

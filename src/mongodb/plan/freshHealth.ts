@@ -2,14 +2,24 @@
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Timing } from '../../model/kinds/timing.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
-import { isHealthy, stateOf, view } from './interpret.ts';
+import type { ReplicaSetModel } from './availability/check.ts';
+import { isHealthy, latestConfigOf, replicaSetOf, stateOf, view } from './interpret.ts';
 import { plannedMember } from './state.ts';
 
 export interface FreshHealth {
   readonly healthy: boolean;
   readonly primary: boolean;
   readonly stopped?: boolean;
+  /** The member's replica set, if its configuration is known. */
+  readonly replicaSet?: ReplicaSetModel;
 }
+
+const ROLES = {
+  replica: 'replicaSet',
+  shard: 'shardServer',
+  config: 'configServer',
+  router: 'router',
+} as const;
 
 /** Health by member name. `facts` has one entry for each of `members`; a member with null is left out of the result. */
 export function freshHealth(
@@ -20,7 +30,7 @@ export function freshHealth(
   const all = members.map(({ name, role, replicaSet = '', host, port }, i) => {
     const group = {
       name: replicaSet,
-      role: role === 'router' ? role : 'replicaSet',
+      role: ROLES[role ?? 'replica'],
       shardIndex: null,
     } as const;
     const member = { ...plannedMember(group, i), name, address: host ?? null, port: port ?? null };
@@ -35,6 +45,7 @@ export function freshHealth(
           healthy: isHealthy(v, all),
           primary: stateOf(v) === 'PRIMARY',
           ...(v.database === null && v.facts?.process.kind !== 'running' ? { stopped: true } : {}),
+          ...(latestConfigOf(v, all) === null ? {} : { replicaSet: replicaSetOf(v, all) }),
         },
       ]),
   );

@@ -2,6 +2,7 @@ import { formatDuration } from '../../base/units.ts';
 import { noPrimary } from './bootstrap/bootstrap.ts';
 import type { Decision } from './decisions.ts';
 import {
+  isCutOff,
   isHealthy,
   isOutsideSet,
   isStalePrimary,
@@ -64,6 +65,7 @@ function notHealthyYet(
   if (isStopping(view)) return waiting('is being stopped');
   if (isStalePrimary(view, members))
     return waiting('last reported PRIMARY, but another member has been elected');
+  if (isCutOff(view, members)) return waiting('cannot connect to the other members');
   const reporter = peerReportingDown(view, members);
   if (reporter !== null) return waiting(`is unreachable from ${reporter.member.name}`);
   if (state === 'STARTUP2') {

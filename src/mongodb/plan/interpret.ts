@@ -9,6 +9,13 @@ import type {
   PeerFacts,
   ReplSetConfig,
 } from '../../protocol/facts.ts';
+import { checkAvailability, majority, type ReplicaSetModel } from './availability/check.ts';
+import {
+  type MemberReport,
+  observedConfig,
+  observedReplicaSet,
+  observedWriteConcern,
+} from './availability/observed.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } from './types.ts';
 
@@ -103,6 +110,8 @@ interface SetView {
   /** The primary's view of its peers, by `host:port`. */
   readonly peers: ReadonlyMap<string, PeerFacts>;
   readonly rows: ReadonlyMap<string, ConfigMember>;
+  /** Computed on first use. */
+  model?: ReplicaSetModel;
 }
 
 /** Cached per list, because computing it for each member would be quadratic. */
@@ -173,7 +182,8 @@ function delayOf(view: MemberView, all: readonly MemberView[]): number {
 /** A peer that cannot reach this member although the member's own report is good; otherwise null. */
 export function peerReportingDown(view: MemberView, all: readonly MemberView[]): MemberView | null {
   if (!reportsHealthy(view, all)) return null;
-  const { members } = setOf(view, all);
+  const { members, primary } = setOf(view, all);
+  if (isCutOff(view, all)) return primary;
   const host = memberHost(view.member);
   const found = downReports.get(members) ?? downReportsAmong(members);
   downReports.set(members, found);
@@ -200,7 +210,30 @@ function downReportsAmong(members: readonly MemberView[]): DownReports {
 /** Only the views of the primary and of voters it reaches count: an isolated member lists all the others as down. */
 function isWitness(view: MemberView, members: readonly MemberView[]): boolean {
   const reached = setOf(view, members).peers.get(memberHost(view.member) ?? '')?.healthy !== false;
-  return reached && configRowOf(view, members)?.votes !== 0 && reportsHealthy(view, members);
+  return (
+    reached &&
+    !isCutOff(view, members) &&
+    configRowOf(view, members)?.votes !== 0 &&
+    reportsHealthy(view, members)
+  );
+}
+
+/**
+ * A secondary that reaches neither the primary nor a majority, while the primary reaches a majority without it. The
+ * fault is then its own, even if it still accepts connections.
+ */
+export function isCutOff(view: MemberView, all: readonly MemberView[]): boolean {
+  const { primary, rows } = setOf(view, all);
+  if (primary === null || primary === view) return false;
+  const isDown = (from: MemberView, host: string | null): boolean =>
+    from.database?.peers.some((peer) => peer.state === 'DOWN' && peer.host === host) === true;
+  if (!isDown(view, memberHost(primary.member))) return false;
+  const voters = [...rows.values()].filter((row) => row.votes === 1).map((row) => row.host);
+  const needed = majority(voters.length);
+  return (
+    voters.filter((host) => !isDown(view, host)).length < needed &&
+    voters.filter((host) => host !== memberHost(view.member) && !isDown(primary, host)).length >= needed
+  );
 }
 
 /** Whether a peer follows another primary in a newer term. That primary's own report may be missing. */
@@ -305,7 +338,7 @@ export function isJoining(view: MemberView, all: readonly MemberView[]): boolean
   return row === null || row.votes === 0;
 }
 
-export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
+export { majority };
 
 /** `old` is the only electable member, not counting its replacement. */
 export function isOnlyElectable(
@@ -316,6 +349,37 @@ export function isOnlyElectable(
   const electable = (r: ConfigMember): boolean => r.votes === 1 && r.priority > 0;
   const others = config.members.filter((r) => r.host !== old.host && r.host !== substitute?.host);
   return electable(old) && !others.some(electable);
+}
+
+function reportsOf(view: MemberView, all: readonly MemberView[]): readonly MemberReport[] {
+  const { members, primary } = setOf(view, all);
+  return members.map((v) => ({
+    name: v.member.name,
+    host: memberHost(v.member),
+    healthy: isHealthy(v, all),
+    primary: v === primary,
+    database: v.database,
+  }));
+}
+
+/** The configuration of the member's replica set, even if it has no primary. */
+export const latestConfigOf = (view: MemberView, all: readonly MemberView[]): ReplSetConfig | null =>
+  observedConfig(reportsOf(view, all));
+
+/** The member's replica set as observed. A shard gets its default write concern from the config servers in `all`. */
+export function replicaSetOf(view: MemberView, all: readonly MemberView[]): ReplicaSetModel {
+  const set = setOf(view, all);
+  set.model ??= observedReplicaSet(reportsOf(view, all), writeConcernOf(view, all), view.lagLimit);
+  return set.model;
+}
+
+function writeConcernOf(view: MemberView, all: readonly MemberView[]): string | number {
+  const { role } = view.member;
+  const source = role === 'shardServer' ? all.find((v) => v.member.role === 'configServer') : view;
+  // The cluster's metadata is always written with `w: majority`.
+  return role === 'configServer' || source === undefined
+    ? 'majority'
+    : observedWriteConcern(reportsOf(source, all));
 }
 
 export interface Quorum {
@@ -329,12 +393,9 @@ export function quorumOf(all: readonly MemberView[]): Quorum {
   // Routers do not vote; one healthy router keeps the cluster reachable.
   if (all.length > 0 && all.every((v) => v.member.role === 'router'))
     return { voters: all.length, healthyVoters: all.filter((v) => isHealthy(v, all)).length, needed: 1 };
-  const config =
-    primaryOf(all)?.database?.config ?? all.find((v) => v.database?.config)?.database?.config ?? null;
-  const votes = new Map(config?.members.map((m) => [m.host, m.votes]) ?? []);
-  const voting = config === null ? all : all.filter((v) => votes.get(memberHost(v.member) ?? '') === 1);
-  const voters = config === null ? all.length : config.members.filter((m) => m.votes === 1).length;
-  return { voters, healthyVoters: voting.filter((v) => isHealthy(v, all)).length, needed: majority(voters) };
+  if (all[0] === undefined) return { voters: 0, healthyVoters: 0, needed: 1 };
+  const { voters, availableVoters } = checkAvailability(replicaSetOf(all[0], all));
+  return { voters, healthyVoters: availableVoters, needed: majority(voters) };
 }
 
 /** True if any member is initiated, false if all report that they are not, otherwise null. */

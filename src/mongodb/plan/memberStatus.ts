@@ -1,6 +1,7 @@
 /** The status of members and replica sets, and client endpoints. */
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../protocol/facts.ts';
+import { liveConfigStatus, restrictionStatus } from './availability/status.ts';
 import type { Plan, Step } from './decisions.ts';
 import {
   configRowOf,
@@ -66,6 +67,7 @@ export function memberStatus(
     ...(member.killedAt === undefined ? {} : { killedAt: new Date(member.killedAt).toISOString() }),
     ...(facts === null ? {} : { configVersion: facts.configVersion }),
     ...(row ? settingsOf(row) : {}),
+    ...restrictionStatus(view, all),
     ...(row?.votes !== 1 && getsVote(member, plan) ? { voteSent: true } : {}),
     ...(member.activated === null ? {} : { tlsMode: member.activated.tlsMode }),
     ...volumeSize(state, member),
@@ -170,6 +172,7 @@ export function replicaSetStatus(set: ReplicaSetState, all: readonly MemberView[
     voters: q.voters,
     healthyVoters: q.healthyVoters,
     majority: q.needed,
+    ...liveConfigStatus(members[0], all),
     ...(primary?.database?.featureCompatibilityVersion
       ? { featureCompatibilityVersion: primary.database.featureCompatibilityVersion }
       : {}),

@@ -4,6 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
 import { blockedCondition, remediesStatus } from './advice/status.ts';
+import { driftWarnings } from './availability/status.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from './exposure/status.ts';
@@ -86,6 +87,7 @@ export function status(input: StatusInput): MongoDBStatus {
     warnings: [
       ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
       ...placementWarnings(input),
+      ...driftWarnings(state, all),
       ...overcommitWarnings(all, input.observed),
       ...cleanupWarnings(input),
       ...pbmVersionWarnings({ desired, all }),

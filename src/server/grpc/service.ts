@@ -167,7 +167,13 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       ({ taskUid }) => empty(taskUid),
       async (call, caller) => {
-        const { numbers } = await scopeOfTask(call, caller, call.request.taskUid);
+        const { numbers, foreign } = await scopeOfTask(call, caller, call.request.taskUid);
+        // ydbops retries a failed payload only if a refresh offers its action again, and it never gives up refreshing.
+        const expired = await deps.maintenance.expiredTask(call.request.taskUid);
+        if (expired?.owner === caller.name && (await foreign(expired.groups.flat())) === null) {
+          const reply = await deps.maintenance.create(expired, numbers.topology, options());
+          return { ...answer(reply, numbers), changed: [reply.uid] };
+        }
         const pending = (await deps.maintenance.find(call.request.taskUid))?.pending.length;
         const reply = await deps.maintenance.refresh(call.request.taskUid);
         return {

@@ -81,6 +81,25 @@ test('an expired lock can be completed, also after a restart, and that releases 
   expect((await client.complete([{ taskUid: 'roll', actionId: 'eve-p-99' }])).status).toBe('BAD_REQUEST');
 });
 
+test('a refresh offers an expired action again until it is completed or its task is dropped', async () => {
+  const stage = await open();
+  const client = stage.client('eve');
+  await lock(client, [1], SECOND);
+  await stage.clock.advance(7 * SECOND);
+  await stage.restart();
+  expect((await stage.client('orders').refresh('roll')).status).toBe('BAD_REQUEST');
+  const again = await client.refresh('roll');
+  expect([again.status, targets(again)]).toEqual(['SUCCESS', [1]]);
+  await stage.clock.advance(7 * SECOND);
+  expect((await complete(client, again)).status).toBe('SUCCESS');
+  await stage.restart();
+  expect((await client.refresh('roll')).status).toBe('BAD_REQUEST');
+  await lock(client, [1], SECOND);
+  await stage.clock.advance(7 * SECOND);
+  await client.drop('roll');
+  expect((await client.refresh('roll')).status).toBe('BAD_REQUEST');
+});
+
 test('a password that ends in a newline gives a usable token', async () => {
   const client = (await open()).client('eve');
   client.token = (await client.login('eve', `${client.token}\r\n`)).result.token;

@@ -87,9 +87,6 @@ class Player {
         const own = this.#desk.announcements().filter((a) => a.owner === owner);
         return same('count', expect['count'], own.length);
       }
-      case 'reject_notification':
-        this.#desk.withdraw(this.#names.get(String(step['reject_notification']))?.entry ?? '');
-        return [];
       case 'restart_cms':
         this.#desk = this.#open(JSON.parse(JSON.stringify(this.#desk.book())) as Book);
         return [];

@@ -76,7 +76,6 @@ const STEPS: Readonly<Record<string, Readonly<Record<string, z.ZodType>>>> = {
     list_permissions: keys('list_permissions', count),
     list_notifications: keys('list_notifications', count),
     notify: keys('', { notify: keys('as user in_seconds', { actions }), ...code }),
-    reject_notification: keys('reject_notification'),
   },
   maintenance: {
     ...common,

@@ -136,7 +136,7 @@ export const mongoFleet: fc.Arbitrary<FleetSpec> = fc
           node: key,
           votes: m.votes,
           priority: m.votes === 1 && m.data ? m.priority : 0,
-          data: m.data,
+          arbiter: !m.data,
           delayed: m.delayed,
         };
       });

@@ -8,8 +8,8 @@ import type { FleetSource } from '../../../src/maintenance/service/ports.ts';
 export const quiet: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
 export class PlayedFleet implements FleetSource {
-  #parts: ReadonlyMap<string, FleetSpec>;
-  readonly #listeners = new Set<() => void>();
+  readonly #parts: Map<string, FleetSpec>;
+  readonly #listeners = new Set<(part: string) => void>();
 
   constructor(parts: Readonly<Record<string, FleetSpec>>) {
     this.#parts = new Map(Object.entries(parts));
@@ -19,14 +19,15 @@ export class PlayedFleet implements FleetSource {
     return this.#parts;
   }
 
-  onChange(listener: () => void): () => void {
+  onChange(listener: (part: string) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  set(name: string, part: FleetSpec): void {
-    this.#parts = new Map([...this.#parts, [name, part]]);
-    for (const listener of this.#listeners) listener();
+  set(name: string, part: FleetSpec | undefined): void {
+    if (part === undefined) this.#parts.delete(name);
+    else this.#parts.set(name, part);
+    for (const listener of this.#listeners) listener(name);
   }
 
   setRole(name: string, key: string, role: string): void {
@@ -56,7 +57,7 @@ export function playedSet(name: string, hosts: readonly string[]): FleetSpec {
       cluster: `default/${name}`,
     }),
   );
-  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1, data: true }));
+  const members = nodes.map((n) => ({ node: n.key, votes: 1 as const, priority: 1 }));
   return {
     nodes,
     replicaSets: [

@@ -209,20 +209,22 @@ function setFits(
   const left = set.members.filter((m) => m.node !== key && !out.includes(m.node));
   const voters = set.members.filter((m) => m.votes === 1);
   const majority = Math.floor(voters.length / 2) + 1;
-  const data = set.members.filter((m) => m.data);
-  const copies = left.filter((m) => m.data).length;
+  const data = set.members.filter((m) => !m.arbiter);
+  const copies = left.filter((m) => !m.arbiter).length;
   if (set.interruption && voters.length - member.votes < majority) return copies > 0 || data.length <= 1;
-  if ((data.length <= 1 && member.data) || copies === 0) return false;
+  if ((data.length <= 1 && !member.arbiter) || copies === 0) return false;
   const votes = left.filter((m) => m.votes === 1).length;
   if (votes < majority) return false;
   if (mode === 'strong' && voters.length - votes > 1) return false;
-  if (!left.some((m) => m.data && m.votes === 1 && m.priority > 0)) return false;
-  const dataVoters = voters.filter((m) => m.data).length;
-  const enough =
-    set.writeConcern === 'majority'
-      ? left.filter((m) => m.data && m.votes === 1).length >= Math.min(majority, dataVoters)
-      : left.filter((m) => m.data && m.delayed !== true).length >= set.writeConcern;
-  return enough && configFits(counted, set);
+  if (!left.some((m) => !m.arbiter && m.votes === 1 && m.priority > 0)) return false;
+  const acknowledges = (members: typeof left): boolean => {
+    const prompt = members.filter((m) => !m.arbiter && !m.delayed);
+    const writeMajority = Math.min(majority, voters.filter((m) => !m.arbiter).length);
+    if (prompt.filter((m) => m.votes === 1).length < writeMajority) return false;
+    return set.writeConcern === 'majority' || prompt.length >= Number(set.writeConcern);
+  };
+  const accepted = set.interruption && !acknowledges(set.members.filter((m) => m !== member));
+  return (accepted || acknowledges(left)) && configFits(counted, set);
 }
 
 function configFits(counted: Counted, set: ReplicaSetSpec): boolean {

@@ -18,9 +18,13 @@ import {
   withOwnLocks,
 } from './look.ts';
 
+const NODE_LIMITS: readonly LimitSetSpec['kind'][] = ['cluster', 'tenant', 'routers', 'database', 'fleet'];
+
 const REASON: Readonly<Record<LimitSetSpec['kind'], ReasonCode>> = {
   cluster: 'DisabledNodesLimitReached',
   tenant: 'TenantDisabledNodesLimitReached',
+  fleet: 'DisabledNodesLimitReached',
+  database: 'TenantDisabledNodesLimitReached',
   tablets: 'SysTabletsNodeLimitReached',
   routers: 'RouterLimitReached',
 };
@@ -37,9 +41,9 @@ export function checkNodeFree(pass: Pass, n: number): Refusal | null {
     const at = allFreeAt(items.flatMap((item) => fleet.refs(item))) ?? freeAt(lock);
     return lockedRefusal(name, lock, undefined, twice, at);
   }
-  if (fleet.state(n) !== 'unknown' || fleet.memberOf(n) !== undefined) return null;
+  if (fleet.state(n) !== 'unknown' || fleet.setOf(n) !== undefined) return null;
   if (fleet.nodes[n]?.kind === 'router') return null;
-  const why = fleet.told(n)?.note ?? 'its state has not been reported';
+  const why = fleet.nodes[n]?.note ?? 'its state has not been reported';
   const message = `Cannot lock ${name}: node state: 'Unspecified': ${why}, so availability cannot be checked`;
   return refuse('DISALLOW_TEMP', 'NodeUnknown', message, [
     { kind: 'node', node: fleet.nodes[n]?.key ?? '', state: 'unknown' },
@@ -47,13 +51,12 @@ export function checkNodeFree(pass: Pass, n: number): Refusal | null {
 }
 
 /** Cluster, tenant and router limits of one node. A node that is down already makes nothing worse. */
-export function checkLimits(pass: Pass, n: number): Refusal | null {
+export function checkLimits(pass: Pass, n: number, kinds = NODE_LIMITS): Refusal | null {
   const { fleet } = pass;
   if (pass.mode === 'force' || fleet.state(n) === 'down') return null;
-  for (const kind of ['cluster', 'tenant', 'routers'] as const) {
+  for (const kind of kinds) {
     if (kind === 'tenant' && pass.ignoreTenants) continue;
-    for (const s of fleet.limitSetsOf(n)) {
-      const set = fleet.limitSets[s] as LimitSet;
+    for (const set of fleet.limitSetsOf(n)) {
       if (set.spec.kind !== kind) continue;
       const refusal = checkLimit(pass, set, n);
       if (refusal !== null) return refusal;
@@ -105,8 +108,7 @@ function othersOut(pass: Pass, set: LimitSet, n: number): number {
 export function checkTablets(pass: Pass, n: number): Refusal | null {
   const { fleet, mode } = pass;
   if (mode === 'force' || fleet.state(n) === 'down' || fleet.nodes[n]?.kind === 'dynamic') return null;
-  for (const s of fleet.limitSetsOf(n)) {
-    const set = fleet.limitSets[s] as LimitSet;
+  for (const set of fleet.limitSetsOf(n)) {
     if (set.spec.kind !== 'tablets') continue;
     const disabled = disabledWith(pass, set, n);
     const fits = (how: Mode): boolean =>

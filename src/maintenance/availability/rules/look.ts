@@ -13,6 +13,8 @@ export interface Pass {
   readonly now: Millis;
   /** Entry the request belongs to: what it holds already matters for `smart`. */
   readonly entry: string;
+  /** The request is Belay's own. */
+  readonly internal: boolean;
   readonly mode: Mode;
   readonly priority: number;
   readonly partial: boolean;

@@ -1,8 +1,16 @@
-/** MongoDB replica sets (C2.5): voters, write concern, electable members, copies of the data, config servers. */
+/** Applies the availability modes to MongoDB replica sets. `checkAvailability` says what a replica set can tolerate. */
 import type { Millis } from '../../../base/units.ts';
-import type { SetMemberSpec } from '../fleetSpec.ts';
-import { isElectable, type ReplicaSet } from '../layout.ts';
-import { HAND_OVER_TAKES, MEMBER_SETTLE } from '../limits.ts';
+import {
+  type Availability,
+  checkAvailability,
+  fullyHealthy,
+  isVoter,
+  type ReplicaSetModel,
+  restrictionOf,
+} from '../../../mongodb/plan/availability/check.ts';
+import type { Fleet } from '../fleet.ts';
+import type { ReplicaSet } from '../layout.ts';
+import { MEMBER_SETTLE } from '../limits.ts';
 import type { ReasonCode, Refusal } from '../types.ts';
 import {
   allFreeAt,
@@ -15,246 +23,202 @@ import {
   withOwnLocks,
 } from './look.ts';
 
-/** What is left of a set when one more member is out. */
-interface Rest {
-  readonly voters: number;
-  readonly dataVoters: number;
-  readonly acknowledging: number;
-  readonly copies: number;
-  readonly electable: number;
+/** The replica set with its locked members unavailable. Members are named by their node keys. */
+export function modelOf(fleet: Fleet, { spec, nodes }: ReplicaSet): ReplicaSetModel {
+  const members = spec.members.map((member, i) => {
+    const n = nodes[i] as number;
+    return {
+      name: member.node,
+      healthy: fleet.isAvailable(n),
+      primary: fleet.nodes[n]?.role === 'PRIMARY',
+      ...member,
+    };
+  });
+  const { writeConcern, writeConcernTags, otherMembers = [] } = spec;
+  return { writeConcern, writeConcernTags, members: [...members, ...otherMembers] };
 }
 
-/** Whether a member may be taken. Costs O(1); unknown members count as down (C5.3). */
-export function checkMember(pass: Pass, n: number): Refusal | null {
-  const set = pass.fleet.setOf(n);
-  const member = pass.fleet.memberOf(n);
-  if (set === undefined || member === undefined || pass.mode === 'force') return null;
-  if (member.excluded === true || pass.fleet.told(n)?.stopped === true) return null;
-  const rest = without(pass, set, n, member);
-  if (set.spec.interruption && cannotSpare(set, member)) {
-    // The spec accepts the outage; the last copy of several is still not given away.
-    return rest.copies === 0 && set.dataMembers > 1 ? lastCopy(pass, set, n) : checkBackup(pass, set, n);
-  }
-  const refusal =
-    checkCopies(pass, set, n, rest) ??
-    checkVotes(pass, set, n, rest) ??
-    checkWrites(pass, set, n, rest) ??
-    checkConfig(pass, set, n);
-  return refusal === null ? checkBackup(pass, set, n) : (tooManyOnOneHost(pass, set, n) ?? refusal);
+/** The members of one replica set that a request would stop. */
+interface Stop {
+  readonly pass: Pass;
+  readonly set: ReplicaSet;
+  readonly nodes: readonly number[];
+  readonly keys: readonly string[];
+  readonly model: ReplicaSetModel;
 }
+
+/** Locking a member that is stopped, or outside the configuration, takes nothing from its replica set. */
+export const contributes = (fleet: Fleet, n: number): boolean =>
+  fleet.nodes[n]?.stopped !== true && fleet.setOf(n)?.nodes.includes(n) === true;
+
+/** Null if these members of one replica set may be locked together. */
+export function checkMembers(pass: Pass, requested: readonly number[]): Refusal | null {
+  const { fleet } = pass;
+  const nodes = requested.filter((n) => contributes(fleet, n));
+  const set = fleet.setOf(nodes[0] ?? -1);
+  if (set === undefined || pass.mode === 'force') return null;
+  const stop: Stop = { pass, set, nodes, keys: keysOf(fleet, nodes), model: modelOf(fleet, set) };
+  const rest = checkAvailability(stop.model, stop.keys);
+  if (set.spec.interruption && isUnavoidable(stop, 'WouldLoseMajority'))
+    // The spec accepts the outage, but not the risk to the last of several copies.
+    return rest.copies === 0 && dataMembers(stop).length > 1 ? lastCopy(stop) : checkBackup(stop);
+  const refusal =
+    checkCopies(stop, rest) ?? checkVotes(stop, rest) ?? checkWrites(stop, rest) ?? checkConfigServers(stop);
+  return refusal === null ? checkBackup(stop) : (tooManyTogether(stop) ?? refusal);
+}
+
+export const keysOf = (fleet: Fleet, nodes: readonly number[]): readonly string[] =>
+  nodes.map((n) => fleet.nodes[n]?.key ?? '');
+
+const namesOf = ({ fleet }: Pass, nodes: readonly number[]): string =>
+  nodes.map((n) => fleet.nodes[n]?.name).join(', ');
+
+const dataMembers = ({ model }: Stop): ReplicaSetModel['members'] => model.members.filter((m) => !m.arbiter);
+
+const blockedBy = ({ spec }: ReplicaSet, out: readonly string[] = []): Refusal['by'] => [
+  { kind: 'replicaSet', set: spec.key, out },
+];
+
+/** Stopping any one of the members causes this problem even in a healthy replica set. */
+const isUnavoidable = ({ model, keys }: Stop, problem: Availability['problem']): boolean =>
+  keys.every((key) => checkAvailability(fullyHealthy(model), [key]).problem === problem);
 
 /** PBM chooses the members that it reads from, so any member that is up may be one of them. */
-function checkBackup(pass: Pass, set: ReplicaSet, n: number): Refusal | null {
-  const backup = pass.fleet.told(n)?.backup;
-  if (backup === undefined || pass.fleet.state(n) !== 'up') return null;
+function checkBackup({ pass: { fleet }, set, nodes }: Stop): Refusal | null {
+  const backup = nodes.map((n) => fleet.nodes[n]).find((node) => node?.state === 'up')?.backup;
+  if (backup === undefined) return null;
   const message = `backup ${backup} of ${set.spec.key} is running; wait for it, cancel it, or use force`;
-  return refuse('DISALLOW_TEMP', 'BackupRunning', message, [
-    { kind: 'replicaSet', set: set.spec.key, out: [] },
-  ]);
+  return refuse('DISALLOW_TEMP', 'BackupRunning', message, blockedBy(set));
 }
 
-/**
- * What passed all else, and whose locks are taken: primaries among it hand over first, if the request wants that and another
- * member can lead. Where none can, an outage was accepted already, and nobody is there to hand over to.
- */
-export function checkPrimaries(pass: Pass, nodes: readonly number[]): Refusal | null {
-  if (!pass.stepDown) return null;
-  const leading = nodes.filter((n) => {
-    const set = pass.fleet.setOf(n);
-    if (set === undefined || set.electable === 0 || set.upVoters < set.majority) return false;
-    return leads(pass, n) || (pass.mode !== 'force' && mayLead(pass, set, n));
-  });
-  if (leading.length === 0) return null;
-  const by = leading.map((n) => ({
-    kind: 'primary' as const,
-    set: pass.fleet.setOf(n)?.spec.key ?? '',
-    node: pass.fleet.nodes[n]?.key ?? '',
-  }));
-  const message = leading.map((n) => handingOver(pass, n)).join('; ');
-  return refuse('DISALLOW_TEMP', 'PrimaryStepsDown', message, by, pass.now + HAND_OVER_TAKES);
-}
-
-const leads = (pass: Pass, n: number): boolean => pass.fleet.told(n)?.role === 'PRIMARY';
-
-/** C5.3: nobody reports it, and nobody else is known to lead. */
-const mayLead = (pass: Pass, set: ReplicaSet, n: number): boolean =>
-  pass.fleet.state(n) === 'unknown' && !set.nodes.some((m) => leads(pass, m));
-
-function handingOver(pass: Pass, n: number): string {
-  const spec = pass.fleet.setOf(n)?.spec;
-  if (!leads(pass, n))
-    return `the state of ${name(pass, n)} is unknown and it may be the primary of ${spec?.key}; wait for its agent to report, or request the lock without step-down`;
-  const start = `${name(pass, n)} is primary of ${spec?.key}`;
-  if (spec?.paused === true)
-    return `${start}, which is paused: run rs.stepDown(), or set spec.paused to false`;
-  const note = pass.fleet.told(n)?.note;
-  return `${start} and must step down first${note === undefined ? '' : ` (${note})`}`;
-}
-
-/** The members on one host are too many by themselves, with all others well: then waiting does not help. */
-function tooManyOnOneHost(pass: Pass, set: ReplicaSet, n: number): Refusal | null {
-  const own = new Set(set.nodes.filter((m) => m === n || goesAlong(pass, m)));
-  if (own.size <= 1) return null;
-  const left = set.spec.members.filter((_, i) => !own.has(set.nodes[i] as number));
-  const voters = left.filter((m) => m.votes === 1);
-  const out = set.voters - voters.length;
-  const strict = pass.mode !== 'weak';
-  const fits =
-    voters.length >= set.majority &&
-    !(strict && out > 1) &&
-    left.some(isElectable) &&
-    acknowledged(set, left);
-  if (fits) return null;
-  const names = [...own].map((m) => name(pass, m)).join(', ');
-  const host = pass.fleet.nodes[n]?.host;
-  const together = [...own].every((m) => pass.fleet.nodes[m]?.host === host);
-  const [why, cure] = together
-    ? ['they are on one host', 'move them to separate hosts']
-    : ['they are requested together', 'request them separately'];
-  const message = `${names} of ${set.spec.key} would be unavailable at the same time because ${why}, which ${pass.mode} mode does not allow; ${cure}, use another mode, or use force mode (causes downtime)`;
-  return refuse('DISALLOW', together ? 'TooManyOnOneHost' : 'TooManyTogether', message, [
-    { kind: 'replicaSet', set: set.spec.key, out: [] },
-  ]);
-}
-
-function acknowledged(set: ReplicaSet, left: readonly SetMemberSpec[]): boolean {
-  const { writeConcern } = set.spec;
-  if (writeConcern !== 'majority')
-    return left.filter((m) => m.data && m.delayed !== true).length >= writeConcern;
-  return left.filter((m) => m.data && m.votes === 1).length >= Math.min(set.majority, set.dataVoters);
-}
-
-/** A set of one or two voters: any work on a voter means an outage. */
-const cannotSpare = (set: ReplicaSet, member: SetMemberSpec): boolean =>
-  set.voters - member.votes < set.majority;
-
-function without(pass: Pass, set: ReplicaSet, n: number, member: SetMemberSpec): Rest {
-  const counts = pass.fleet.state(n) === 'up' && !pass.fleet.nodeLocked(n) ? 1 : 0;
-  const vote = counts * member.votes;
-  const data = counts * Number(member.data);
-  return {
-    voters: set.upVoters - vote,
-    dataVoters: set.upDataVoters - vote * Number(member.data),
-    acknowledging: set.upAcknowledging - data * Number(member.delayed !== true),
-    copies: set.upCopies - data,
-    electable: set.electable - counts * Number(isElectable(member)),
-  };
-}
-
-function checkCopies(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusal | null {
-  if (set.dataMembers <= 1 && pass.fleet.memberOf(n)?.data) {
-    const message = `${name(pass, n)} is the only data-bearing member of ${set.spec.key}, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode`;
-    return refuse('DISALLOW_TEMP', 'OnlyMember', message, [
-      { kind: 'replicaSet', set: set.spec.key, out: [] },
-    ]);
+function checkCopies(stop: Stop, rest: Availability): Refusal | null {
+  const { pass, set, nodes, keys } = stop;
+  const [first, second] = dataMembers(stop);
+  if (first !== undefined && second === undefined && keys.includes(first.name)) {
+    const message = `${namesOf(pass, nodes)} is the only data-bearing member of ${set.spec.key}, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode`;
+    return refuse('DISALLOW_TEMP', 'OnlyMember', message, blockedBy(set));
   }
-  return rest.copies === 0 ? lastCopy(pass, set, n) : null;
+  return rest.copies === 0 ? lastCopy(stop) : null;
 }
 
-function lastCopy(pass: Pass, set: ReplicaSet, n: number): Refusal {
-  const sentence = `${name(pass, n)} is the last healthy data-bearing member of ${set.spec.key}`;
-  return standsInTheWay(pass, set, n, 'LastCopy', sentence);
+function lastCopy(stop: Stop): Refusal {
+  const { pass, set, nodes } = stop;
+  const names = namesOf(pass, nodes);
+  const problem = nodes.some((n) => pass.fleet.state(n) === 'up')
+    ? `${names} is the last healthy data-bearing member of ${set.spec.key}`
+    : `${set.spec.key} has no healthy data-bearing member, and ${names} may still be running`;
+  return refusalFor(stop, 'LastCopy', problem);
 }
 
-function checkVotes(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusal | null {
-  const unavailable = set.voters - rest.voters;
-  const strict = pass.mode === 'strong' || (pass.mode === 'smart' && holds(pass, set));
-  // So many of those that are out have to be back before both rules agree.
-  const back = Math.max(set.majority - rest.voters, strict ? unavailable - 1 : 0);
-  // Somebody else being out does not forbid work on a member without a vote, but a lost majority does.
-  if (rest.voters < set.majority) {
-    const sentence = `${set.spec.key} would have ${rest.voters} of ${set.voters} voting members available, but a majority is ${set.majority}${behind(set)}`;
-    return standsInTheWay(pass, set, n, 'WouldLoseMajority', sentence, back);
+function checkVotes(stop: Stop, { voters, availableVoters, majority }: Availability): Refusal | null {
+  const { pass, set } = stop;
+  const unavailable = voters - availableVoters;
+  const strict = pass.mode === 'strong' || (pass.mode === 'smart' && holdsMember(pass, set));
+  const mustReturn = Math.max(majority - availableVoters, strict ? unavailable - 1 : 0);
+  if (availableVoters < majority) {
+    const shards = pass.fleet.shardsOf(set);
+    const dependents = shards.length === 0 ? '' : `, and every shard depends on it: ${namesText(shards)}`;
+    const problem = `${set.spec.key} would have ${availableVoters} of ${voters} voting members available, but a majority is ${majority}${dependents}`;
+    return refusalFor(stop, 'WouldLoseMajority', problem, mustReturn);
   }
   if (!strict || unavailable <= 1) return null;
-  const sentence = `${unavailable} of ${set.voters} voting members of ${set.spec.key} would be unavailable, but ${pass.mode} mode allows 1`;
-  return standsInTheWay(pass, set, n, 'TooManyUnavailableMembers', sentence, back);
+  const problem = `${unavailable} of ${voters} voting members of ${set.spec.key} would be unavailable, but ${pass.mode} mode allows 1`;
+  return refusalFor(stop, 'TooManyUnavailableMembers', problem, mustReturn);
 }
 
-function checkWrites(pass: Pass, set: ReplicaSet, n: number, rest: Rest): Refusal | null {
-  if (rest.electable === 0) {
-    const sentence = `no electable member of ${set.spec.key} would be left`;
-    return standsInTheWay(pass, set, n, 'NoElectableMember', sentence);
-  }
-  const { writeConcern } = set.spec;
-  const needed = writeConcern === 'majority' ? Math.min(set.majority, set.dataVoters) : writeConcern;
-  const have = writeConcern === 'majority' ? rest.dataVoters : rest.acknowledging;
-  if (have >= needed) return null;
-  const sentence = `${set.spec.key} could not acknowledge writes: w:${writeConcern} needs ${needed} data-bearing members, but ${have} would be left`;
-  return standsInTheWay(pass, set, n, 'WriteConcernUnsatisfiable', sentence);
+function checkWrites(stop: Stop, { problem, writeProblem }: Availability): Refusal | null {
+  const { key, interruption } = stop.set.spec;
+  if (problem === null) return null;
+  if (problem === 'NoElectableMember')
+    return refusalFor(stop, problem, `no electable member of ${key} would be left`);
+  const unavoidable = isUnavoidable(stop, problem);
+  // The planner blocks such a restart itself. Belay's other locks are for step-downs, which stop no member.
+  if (unavoidable && (interruption || stop.pass.internal)) return null;
+  const fix = unavoidable ? '; to accept that, set spec.maintenance.interruption to Allowed' : '';
+  return refusalFor(stop, problem, `${key} could not acknowledge writes: ${writeProblem}${fix}`);
 }
 
-/** Every shard stands still without its config servers: none is worked on while they have no majority. */
-function checkConfig(pass: Pass, set: ReplicaSet, n: number): Refusal | null {
-  const config = pass.fleet.sets[set.config];
-  if (config === undefined || config.upVoters >= config.majority) return null;
-  const sentence = `config servers ${config.spec.key} of ${set.spec.key} have ${config.upVoters} of ${config.voters} voting members available, but a majority is ${config.majority}`;
-  return standsInTheWay(pass, config, n, 'ConfigServersUnavailable', sentence);
+/** No shard member is locked while the config servers lack a majority. */
+function checkConfigServers(stop: Stop): Refusal | null {
+  const { fleet } = stop.pass;
+  const set = fleet.configSetOf(stop.set);
+  if (set === undefined) return null;
+  const { availableVoters, voters, majority } = checkAvailability(modelOf(fleet, set));
+  if (availableVoters >= majority) return null;
+  const problem = `config servers ${set.spec.key} of ${stop.set.spec.key} have ${availableVoters} of ${voters} voting members available, but a majority is ${majority}`;
+  return refusalFor({ ...stop, set }, 'ConfigServersUnavailable', problem);
 }
 
-/** Whether this request holds a voter of the set already. */
-function holds(pass: Pass, set: ReplicaSet): boolean {
-  return set.nodes.some((n) =>
+/** A final refusal if the members of one host or group exceed the mode even in a healthy replica set. */
+function tooManyTogether(stop: Stop): Refusal | null {
+  const { pass, set, model } = stop;
+  const nodes = set.nodes.filter((n) => stop.nodes.includes(n) || goesAlong(pass, n));
+  if (nodes.length <= 1) return null;
+  const keys = keysOf(pass.fleet, nodes);
+  const { problem, voters, availableVoters } = checkAvailability(fullyHealthy(model), keys);
+  const accepted =
+    problem === 'WriteConcernUnsatisfiable' && set.spec.interruption && isUnavoidable(stop, problem);
+  if ((problem === null || accepted) && (pass.mode === 'weak' || voters - availableVoters <= 1)) return null;
+  const oneHost = new Set(nodes.map((n) => pass.fleet.nodes[n]?.host)).size === 1;
+  const [cause, fix] = oneHost
+    ? ['they are on one host', 'move them to separate hosts']
+    : ['they are requested together', 'request them separately'];
+  const message = `${namesOf(pass, nodes)} of ${set.spec.key} would be unavailable at the same time because ${cause}, which ${pass.mode} mode does not allow; ${fix}, use another mode, or use force mode (causes downtime)`;
+  return refuse('DISALLOW', oneHost ? 'TooManyOnOneHost' : 'TooManyTogether', message, blockedBy(set));
+}
+
+/** The request already holds a member of the replica set. */
+const holdsMember = (pass: Pass, set: ReplicaSet): boolean =>
+  set.nodes.some((index) =>
     pass.fleet
-      .refs({ kind: 'node', index: n })
-      .some(
-        (ref) =>
-          (ref.kind === 'pass' && ref.pass === pass.number) ||
-          (ref.kind === 'held' && ref.permission.entry === pass.entry),
-      ),
+      .refs({ kind: 'node', index })
+      .some((ref) => ref.kind === 'pass' || (ref.kind === 'held' && ref.permission.entry === pass.entry)),
   );
-}
 
-const behind = (set: ReplicaSet): string =>
-  set.shards.length === 0 ? '' : `, and every shard depends on it: ${namesText(set.shards)}`;
-
-const name = (pass: Pass, n: number): string => pass.fleet.nodes[n]?.name ?? '';
-
-function standsInTheWay(
-  pass: Pass,
-  set: ReplicaSet,
-  n: number,
+/** Adds the unavailable members, and the time at which `mustReturn` voters (by default all members) have returned. */
+function refusalFor(
+  { pass, set, nodes }: Stop,
   reason: ReasonCode,
-  sentence: string,
-  back: number | null = null,
+  problem: string,
+  mustReturn?: number,
 ): Refusal {
-  const out = set.nodes.filter((m) => m !== n && (pass.fleet.state(m) !== 'up' || pass.fleet.nodeLocked(m)));
-  const who =
-    out.length === 0
-      ? ''
-      : `; unavailable: ${namesText(out.map((m) => `${outText(pass.fleet, m)} on ${pass.fleet.nodes[m]?.host}`))}`;
-  const by = [
-    { kind: 'replicaSet' as const, set: set.spec.key, out: out.map((m) => pass.fleet.nodes[m]?.key ?? '') },
+  const { fleet } = pass;
+  const peers = set.spec.members
+    .map((member, i) => ({ member, n: set.nodes[i] as number }))
+    .filter(({ n }) => !nodes.includes(n));
+  const unavailable = peers.filter(({ n }) => !fleet.isAvailable(n));
+  const indexes = unavailable.map(({ n }) => n);
+  const others = (set.spec.otherMembers ?? []).filter((m) => !m.healthy).map((m) => m.name);
+  const restricted = peers.flatMap(({ member, n }) => {
+    const restriction = restrictionOf({
+      ...member,
+      frozen: reason === 'NoElectableMember' && member.frozen === true,
+    });
+    return restriction === null || !fleet.isAvailable(n) ? [] : `${namesOf(pass, [n])} (${restriction})`;
+  });
+  const names = [
+    ...indexes.map((n) => `${outText(fleet, n)} on ${fleet.nodes[n]?.host}`),
+    ...others.map((name) => `${name} (in the replica set configuration, but not run by Belay)`),
+    ...restricted,
   ];
+  const returns = unavailable
+    .filter(({ member }) => mustReturn === undefined || isVoter(member))
+    .flatMap(({ n }) => availableAt(fleet, n) ?? [])
+    .sort((a, b) => a - b);
   const refusal = refuse(
     'DISALLOW_TEMP',
     reason,
-    `${sentence}${who}`,
-    by,
-    back === null ? allBack(pass, out) : votersBack(pass, out, back),
+    names.length === 0 ? problem : `${problem}; unavailable: ${namesText(names)}`,
+    blockedBy(set, [...keysOf(fleet, indexes), ...others]),
+    returns[(mustReturn ?? names.length) - 1] ?? null,
   );
-  return withOwnLocks(pass, nodeLocks(pass, out), refusal);
+  return withOwnLocks(pass, nodeLocks(pass, indexes), refusal);
 }
 
-/** When all of them are back, if all of them are merely locked. */
-function allBack(pass: Pass, out: readonly number[]): Millis | null {
-  const ends = out.map((m) => backAt(pass, m));
-  return ends.length === 0 || ends.includes(null) ? null : Math.max(...ends.map((at) => at ?? 0));
-}
-
-/** When so many voters of them are back; null: not known, since too many are down or held without an end. */
-function votersBack(pass: Pass, out: readonly number[], needed: number): Millis | null {
-  const ends = out
-    .filter((m) => pass.fleet.memberOf(m)?.votes === 1)
-    .flatMap((m) => backAt(pass, m) ?? [])
-    .sort((a, b) => a - b);
-  return ends[needed - 1] ?? null;
-}
-
-/** When it counts as up again: its locks have ended, and it has settled. Null: it is down, or a lock has no known end. */
-function backAt(pass: Pass, n: number): Millis | null {
-  if (pass.fleet.state(n) !== 'up') return null;
-  const refs = pass.fleet.refs({ kind: 'node', index: n });
+/** When the member's locks and settling time have ended; null if it is down or a lock has no deadline. */
+function availableAt(fleet: Fleet, n: number): Millis | null {
+  if (fleet.state(n) !== 'up') return null;
+  const refs = fleet.refs({ kind: 'node', index: n });
   const held = allFreeAt(refs.filter((ref) => ref.kind === 'held' || ref.kind === 'queued'));
   const all = allFreeAt(refs);
   return all === null || held === null ? all : Math.max(all, held + MEMBER_SETTLE);

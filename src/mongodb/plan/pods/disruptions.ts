@@ -1,6 +1,7 @@
 /** Which pod to delete next, and the obstacles that the maintenance service cannot see. */
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import { configRowOf, hasEnded, isHealthy, type MemberView, stateOf } from '../interpret.ts';
+import { checkAvailability, fullyHealthy, isVoter } from '../availability/check.ts';
+import { hasEnded, isHealthy, type MemberView, replicaSetOf, stateOf } from '../interpret.ts';
 import { exclusiveRestore } from '../restore/state.ts';
 import { isBeforeInitiate } from '../topology.ts';
 import type { Desired, State } from '../types.ts';
@@ -55,10 +56,14 @@ export function rejoiningPeer(view: MemberView, all: readonly MemberView[]): Obs
 
 /** Checked before a grant is repeated, because a voter may have failed since the lock was acquired. */
 export function failedPeer(view: MemberView, all: readonly MemberView[]): Obstacle | null {
-  const peer = peersOf(view, all).find(
-    (other) => !isHealthy(other, all) && configRowOf(other, all)?.votes !== 0,
-  );
-  return peer === undefined
-    ? null
-    : { reason: 'TooManyUnavailableMembers', message: `${peer.member.name} is unavailable` };
+  const { name } = view.member;
+  const set = replicaSetOf(view, all);
+  if (!set.members.some((m) => m.name === name)) return null;
+  const peer = set.members.find((m) => m.name !== name && isVoter(m) && !m.healthy);
+  if (peer !== undefined)
+    return { reason: 'TooManyUnavailableMembers', message: `${peer.name} is unavailable` };
+  const { problem, writeProblem } = checkAvailability(set, [name]);
+  // The lock was granted despite any problem that the healthy replica set has too.
+  if (problem === null || checkAvailability(fullyHealthy(set), [name]).problem !== null) return null;
+  return { reason: problem, message: writeProblem ?? `no primary could be elected without ${name}` };
 }

@@ -1,7 +1,8 @@
+import { checkAvailability } from '../availability/check.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
-import { isHealthy, type MemberView, type Quorum, quorumOf } from '../interpret.ts';
+import { type Quorum, quorumOf, replicaSetOf } from '../interpret.ts';
 import type { Description } from '../stepDefinition.ts';
-import { isRouter, memberHost } from '../topology.ts';
+import { isRouter } from '../topology.ts';
 
 /** The votes of a replica set before a step, and at their lowest during it. */
 export interface PreviewVotes {
@@ -28,10 +29,9 @@ export function votesOf(
     return after.voters === before.voters ? null : { replicaSet, before, after };
   }
   // `later` shows a restarted member as healthy again, so the lost votes are counted here.
-  const config = members.find((v) => v.database?.writablePrimary)?.database?.config ?? null;
-  const votes = (v: MemberView): boolean =>
-    config === null || config.members.find((row) => row.host === memberHost(v.member))?.votes === 1;
-  const lost = members.filter((v) => stopped.includes(v.member.name) && votes(v) && isHealthy(v, members));
-  if (lost.length === 0) return null;
-  return { replicaSet, before, after: { ...before, healthyVoters: before.healthyVoters - lost.length } };
+  if (members[0] === undefined) return null;
+  const healthyVoters = checkAvailability(replicaSetOf(members[0], members), stopped).availableVoters;
+  return healthyVoters === before.healthyVoters
+    ? null
+    : { replicaSet, before, after: { ...before, healthyVoters } };
 }

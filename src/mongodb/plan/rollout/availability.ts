@@ -1,31 +1,32 @@
-import { editSpec } from '../../../model/remedy.ts';
+import { editSpec, manual } from '../../../model/remedy.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
+import { checkAvailability, fullyHealthy, isVoter, restrictionOf } from '../availability/check.ts';
 import type { Decision } from '../decisions.ts';
 import {
   configOf,
   configRowOf,
   hasEnded,
+  isCutOff,
   isHealthy,
   isOnlyElectable,
   isStopping,
   type MemberView,
   majority,
   peerReportingDown,
+  type Quorum,
   quorumOf,
+  replicaSetOf,
   stateOf,
 } from '../interpret.ts';
 import { blocked, type PlannerInput, soon, wait } from '../planner.ts';
 import { groupsOf, isRouter } from '../topology.ts';
-import type { DesiredMember } from '../types.ts';
-
-/** Without a known configuration, assume that every member votes. Every router counts. */
-const hasVote = (view: MemberView, members: readonly MemberView[]): boolean =>
-  configOf(members) === null || configRowOf(view, members)?.votes === 1;
+import type { Desired, DesiredMember } from '../types.ts';
 
 /** The member is one of at most two voters, or the only router. */
 export function isIndispensable(view: MemberView, members: readonly MemberView[]): boolean {
-  const { voters, needed } = quorumOf(members);
-  return hasVote(view, members) && voters - 1 < needed;
+  if (isRouter(view.member)) return members.length === 1;
+  const set = fullyHealthy(replicaSetOf(view, members));
+  return checkAvailability(set, [view.member.name]).problem === 'WouldLoseMajority';
 }
 
 /** No other member is electable. */
@@ -35,17 +36,58 @@ export function hasNoElectablePeer(view: MemberView, members: readonly MemberVie
 }
 
 /** The healthy voters that remain without this member. */
-export function votesWithout(view: MemberView, members: readonly MemberView[]) {
+export function votesWithout(
+  view: MemberView,
+  members: readonly MemberView[],
+): Quorum & { readonly left: number } {
   const quorum = quorumOf(members);
-  const left = quorum.healthyVoters - (isHealthy(view, members) && hasVote(view, members) ? 1 : 0);
-  return { ...quorum, left, enough: left >= quorum.needed };
+  const left = isRouter(view.member)
+    ? quorum.healthyVoters - Number(isHealthy(view, members))
+    : checkAvailability(replicaSetOf(view, members), [view.member.name]).availableVoters;
+  return { ...quorum, left };
 }
 
 /** Other unhealthy members. Those outside the configuration are ignored: they may be waiting for this rollout. */
 export function unhealthyPeers(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
-  const config = configOf(members);
-  const isIn = (v: MemberView): boolean => config === null || configRowOf(v, members) !== null;
-  return members.filter((v) => v !== view && isIn(v) && !isHealthy(v, members));
+  const configured = new Set(replicaSetOf(view, members).members.map((m) => m.name));
+  return members.filter((v) => v !== view && configured.has(v.member.name) && !isHealthy(v, members));
+}
+
+/** Why writes would stall without the member even if all others were healthy, although a majority remains. */
+function permanentWriteProblem(view: MemberView, all: readonly MemberView[]): string | null {
+  if (isRouter(view.member)) return null;
+  const rest = checkAvailability(fullyHealthy(replicaSetOf(view, all)), [view.member.name]);
+  return rest.problem === 'WouldLoseMajority' ? null : rest.writeProblem;
+}
+
+/** Why writes would stall while the member restarts; null if they would not, or the spec allows it. */
+export function writeProblem(view: MemberView, all: readonly MemberView[], desired: Desired): string | null {
+  if (isRouter(view.member) || (desired.interruption && permanentWriteProblem(view, all) !== null))
+    return null;
+  return checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem;
+}
+
+function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Blocked | null {
+  const problem = desired.interruption ? null : permanentWriteProblem(view, all);
+  if (problem === null) return null;
+  return blocked(
+    'WouldInterrupt',
+    'spec',
+    `writes would stall while ${view.member.name} restarts: ${problem}`,
+    manual('add data-bearing members, or lower the default write concern with setDefaultRWConcern'),
+    editSpec('set spec.maintenance.interruption: Allowed', 'spec.maintenance.interruption'),
+  );
+}
+
+/** Unavailable voters that `unhealthyPeers` does not list: unmanaged members, and members under fsyncLock. */
+function otherUnavailableVoters(view: MemberView, members: readonly MemberView[]): readonly string[] {
+  return replicaSetOf(view, members).members.flatMap((m) => {
+    if (m.name === view.member.name || !isVoter(m)) return [];
+    if (m.healthy) return m.fsyncLocked ? `${m.name} (${restrictionOf(m)})` : [];
+    return members.some((v) => v.member.name === m.name)
+      ? []
+      : `${m.name} (unavailable, not managed by Belay)`;
+  });
 }
 
 /** Lists the members with their health problems. */
@@ -57,13 +99,14 @@ function healthProblem(view: MemberView, members: readonly MemberView[]): string
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
   if (view.database === null) return 'not responding';
+  if (isCutOff(view, members)) return 'cannot connect to the other members';
   const reporter = peerReportingDown(view, members);
   if (reporter !== null) return `not yet reachable from ${reporter.member.name}`;
   if (isRouter(view.member)) return 'cannot reach the config servers';
   return stateOf(view) === 'SECONDARY' ? 'not caught up' : (stateOf(view) ?? 'state unknown');
 }
 
-/** Null if all other members are healthy and a majority remains, or the spec allows the interruption. */
+/** Null if all other members are healthy and the replica set stays available, or the spec allows the interruption. */
 export function availabilityObstacle(
   input: PlannerInput,
   view: MemberView,
@@ -73,9 +116,16 @@ export function availabilityObstacle(
   const unhealthy = unhealthyPeers(view, members);
   if (unhealthy.length === 0 && isIndispensable(view, members))
     return input.desired.interruption ? null : interruption(input, view, members);
-  const { left, enough, healthyVoters, voters, needed } = votesWithout(view, members);
-  if (unhealthy.length === 0 && enough) return null;
-  const who = unhealthyText(unhealthy, members);
+  const { left, healthyVoters, voters, needed } = votesWithout(view, members);
+  const who = [unhealthyText(unhealthy, members), ...otherUnavailableVoters(view, members)]
+    .filter((text) => text !== '')
+    .join(', ');
+  if (who === '' && left >= needed) {
+    const problem = writeProblem(view, input.all, input.desired);
+    if (problem === null) return null;
+    const detail = `restart of ${name} is waiting because writes would stall: ${problem}`;
+    return writeConcernBlock(input, view) ?? wait('WouldLoseMajority', soon(input), detail, name);
+  }
   const why =
     who === ''
       ? `restart of ${name} would reduce the healthy voters to ${left}`
@@ -155,7 +205,8 @@ export function restartBlock(
   view: MemberView,
   members: readonly MemberView[],
 ): Blocked | null {
-  if (!isIndispensable(view, members)) return noSuccessor(input, view, members);
+  if (!isIndispensable(view, members))
+    return noSuccessor(input, view, members) ?? writeConcernBlock(input, view);
   const decision = input.desired.interruption ? null : interruption(input, view, members);
   return decision?.kind === 'blocked' ? decision : null;
 }

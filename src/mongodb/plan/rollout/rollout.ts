@@ -2,6 +2,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../model/index.ts';
 import { editSpec } from '../../../model/remedy.ts';
+import { checkAvailability } from '../availability/check.ts';
 import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import { awaitsStoppedPeers } from '../guard.ts';
@@ -19,6 +20,7 @@ import {
   mayBePrimary,
   peerReportingDown,
   primaryOf,
+  replicaSetOf,
   runsAssignedConfig,
   stateOf,
 } from '../interpret.ts';
@@ -43,7 +45,7 @@ import {
   supportsOnlineRotation,
 } from '../tls/certificates.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
-import { type Group, groupsOf, isBeingReplaced, isRouter, memberHost } from '../topology.ts';
+import { type Group, groupsOf, isBeingReplaced, isRouter } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { newestRunOf, reportsNewestRun } from '../versions.ts';
 import { closedWindow } from '../windows.ts';
@@ -403,12 +405,9 @@ function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | 
 
 /** A healthy, caught-up secondary that can become primary. */
 export function electableSecondary(primary: MemberView, members: readonly MemberView[]): MemberView | null {
-  const config = primary.database?.config ?? null;
-  const electable = (v: MemberView): boolean => {
-    const row = config?.members.find((m) => m.host === memberHost(v.member));
-    return v !== primary && row !== undefined && row.priority > 0 && row.votes === 1 && isHealthy(v, members);
-  };
-  return members.find(electable) ?? null;
+  if (primary.database?.config == null) return null;
+  const { electable } = checkAvailability(replicaSetOf(primary, members), [primary.member.name]);
+  return members.find((v) => electable.includes(v.member.name)) ?? null;
 }
 
 function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {

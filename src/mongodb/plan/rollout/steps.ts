@@ -50,7 +50,13 @@ import {
 } from '../stepDefinition.ts';
 import { memberHost } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
-import { hasNoElectablePeer, isIndispensable, unhealthyPeers, votesWithout } from './availability.ts';
+import {
+  hasNoElectablePeer,
+  isIndispensable,
+  unhealthyPeers,
+  votesWithout,
+  writeProblem,
+} from './availability.ts';
 import { notOfSeries } from './fcv.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
 import { electableSecondary, isDown, isVoluntary, needsConfig } from './rollout.ts';
@@ -173,7 +179,9 @@ function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
   if (isIndispensable(view, members)) return guardInterruption(view, members, desired);
   if (view.database?.writablePrimary) return mustStepDown(view);
   const { left, needed, healthyVoters, voters } = votesWithout(view, members);
-  return left < needed ? noMajority(healthyVoters, voters, needed) : null;
+  if (left < needed) return noMajority(healthyVoters, voters, needed);
+  const problem = writeProblem(view, views(state, cluster.observed), desired);
+  return problem === null ? null : refuse('WouldInterrupt', problem);
 }
 
 const mustStepDown = ({ member }: MemberView): Refusal =>
