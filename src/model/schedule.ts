@@ -42,7 +42,8 @@ const MACROS: Readonly<Record<string, string>> = {
 
 /** Reads a five-field cron line (minute hour day-of-month month day-of-week; lists, ranges, steps, names, @daily). */
 export function parseCron(text: string): Result<CronSchedule, string> {
-  const line = MACROS[text.trim().toLowerCase()] ?? text.trim();
+  const macro = text.trim().toLowerCase();
+  const line = (Object.hasOwn(MACROS, macro) ? MACROS[macro] : undefined) ?? text.trim();
   const parts = line.split(/\s+/);
   if (parts.length !== 5) {
     return err(

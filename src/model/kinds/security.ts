@@ -38,7 +38,9 @@ const tlsSchema = z.strictObject({
   additionalCertificateDomains: z
     .array(certificateDomain)
     .default([])
-    .describe('Additional DNS names for the certificates that Belay issues.'),
+    .describe(
+      'Additional DNS names for the certificates that Belay issues: each name and MEMBER.NAME, or a wildcard such as *.example.com.',
+    ),
 });
 
 const authenticationSchema = z.strictObject({

@@ -4,11 +4,12 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { remembered } from '../../base/memo.ts';
 import { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
-import { SYSTEM_USERNAMES } from '../../model/index.ts';
+import { isDnsName, SYSTEM_USERNAMES } from '../../model/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
@@ -288,14 +289,17 @@ export function certificateNames(desired: Desired, member: MemberState): readonl
     'localhost',
     '127.0.0.1',
     '::1',
-    ...desired.certificateDomains.map((domain) => `${hostname}.${domain}`),
+    // The member's name cannot precede a wildcard, or a domain of nearly the maximum length.
+    ...desired.certificateDomains
+      .map((domain) => `${hostname}.${domain}`)
+      .filter((name) => isDnsName(name.toLowerCase())),
     ...desired.certificateDomains,
   ];
   return [...new Set(all)];
 }
 
 const covers = (certificate: X509Certificate, name: string): boolean =>
-  /^[\d.]+$|:/.test(name)
+  isIP(name) !== 0
     ? certificate.checkIP(name) !== undefined
     : certificate.checkHost(name, { wildcards: false, subject: 'never' }) !== undefined;
 

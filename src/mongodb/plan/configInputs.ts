@@ -17,7 +17,9 @@ import type { AssignedCertificate, AssignedConfig, Desired, Goal, MemberState, S
 /** The WiredTiger cache size. Without a memory limit it is the minimum, so that many members fit on one host. */
 export function cacheGb(desired: { readonly memoryBytes: Bytes | null }): number {
   if (desired.memoryBytes === null) return 0.25;
-  return Math.max(0.25, Math.floor(0.5 * (desired.memoryBytes / GIB - 0.5) * 100) / 100);
+  const half = Math.floor(0.5 * (desired.memoryBytes / GIB - 0.5) * 100) / 100;
+  // mongod refuses a size outside this range.
+  return Math.min(10_000, Math.max(0.25, half));
 }
 
 /** Excludes the member count, so that scaling restarts no member, and the version, which is rolled out separately. */

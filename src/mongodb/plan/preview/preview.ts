@@ -32,7 +32,10 @@ export interface Preview {
   /** The blocks that keep the plan from converging. */
   readonly refusals: readonly { readonly by: BlockReason; readonly detail: string; readonly fix: string }[];
   /** The waits before the first step, or after the last if the plan does not converge. */
-  readonly waits: readonly { readonly on: WaitReason | 'Paused'; readonly detail: string }[];
+  readonly waits: readonly {
+    readonly on: WaitReason | 'Paused' | 'PlanTruncated';
+    readonly detail: string;
+  }[];
   readonly converges: boolean;
 }
 
@@ -43,8 +46,10 @@ export interface DetailedPreview extends Preview {
   readonly disruptions: readonly (Disruption & { readonly step: number })[];
 }
 
-/** Stops a planner that loops. */
+/** Bounds the time of a request. */
 const MAX_ROUNDS = 200;
+/** A plan that needs more rounds than this per member is looping. */
+const ROUNDS_PER_MEMBER = 12;
 /** Waits that only the passing of time ends. */
 const TIMED: ReadonlySet<WaitReason> = new Set(['MaintenanceWindow', 'ClientsLookAgain']);
 
@@ -112,7 +117,11 @@ export function detailedPreview(
     model = settled;
     at += RETRY_CAP;
   }
-  check(false, 'L2', `the plan exceeds ${MAX_ROUNDS} rounds`);
+  const members = Math.max(state.members.length, model.state.members.length);
+  check(members * ROUNDS_PER_MEMBER > MAX_ROUNDS, 'L2', `the plan exceeds ${MAX_ROUNDS} rounds`);
+  const detail = `only the first ${steps.length} steps of this large change are shown; the others are planned as it runs`;
+  waits = [...waits, { on: 'PlanTruncated', detail }];
+  return result([], false);
 }
 
 /** Applies the steps to the model. Their guards must agree with the planner. */
