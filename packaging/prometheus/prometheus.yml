@@ -1,6 +1,6 @@
 # List every control plane in both jobs. For one that runs with --tls, add to both:
 #   scheme: https
-#   tls_config: { ca_file: ca.pem }
+#   tls_config: { ca_file: control-plane-ca.pem }
 global:
   scrape_interval: 30s
   evaluation_interval: 30s

@@ -1,4 +1,5 @@
 /** How agents and the command line recognize a control plane's certificate. */
+import { X509Certificate } from 'node:crypto';
 import tls, { type PeerCertificate } from 'node:tls';
 
 const checkHostname = tls.checkServerIdentity;
@@ -12,4 +13,13 @@ export function checkControlPlaneIdentity(hostname: string, certificate: PeerCer
     return checkHostname(hostname, certificate);
   const error = new Error('the certificate belongs to a database member, not to a control plane');
   return Object.assign(error, { code: 'CERT_REJECTED' });
+}
+
+/** The start of the common name of every database CA. */
+export const DATABASE_CA_NAME = 'Belay database CA';
+
+/** The certificates of a PEM bundle that may vouch for a control plane. `ca.pem` also holds the CAs of the databases. */
+export function controlPlaneCas(bundle: string): readonly string[] {
+  const certificates = bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  return certificates.filter((pem) => !new X509Certificate(pem).subject.includes(`CN=${DATABASE_CA_NAME}`));
 }

@@ -260,7 +260,8 @@ export interface Store {
   /** The first write wins; returns the stored value. */
   initSetting(name: string, value: string): Promise<string>;
 
-  appendAudit(record: AuditRecord): Promise<void>;
+  /** `replaces` is the `seq` of a record that was committed with its change, before the request's result was known. */
+  appendAudit(record: AuditRecord, replaces?: number): Promise<void>;
   /** Newest first. */
   audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]>;
 

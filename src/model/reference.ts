@@ -1,5 +1,6 @@
 import { CATALOG, PBM_PACKAGE_VERSION } from './catalog.ts';
 import { elementFields, isEmpty } from './explain.ts';
+import { HARMLESS_OPTIONS } from './harmlessOptions.ts';
 import { MANAGED_KEYS } from './managedKeys.ts';
 import { API_VERSION } from './meta.ts';
 import { KINDS, type KindInfo } from './registry.ts';
@@ -91,5 +92,8 @@ function managedKeySection(): string {
     '## mongod options that Belay manages',
     'These options and their sub-options are rejected in every additionalMongodConfig, whether dotted or nested and regardless of case.',
     ['| key | instead |', '|---|---|', ...rows].join('\n'),
+    '## Server options for namespace roles',
+    'A role that is limited to namespaces can set or change only log verbosity and these options:',
+    HARMLESS_OPTIONS.map((key) => `\`${key}\``).join(', '),
   ].join('\n\n');
 }

@@ -67,17 +67,24 @@ export function requireRole(identity: Identity, needed: Role, namespace: string 
   const place = namespace === null ? ' for the whole installation' : ` in namespace ${namespace}`;
   const subject = identity.name.startsWith('oidc:') ? 'user' : 'token';
   const has = held === undefined ? 'no role' : `role ${held}`;
-  const own = namespace === null ? '' : namespacesWith(identity, needed)?.join(', ');
   throw new BelayError(
     'Forbidden',
     `${subject} ${identity.name} has ${has}${scoped ? place : ''}, but ${needed} is needed: ${what}`,
-    {
-      retry: 'never',
-      fix: own
-        ? `use one of your namespaces (${own}) with -n, or ask an admin for access`
-        : `use a token with role ${needed}; an admin can create one: ${tokenCommand(needed, namespace)}`,
-    },
+    { retry: 'never', fix: accessAdvice(identity, needed, namespace) },
   );
+}
+
+/** An admin may paste the command, so it never covers a namespace in which the caller has no role. */
+function accessAdvice(identity: Identity, needed: Role, namespace: string | null): string {
+  const own = namespacesWith(identity, needed)?.join(', ');
+  if (namespace === null && Object.keys(grantsOf(identity)).some((key) => key !== '*'))
+    return `ask someone with role ${needed} for the whole installation to do this`;
+  if (roleIn(identity, namespace) === undefined)
+    return own
+      ? `use one of your namespaces (${own}) with -n, or ask an admin for access`
+      : 'ask an admin for access';
+  const command = tokenCommand(needed, namespace);
+  return `use a token with role ${needed}; an admin can create one: ${command}`;
 }
 
 /**

@@ -185,7 +185,7 @@ const isExpired = (row: TokenRow, clock: Clock): boolean =>
   row.expiresAt !== null && row.expiresAt <= clock.now();
 
 const MAKE_NEW: Readonly<Record<TokenRow['kind'], string>> = {
-  api: 'Create a new token on the control plane: belay token create',
+  api: 'Ask an admin for a new token with the same role and namespaces; see belay token create --help',
   join: 'Create a new token on the control plane: belay host token',
   session: 'Sign in again.',
   link: 'Create a new sign-in link: belay console',

@@ -44,6 +44,8 @@ export interface ApiDeps {
   readonly mcp?: Pick<McpInstallation, 'entry'>;
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
+  /** The CAs of the control plane and of the databases in these namespaces, or in all. */
+  readonly trustBundle: (namespaces?: readonly string[]) => Promise<string>;
   /** The PEM bundle that clients of a database must trust. */
   readonly databaseCaPem: (uid: string) => Promise<string>;
   /** The control plane's host names if its CA signs this database's certificates, otherwise none. */

@@ -3,9 +3,11 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { clusterKey, create, replicaSet } from '../../test/support/effects/rig.ts';
 import type { Log } from '../base/log.ts';
+import { controlPlaneCas } from '../channel/serverIdentity.ts';
 import { parseAddress } from './address.ts';
-import { masterKeyFile, rotateMasterKeyOf } from './auth/masterKey.ts';
+import { masterKeyFile, rotateMasterKeyOf, storeUrlOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
 import { isLoopback, type RunningServer, type ServerOptions, startServer } from './start.ts';
 
@@ -77,7 +79,7 @@ test('S8 the first start makes an admin token that only its owner may read; it s
   expect(tokenOf(await start(folder))).not.toBe(token);
 });
 
-test('off loopback the API is served over TLS only, with a certificate of the CA in ca.pem', async () => {
+test('off loopback the API is served over TLS only, with a certificate of the control-plane CA', async () => {
   const folder = scratch();
   await expect(start(folder, { listen: { host: '0.0.0.0', port: 0 } })).rejects.toMatchObject({
     code: 'Usage',
@@ -137,4 +139,38 @@ test('the master key is rotated while no control plane runs; the old one opens n
   await expect(
     start(scratch(), { storeUrl: `sqlite:${join(folder, 'belay.db')}`, masterKeyFile: done.oldKeyFile }),
   ).rejects.toMatchObject({ code: 'MasterKeyWrong' });
+});
+
+test('ca.pem has the CA of every database, on every control plane and after a restart', async () => {
+  const [one, two] = [scratch(), scratch()];
+  const first = await start(one);
+  const shared = { storeUrl: storeUrlOf(one), masterKeyFile: masterKeyFile(one) };
+  const second = await start(two, shared);
+  const bundles = () => [one, two].map((folder) => readFileSync(join(folder, 'ca.pem'), 'utf8'));
+  const { store, databaseCas, tokens } = first.controlPlane;
+  const { uid } = (await create(store, 'MongoDB', 'orders', replicaSet())).metadata;
+  await expect.poll(() => databaseCas.read(uid).then(({ caPem }) => caPem)).not.toBe(first.caPem);
+  const ca = await databaseCas.read(uid);
+  await expect.poll(bundles).toEqual(Array(2).fill(first.caPem + ca.caPem));
+  await stop(second);
+  await ca.introduce();
+  await start(two, shared);
+  await expect.poll(bundles).toEqual(Array(2).fill(first.caPem + ca.caPem));
+  expect(readFileSync(first.caFile, 'utf8')).toBe(first.caPem);
+  expect(controlPlaneCas(bundles()[0] ?? '')).toEqual([first.caPem.trim()]);
+
+  for (const [namespace, own] of Object.entries({ default: ca.caPem, other: '' })) {
+    const { token } = await tokens.createApiToken({
+      name: 'team',
+      role: 'viewer',
+      namespaces: [namespace],
+      validFor: null,
+    });
+    const response = await fetch(`${first.url}/api/v1/ca`, {
+      headers: { authorization: `Bearer ${token.reveal()}` },
+    });
+    expect(await response.json()).toEqual({ caPem: first.caPem + own, controlPlaneCaPem: first.caPem });
+  }
+  await store.update(clusterKey('orders'), { delete: true });
+  await expect.poll(bundles).toEqual(Array(2).fill(first.caPem));
 });

@@ -19,6 +19,7 @@ import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
 import { createSignInLink } from './auth/signInLink.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
+import { TrustBundle } from './auth/trustBundle.ts';
 import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { ApiDeps, JoinInvitation, SignInOptions } from './deps.ts';
@@ -68,7 +69,7 @@ export interface RunningServer {
   readonly agentUrls: readonly string[];
   readonly caFingerprint: string;
   readonly caPem: string;
-  /** Path of the CA bundle for TLS clients. */
+  /** Path of the CA bundle for API clients. */
   readonly caFile: string;
   /** File with an admin token, made at the first start. */
   readonly tokenFile: string;
@@ -111,9 +112,12 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     zerops: options.zerops,
     ...(options.publicUrls === undefined ? {} : { agentUrls: options.publicUrls }),
   });
+  const trust = new TrustBundle(controlPlane, dataDir);
   try {
-    return await serve(options, controlPlane);
+    await trust.open();
+    return await serve(options, controlPlane, trust);
   } catch (error) {
+    await trust.close();
     await controlPlane.close();
     throw error;
   }
@@ -129,17 +133,17 @@ async function findMasterKey(options: ServerOptions, storeUrl: string): Promise<
   return loadMasterKey({ ...sources, create: !known });
 }
 
-async function serve(options: ServerOptions, controlPlane: ControlPlane): Promise<RunningServer> {
+async function serve(
+  options: ServerOptions,
+  controlPlane: ControlPlane,
+  trust: TrustBundle,
+): Promise<RunningServer> {
   const { listen, log } = options;
   const { caPem } = controlPlane.ca;
-  const deps = apiDeps(options, controlPlane);
+  const deps = apiDeps(options, controlPlane, trust);
   if (options.opsManagerBootstrap !== undefined) await bootstrapKey(deps, options.opsManagerBootstrap);
   reconcileProjects(deps, controlPlane.engine);
   const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
-  const caFile = path.join(options.dataDir, 'ca.pem');
-  await atomicWriteFile(caFile, caPem, 0o644);
-  // Keep the file current for local clients during a CA rotation.
-  const leave = controlPlane.ca.onChange(() => void atomicWriteFile(caFile, controlPlane.ca.caPem, 0o644));
   const names = [listen.host, ...apiNames(options)];
   const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
   const own = options.tls
@@ -185,7 +189,7 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
     agentUrls: controlPlane.agentUrls,
     caFingerprint: controlPlane.caFingerprint,
     caPem,
-    caFile,
+    caFile: trust.controlPlaneFile,
     tokenFile,
     maintenancePort: endpoint?.port ?? null,
     controlPlane,
@@ -195,7 +199,7 @@ async function serve(options: ServerOptions, controlPlane: ControlPlane): Promis
       return (options.signIn?.consoleUrl ?? url) + link.path;
     },
     close: async () => {
-      leave();
+      await trust.close();
       stop();
       await options.mcpInstaller?.close();
       await endpoint?.close();
@@ -226,7 +230,7 @@ async function maintenanceEndpoint(
   });
 }
 
-function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
+function apiDeps(options: ServerOptions, controlPlane: ControlPlane, trust: TrustBundle): ApiDeps {
   const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
     controlPlane;
   const members = new HostMembers(engine.informer);
@@ -248,6 +252,7 @@ function apiDeps(options: ServerOptions, controlPlane: ControlPlane): ApiDeps {
       namespaces: options.zerops.namespaces ?? [],
       readProject: async () => controlPlane.zerops?.readProject(),
     },
+    trustBundle: (namespaces) => trust.pem(namespaces),
     databaseCaPem: async (uid) => (await controlPlane.databaseCas.read(uid)).caPem,
     reservedNames: async (uid) => {
       const { ca, databaseCas, agentUrls } = controlPlane;

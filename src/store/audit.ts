@@ -1,5 +1,5 @@
 /** Audit queries and retention, in SQL and in memory. */
-import { AUDIT_TYPES, type AuditQuery, type StoredAuditRecord } from '../engine/audit.ts';
+import { AUDIT_TYPES, type AuditQuery, type AuditRecord, type StoredAuditRecord } from '../engine/audit.ts';
 import type { Db, Tx } from './dialect.ts';
 
 const EQUALITY_FILTERS = ['type', 'actor', 'target'] as const;
@@ -16,6 +16,14 @@ export async function readAudit(db: Db, query: AuditQuery): Promise<readonly Sto
   if (query.until !== undefined) select = select.where('at', '<', query.until);
   if (query.beforeSeq !== undefined) select = select.where('seq', '<', query.beforeSeq);
   return await select.orderBy('seq', 'desc').limit(query.limit).execute();
+}
+
+/** Returns the record's `seq`. */
+export async function writeAudit(tx: Tx, record: AuditRecord, replaces?: number): Promise<number> {
+  if (replaces === undefined)
+    return (await tx.insertInto('audit').values(record).returning('seq').executeTakeFirstOrThrow()).seq;
+  await tx.updateTable('audit').set(record).where('seq', '=', replaces).execute();
+  return replaces;
 }
 
 export async function trimAudit(tx: Tx, keep: number): Promise<void> {

@@ -32,6 +32,7 @@ import { encodeJson, plainJson } from './json.ts';
 import { STORE_LIMITS, type StoreLimits } from './limits.ts';
 import { type MemoryDisk, MemoryWrite, memoryDisk } from './memory-tables.ts';
 import { decodePosition, encodePosition } from './paging.ts';
+import { PendingAudit } from './pendingAudit.ts';
 import * as rules from './rules.ts';
 import { parseSelector } from './selector.ts';
 import { type ChangeFilter, type ChangeSlice, watchChanges } from './watch.ts';
@@ -105,7 +106,7 @@ class MemoryStore implements Store {
   }
 
   async create(input: NewObject): Promise<StoredObject> {
-    return this.#write((write) => {
+    return this.#change((write) => {
       if (write.disk.objects.has(pathOf(input))) throw errors.alreadyExists(errors.describeKey(input));
       const draft = rules.draftOf(input, this.#makeUid(), this.#clock.now(), this.#limits.valueBytes);
       return save(write, 'ADDED', draft);
@@ -113,7 +114,7 @@ class MemoryStore implements Store {
   }
 
   async update(key: ObjectKey, change: ObjectChange, expect?: string): Promise<StoredObject | null> {
-    return this.#write((write) => {
+    return this.#change((write) => {
       const current = write.disk.objects.get(pathOf(key));
       const what = errors.describeKey(key);
       if (current === undefined) throw errors.notFound(what);
@@ -133,10 +134,10 @@ class MemoryStore implements Store {
   // engine
 
   async commit(batch: Batch): Promise<{ readonly stateVersion: number | null; readonly wrote: boolean }> {
-    return this.#write((write) => {
+    return this.#change((write) => {
       const stateVersion = applyBatch(write, batch, this.#clock.now(), this.#limits);
       return { stateVersion, wrote: write.rows > 0 };
-    });
+    }, batch);
   }
 
   async loadState(uid: string): Promise<{ readonly version: number; readonly value: unknown } | null> {
@@ -241,7 +242,7 @@ class MemoryStore implements Store {
   }
 
   async putSealed(name: string, sealed: Uint8Array, expect: number | null): Promise<number> {
-    return this.#write((write) => {
+    return this.#change((write) => {
       const found = write.disk.sealed.get(name)?.version ?? 0;
       if (expect !== null && expect !== found) throw staleSecret(name, expect, found);
       write.set(write.disk.sealed, name, { name, sealed: Uint8Array.from(sealed), version: found + 1 });
@@ -260,11 +261,11 @@ class MemoryStore implements Store {
   }
 
   async deleteSealed(prefix: string): Promise<number> {
-    return this.#write((write) => removeSealed(write, prefix));
+    return this.#change((write) => removeSealed(write, prefix));
   }
 
   async putToken(row: TokenRow): Promise<void> {
-    this.#write((write) => {
+    return this.#change((write) => {
       if (write.disk.tokens.has(row.id)) throw errors.alreadyExists(`token ${row.id}`);
       write.set(write.disk.tokens, row.id, Object.freeze({ ...row }));
     });
@@ -290,7 +291,7 @@ class MemoryStore implements Store {
   }
 
   async deleteToken(id: string): Promise<void> {
-    this.#write((write) => write.remove(write.disk.tokens, id));
+    return this.#change((write) => write.remove(write.disk.tokens, id));
   }
 
   async getSetting(name: string): Promise<string | null> {
@@ -305,9 +306,8 @@ class MemoryStore implements Store {
     });
   }
 
-  async appendAudit(record: AuditRecord): Promise<void> {
-    const seq = ++this.#disk.seq;
-    this.#write((write) => write.set(write.disk.audit, String(seq), frozen({ ...record, seq })));
+  async appendAudit(record: AuditRecord, replaces?: number): Promise<void> {
+    this.#write((write) => writeAudit(write, record, replaces));
   }
 
   async audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
@@ -317,6 +317,18 @@ class MemoryStore implements Store {
   #open(): MemoryDisk {
     if (this.#feed.closed) throw errors.storeClosed();
     return this.#disk;
+  }
+
+  /** A write that a request can cause. It carries the request's audit record. */
+  #change<T>(work: (write: MemoryWrite) => T, batch?: Batch): T | Promise<T> {
+    const pending = PendingAudit.current(batch);
+    if (pending === null) return this.#write(work);
+    return pending.attach(async (record) =>
+      this.#write((write) => ({
+        value: work(write),
+        seq: record === null || write.rows === 0 ? null : writeAudit(write, record),
+      })),
+    );
   }
 
   #write<T>(work: (write: MemoryWrite) => T): T {
@@ -337,6 +349,11 @@ class MemoryStore implements Store {
     housekeep(this.#disk, write.rows, this.#limits);
     if (write.changes > 0) for (const wake of this.#disk.wakers) wake();
   }
+}
+
+function writeAudit(write: MemoryWrite, record: AuditRecord, seq: number = ++write.disk.seq): number {
+  write.set(write.disk.audit, String(seq), frozen({ ...record, seq }));
+  return seq;
 }
 
 const pathOf = (key: ObjectKey): string => JSON.stringify([key.kind, key.namespace, key.name]);

@@ -20,7 +20,7 @@ import type {
   StoredObject,
   TokenRow,
 } from '../engine/store.ts';
-import { readAudit } from './audit.ts';
+import { readAudit, writeAudit } from './audit.ts';
 import { StoreClock } from './clock.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
 import { storeClosed } from './errors.ts';
@@ -28,6 +28,7 @@ import { Feed } from './feed.ts';
 import { WriteGroups } from './group.ts';
 import type { StoreLimits } from './limits.ts';
 import { migrate } from './migrations.ts';
+import { PendingAudit } from './pendingAudit.ts';
 import * as engine from './sql-engine.ts';
 import * as leases from './sql-leases.ts';
 import * as objects from './sql-objects.ts';
@@ -112,11 +113,11 @@ export class SqlStore implements Store {
   }
 
   create(object: NewObject): Promise<StoredObject> {
-    return this.#write((write) => objects.createObject(write, object, randomUUID()));
+    return this.#change((write) => objects.createObject(write, object, randomUUID()));
   }
 
   update(key: ObjectKey, change: ObjectChange, expect?: string): Promise<StoredObject | null> {
-    return this.#write((write) => objects.updateObject(write, key, change, expect));
+    return this.#change((write) => objects.updateObject(write, key, change, expect));
   }
 
   watch(query: Parameters<Store['watch']>[0]): AsyncIterable<ObjectEvent> {
@@ -128,10 +129,10 @@ export class SqlStore implements Store {
   // engine
 
   async commit(batch: Batch): Promise<{ readonly stateVersion: number | null; readonly wrote: boolean }> {
-    return await this.#write(async (write) => {
+    return await this.#change(async (write) => {
       const stateVersion = await engine.applyBatch(write, batch);
       return { stateVersion, wrote: write.rows > 0 };
-    });
+    }, batch);
   }
 
   loadState(uid: string): Promise<{ readonly version: number; readonly value: unknown } | null> {
@@ -206,7 +207,7 @@ export class SqlStore implements Store {
   }
 
   putSealed(name: string, sealed: Uint8Array, expect: number | null): Promise<number> {
-    return this.#write((write) => security.putSealedRow(write, name, sealed, expect));
+    return this.#change((write) => security.putSealedRow(write, name, sealed, expect));
   }
 
   replaceSealed(rows: readonly SealedRow[]): Promise<void> {
@@ -214,11 +215,11 @@ export class SqlStore implements Store {
   }
 
   deleteSealed(prefix: string): Promise<number> {
-    return this.#write((write) => security.deleteSealedRows(write, prefix));
+    return this.#change((write) => security.deleteSealedRows(write, prefix));
   }
 
   putToken(row: TokenRow): Promise<void> {
-    return this.#write((write) => security.putTokenRow(write, row));
+    return this.#change((write) => security.putTokenRow(write, row));
   }
 
   getToken(id: string): Promise<TokenRow | null> {
@@ -234,7 +235,7 @@ export class SqlStore implements Store {
   }
 
   deleteToken(id: string): Promise<void> {
-    return this.#write(async (write) => {
+    return this.#change(async (write) => {
       const { numDeletedRows } = await write.tx.deleteFrom('tokens').where('id', '=', id).executeTakeFirst();
       write.count(numDeletedRows);
     });
@@ -251,9 +252,9 @@ export class SqlStore implements Store {
     );
   }
 
-  appendAudit(record: AuditRecord): Promise<void> {
+  appendAudit(record: AuditRecord, replaces?: number): Promise<void> {
     return this.#write(async (write) => {
-      await write.tx.insertInto('audit').values(record).execute();
+      await writeAudit(write.tx, record, replaces);
       write.count(1);
     });
   }
@@ -274,6 +275,21 @@ export class SqlStore implements Store {
         throw this.#dialect.translate(failure, false);
       }
     }
+  }
+
+  /** A write that a request can cause. It carries the request's audit record. */
+  #change<T>(work: (write: Write) => Promise<T>, batch?: Batch): Promise<T> {
+    const pending = PendingAudit.current(batch);
+    if (pending === null) return this.#write(work);
+    return pending.attach((record) =>
+      this.#write(async (write) => {
+        const value = await work(write);
+        return {
+          value,
+          seq: record === null || write.rows === 0 ? null : await writeAudit(write.tx, record),
+        };
+      }),
+    );
   }
 
   async #write<T>(work: (write: Write) => Promise<T>): Promise<T> {

@@ -28,7 +28,7 @@ async function online(work: () => Promise<unknown>): Promise<void> {
 }
 
 const controlPlaneCa = async (): Promise<string> =>
-  (await stack.server.api.get<{ caPem: string }>('/api/v1/ca')).caPem;
+  (await stack.server.api.get<{ controlPlaneCaPem: string }>('/api/v1/ca')).controlPlaneCaPem;
 const caOf = async (db: Database): Promise<string> => (await db.login()).caPem;
 
 const filesEndingIn = (suffix: string): readonly string[] =>
@@ -113,7 +113,7 @@ test('S12 TLS-02 the CAs of a database and of the control plane are replaced, an
   ];
   await online(async () =>
     expect(await rotateBoth()).toEqual([
-      expect.stringContaining('belay rotate ca live --clients-updated'),
+      expect.stringContaining('belay rotate ca live --clients-updated -n default'),
       expect.stringContaining('belay rotate ca --clients-updated'),
     ]),
   );
@@ -132,4 +132,17 @@ test('S12 TLS-02 the CAs of a database and of the control plane are replaced, an
   if (agent?.kill('SIGTERM')) await once(agent, 'exit');
   await stack.startAgent('local');
   await live.operate({ type: 'RotateTLS' });
+});
+
+test('rotate ca names the databases that it skips, and --all replaces every CA in ca.pem', async () => {
+  const bundle = (): string => readFileSync(path.join(stack.dir, 'server/ca.pem'), 'utf8');
+  const old = [await controlPlaneCa(), await caOf(live), await caOf(other)];
+  expect((await stack.belay(['rotate', 'ca', '--no-wait'])).err).toContain(
+    'own CA: default/live, default/other',
+  );
+  await stack.run('rotate', 'ca', '--all', '--timeout', '4m');
+  const updated = bundle();
+  await online(() => stack.run('rotate', 'ca', '--all', '--clients-updated', '--timeout', '4m'));
+  await connect({ ca: updated });
+  await expect.poll(() => old.filter((ca) => bundle().includes(ca))).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Upgrades an installation of the previous release under running databases. The tests of each group run in order. */
+/** Upgrades an installation of Belay 0.1.0 under running databases. The tests of each group run in order. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -12,7 +12,9 @@ import { ApiClient } from '../../src/cli/connection/client.ts';
 import { certificateSerials } from '../support/clients.ts';
 import { Database } from '../support/database.ts';
 import { user } from '../support/documents.ts';
+import { breaks } from '../support/interfaces.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
+import { metricLabels, printedFields } from '../support/outputs.ts';
 import { installRelease } from '../support/release.ts';
 import { BELAY, freePorts, kill, lineOf, Stack } from '../support/stack.ts';
 
@@ -24,6 +26,14 @@ const SINGLE = {
 };
 /** Time for an unwanted restart to begin. */
 const OBSERVE_MILLIS = 3_000;
+const COMMANDS = [
+  'get mongodb',
+  'get mongodbusers',
+  'get hosts',
+  'maintenance nodes',
+  'token list',
+  'catalog',
+];
 let release: string;
 
 beforeAll(async () => {
@@ -104,6 +114,7 @@ describe('a control plane and an agent', () => {
 
   test('the new control plane adopts the databases and the old agent, and restarts no member', async () => {
     const before = await runtime();
+    const [fields, labels] = [await printedFields(stack, COMMANDS), await metricLabels(stack)];
     await orders.underWrites(async () => {
       await terminate(stack.server.process);
       stack.executable = BELAY;
@@ -115,6 +126,8 @@ describe('a control plane and an agent', () => {
     expect(await runtime()).toEqual(before);
     expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([2, 2]);
     expect(await printedUri(orders)).toBe(ordersUri);
+    expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+    expect(breaks(labels, await metricLabels(stack))).toEqual([]);
     expect((await stack.object('hosts', 'local'))?.status?.['agentKeys']).toHaveLength(1);
   });
 
@@ -142,7 +155,8 @@ describe('a control plane and an agent', () => {
     await stack.apply(user('orders', 'report'));
     await stack.untilPhase('orders-report', 'Ready', 'default', 'mongodbusers');
     added = await Database.create(stack, 'added', SINGLE);
-    expect(await insert(await printedUri(added))).toBe(1);
+    const bundle = `tlsCAFile=${path.join(stack.dir, 'server/ca.pem')}`;
+    expect(await insert((await printedUri(added)).replace(/tlsCAFile=[^&]+/, bundle))).toBe(1);
     expect((await added.login()).caPem).not.toContain((await cache.login()).caPem);
   });
 

@@ -8,6 +8,7 @@ import { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL, registerPod } from '../../channel/registration.ts';
+import { controlPlaneCas } from '../../channel/serverIdentity.ts';
 import { isLoopback } from '../../model/network.ts';
 import { type AgentOptions, type LocalAgent, startAgent } from '../agent.ts';
 import { derivedWriteIfChanged } from '../files.ts';
@@ -140,7 +141,7 @@ class PodAgent {
     let delay = backoff(++this.#attempts, SECOND / 2, REGISTER_AFTER);
     try {
       const key = new Secret(readFileSync(keyFile, 'utf8').trim());
-      const ca = caFile ? readFileSync(caFile, 'utf8') : undefined;
+      const ca = caFile ? controlPlaneCas(readFileSync(caFile, 'utf8')).join('\n') : undefined;
       const { listed, ...membership } = await registerPod({ baseUrl, ca, project, key, hostname });
       if (this.#stopping) return;
       log.info('registered', { host: membership.identity.host, urls: membership.urls });

@@ -3,6 +3,7 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
+import { type Identity, namespacesWith } from '../../security/grants.ts';
 import { confirmRestore } from '../backup/confirm.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';
 import type { ApiObject } from '../connection/client.ts';
@@ -96,11 +97,12 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
  * with a change. `Forbidden`.
  */
 async function refuseViewer({ client, namespace }: Context): Promise<void> {
-  const { name, role } = await client.get<{ name: string; role: string }>('/api/v1/whoami');
+  const identity = await client.get<Identity>('/api/v1/whoami');
+  const { name, role } = identity;
   if (role !== 'viewer') return;
   throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
     retry: 'never',
-    fix: `ask an admin for an operator token (${tokenCommand('operator', namespace)}), or only validate with --dry-run`,
+    fix: `ask an admin for an operator token (${tokenCommand('operator', namespacesWith(identity, 'viewer')?.join(',') ?? namespace)}), or only validate with --dry-run`,
   });
 }
 

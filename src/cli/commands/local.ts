@@ -3,13 +3,16 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import {
   CATALOG,
   convertMongodbCom,
+  distributionOf,
   explain,
   KINDS,
   MONGODB_COM,
   SERIES,
+  seriesOf,
   type Validation,
   validate,
 } from '../../model/index.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, table } from '../display/output.ts';
 import { noteText, type Report, report, syntaxReports, titleOf, warningsOf } from '../display/reports.ts';
@@ -81,6 +84,7 @@ export async function convert(context: Context, files: readonly string[]): Promi
   const reports: Report[] = [...syntaxReports(problems)];
   const converted: unknown[] = [];
   for (const document of documents) {
+    const { value, warnings: versionNotes } = withSeries(document.value);
     const result = validate(document.value);
     if (result.problems.length > 0) {
       const error = { code: 'Invalid', message: '', fix: undefined, problems: result.problems };
@@ -92,15 +96,31 @@ export async function convert(context: Context, files: readonly string[]): Promi
       });
       continue;
     }
-    const notes = conversionNotes({ ...result, warnings: warningsOf(document, result.warnings) });
+    const notes = conversionNotes({
+      ...result,
+      warnings: [...versionNotes, ...warningsOf(document, result.warnings)],
+    });
     if (!context.quiet) for (const note of notes) context.terminal.err(noteText(document, note.kind, note));
-    if (result.object !== undefined) converted.push(toBelayDocument(document.value));
+    if (result.object !== undefined) converted.push(toBelayDocument(value));
   }
   await report(context, reports);
   if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));
   else if (converted.length > 0)
     context.terminal.out(await documentsText(converted, context.output === 'json'));
   if (reports.length > 0) throw new Exit(EXIT.refused);
+}
+
+/** In `mongodb.com/v1` a Community release is a preference. In `belay.dev/v1` it would replace the running build. */
+function withSeries(value: unknown): { readonly value: unknown; readonly warnings: readonly Problem[] } {
+  const version = textAt(value, 'spec', 'version') ?? '';
+  if (textAt(value, 'apiVersion') !== MONGODB_COM || distributionOf(version) !== 'community')
+    return { value, warnings: [] };
+  const series = seriesOf(version);
+  const message = `${version} becomes series ${series}, so an existing database keeps its build; write ${version} in the output to require that Community release`;
+  return {
+    value: { ...mapAt(value), spec: { ...mapAt(value, 'spec'), version: series } },
+    warnings: [{ path: 'spec.version', message }],
+  };
 }
 
 /** The conversion report, followed by the warnings that are not part of it. */

@@ -117,7 +117,7 @@ test('a server with a certificate of its own is refused with what to do, and tru
   const refused = await belay(['get', 'mongodb', '--server', server], { env });
   expect(refused).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/error ServerUntrusted: [\s\S]*fix: copy ca\.pem/),
+    err: expect.stringMatching(/error ServerUntrusted: [\s\S]*fix: copy control-plane-ca\.pem/),
   });
   const caFile = join(folder, 'ca.pem');
   expect((await belay(['get', 'mongodb', '--server', server, '--ca-file', caFile], { env })).code).toBe(2);

@@ -194,16 +194,18 @@ export function serverUrl(text: string): string {
 async function trust(file: string): Promise<void> {
   const [{ readFileSync }, tls] = await Promise.all([import('node:fs'), import('node:tls')]);
   // fetch takes no TLS options, so the check is set for the process, like the CA.
-  tls.default.checkServerIdentity = (
-    await import('../../channel/serverIdentity.ts')
-  ).checkControlPlaneIdentity;
+  const { checkControlPlaneIdentity, controlPlaneCas } = await import('../../channel/serverIdentity.ts');
+  tls.default.checkServerIdentity = checkControlPlaneIdentity;
   try {
-    tls.setDefaultCACertificates([...tls.getCACertificates('default'), readFileSync(file, 'utf8')]);
+    tls.setDefaultCACertificates([
+      ...tls.getCACertificates('default'),
+      ...controlPlaneCas(readFileSync(file, 'utf8')),
+    ]);
   } catch (cause) {
     const why = (cause as Error).message;
     throw new BelayError('Usage', `cannot read CA certificate ${file}: ${why}`, {
       retry: 'never',
-      fix: "use ca.pem from the control plane's data directory, or a copy of it",
+      fix: "use control-plane-ca.pem from the control plane's data directory, or a copy of it",
       cause,
     });
   }
@@ -229,7 +231,7 @@ function unreachable(url: string, failure: unknown): BelayError {
       fix:
         cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
           ? `use a name in the certificate, or start the control planes with --tls-san ${new URL(url).hostname}`
-          : "copy ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
+          : "copy control-plane-ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
       cause: failure,
     });
   }

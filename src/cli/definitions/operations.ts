@@ -173,17 +173,20 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
       async (c, o, [database]) =>
         (await import('../commands/authority.ts')).rotateCa(c, {
           database,
+          all: flag(o, 'all'),
           clientsUpdated: flag(o, 'clientsUpdated'),
           wait: o['wait'] !== false,
           timeoutMillis: o['timeout'] as number,
         }),
     )
+      .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
       .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
       .option('--no-wait', 'do not wait for members and agents')
       .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT)),
     'belay rotate ca orders',
     'belay rotate ca orders --clients-updated',
     'belay rotate ca',
+    'belay rotate ca --all',
   );
 }
 

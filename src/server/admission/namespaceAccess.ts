@@ -1,7 +1,9 @@
 /** Keeps the documents of a namespace-scoped identity from reaching beyond its namespaces. */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoredObject } from '../../engine/store.ts';
+import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import { DEFAULT_NAMESPACE, findKind } from '../../model/index.ts';
+import { flattenConfig } from '../../model/managedKeys.ts';
 import { formatPath, isMap, mapAt, textAt, valueAt } from '../../model/paths.ts';
 import { allows, type Identity, type Role, requireRole } from '../../security/grants.ts';
 
@@ -9,8 +11,6 @@ type Path = readonly (string | number)[];
 
 /** Matched by name, so that a new reference field is covered without being listed. */
 const NAMESPACE_FIELD = /^namespace$|Namespace$/;
-/** Server options that name a file on the host, or can contain one. */
-const HOST_FILE_OPTION = /additionalMongodConfig\..*(?:path|file|dir|directory|configString)$/i;
 
 function* textFields(value: unknown, path: Path): Generator<readonly [Path, string]> {
   if (typeof value === 'string' && value !== '') yield [path, value];
@@ -43,10 +43,34 @@ export function authorizeDocument(
     if (NAMESPACE_FIELD.test(String(path.at(-1)))) requireRole(by, role, value, `${field} refers to it`);
     if (field === 'spec.kubernetes.project' && !unchanged(path))
       requireRole(by, role, null, `${field} can name the pods of another namespace`);
-    if (HOST_FILE_OPTION.test(field) && !unchanged(path))
-      requireRole(by, role, null, `${field} can name a file on a shared host`);
   }
   if (textAt(document, 'kind') === 'BackupStorage') authorizeStorage(by, role, document);
+}
+
+/** Every server option of a spec, as its field, its dotted key and its value. */
+function* serverOptions(value: unknown, field: string): Generator<readonly [string, string, unknown]> {
+  if (Array.isArray(value)) for (const item of value) yield* serverOptions(item, `${field}[]`);
+  for (const [name, child] of Object.entries(mapAt(value)))
+    if (name !== 'additionalMongodConfig') yield* serverOptions(child, `${field}.${name}`);
+    else
+      for (const [key, option] of flattenConfig(mapAt(child)))
+        if (!isMap(option)) yield [`${field}.${name}`, key, option];
+}
+
+/** Throws `Forbidden` for a new or changed option that is not known to be harmless. Takes a validated spec. */
+export function authorizeOptions(
+  { by, dryRun }: { readonly by: Identity | null; readonly dryRun: boolean },
+  spec: unknown,
+  current: StoredObject | null,
+): void {
+  const role = dryRun ? 'viewer' : 'operator';
+  if (by === null || allows(by, role, null)) return;
+  const stored = new Set([...serverOptions(current?.spec, 'spec')].map((option) => JSON.stringify(option)));
+  for (const option of serverOptions(spec, 'spec')) {
+    const [field, key] = option;
+    if (!isHarmlessOption(key) && !stored.has(JSON.stringify(option)))
+      requireRole(by, role, null, `${field}.${key} is not known to be harmless on a shared host`);
+  }
 }
 
 /** The hosts' directories and cloud identity also reach the backups of other namespaces. */

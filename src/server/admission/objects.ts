@@ -11,7 +11,7 @@ import {
   type MongoDBUser,
   type Warning,
 } from '../../model/index.ts';
-import { mapAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
 import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
@@ -26,7 +26,7 @@ import { lostHostProblems } from './lostHosts.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblems } from './managed.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
-import { authorizeDocument } from './namespaceAccess.ts';
+import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
@@ -60,6 +60,10 @@ export interface Conditions {
   readonly ifMatch?: string | undefined;
   /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
   readonly absent?: 'create' | 'if-none-match' | undefined;
+  /** A PUT, which also honours the resourceVersion of a converted document. */
+  readonly replace?: true;
+  /** Receives the result that the write is about to have. */
+  readonly beforeWrite?: (change: Applied) => void;
 }
 
 /** Attempts on write conflicts, which status updates cause often. */
@@ -164,8 +168,8 @@ async function applyOver(
   if (admitted.kind === 'secret') {
     const { namespace, name } = admitted.secret;
     authorizeDocument(conditions, { metadata: { namespace } }, null);
-    const outcome = await applySecret(deps, admitted.secret, conditions.dryRun);
-    return { outcome, object: null, name: { kind: 'Secret', namespace, name }, warnings: [] };
+    const result = await applySecret(deps, admitted.secret, conditions);
+    return { ...result, object: null, name: { kind: 'Secret', namespace, name } };
   }
   // Conversion can produce references that the given document spelled differently.
   authorizeDocument(
@@ -174,7 +178,12 @@ async function applyOver(
     current,
   );
   authorizeZerops(deps, conditions, { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec });
-  checkConditions(admitted, current, conditions);
+  authorizeOptions(conditions, admitted.spec, current);
+  checkConditions(
+    conditions.replace ? withGivenVersion(admitted, given, current) : admitted,
+    current,
+    conditions,
+  );
   await checkRestore(deps, admitted, document, current);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
   // Check before storing, or the task would conflict with its own name.
@@ -191,6 +200,7 @@ async function applyOver(
     return { ...all, warnings: [...all.warnings, ...ungrantable, ...missing] };
   };
   if (conditions.dryRun) return told(dryRunResult(found, current));
+  conditions.beforeWrite?.({ ...dryRunResult(found, current), ...(current && { previous: current }) });
   try {
     return told(await write(deps, withManager(found, conditions), current));
   } catch (error) {
@@ -269,6 +279,18 @@ function withDisks(
   if (key.kind !== 'MongoDB') return applied;
   const more = diskWarnings(deps, spec as MongoDBSpec, current);
   return { ...applied, warnings: [...applied.warnings, ...more] };
+}
+
+/** Conversion drops the resourceVersion. In an export from Kubernetes, which has a foreign uid, it means nothing here. */
+function withGivenVersion(
+  admitted: AdmittedObject,
+  given: unknown,
+  current: StoredObject | null,
+): AdmittedObject {
+  const uid = textAt(given, 'metadata', 'uid');
+  const resourceVersion = textAt(given, 'metadata', 'resourceVersion');
+  if (!resourceVersion || (uid !== undefined && uid !== current?.metadata.uid)) return admitted;
+  return { ...admitted, expect: { ...admitted.expect, resourceVersion } };
 }
 
 function checkConditions(

@@ -3,6 +3,7 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/names.ts';
 import { userSpec } from '../../mongodb/effects/userObjects.ts';
+import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Json } from '../rest/routes.ts';
 
@@ -38,24 +39,32 @@ export function secretProblems(secret: SecretDocument): readonly Problem[] {
 export async function applySecret(
   deps: SecretDeps,
   secret: SecretDocument,
-  dry: boolean,
-): Promise<'created' | 'configured' | 'unchanged'> {
+  { dryRun, by }: { readonly dryRun: boolean; readonly by: Identity | null },
+): Promise<{
+  readonly outcome: 'created' | 'configured' | 'unchanged';
+  readonly warnings: readonly Problem[];
+}> {
   const { namespace, name, values } = secret;
   const known = await keysOf(deps, namespace, name);
   await refuseOwned(deps, namespace, name, known, 'written');
+  // A comparison would let the caller test guesses of a value that it cannot read.
+  if (dryRun && known.length > 0 && by !== null && !allows(by, 'admin', namespace)) {
+    const message = 'may be unchanged: a dry run compares the values of a Secret only for the role admin';
+    return { outcome: 'configured', warnings: [{ path: 'data', message }] };
+  }
   const changed = await changedKeys(deps, secret);
   const published = known.includes(OWNER_KEY) ? PUBLISHED_KEYS : [];
   const dropped = known.filter((key) => !Object.hasOwn(values, key) && !published.includes(key));
   const outcome =
     known.length === 0 ? 'created' : changed.length + dropped.length > 0 ? 'configured' : 'unchanged';
-  if (dry || outcome === 'unchanged') return outcome;
+  if (dryRun || outcome === 'unchanged') return { outcome, warnings: [] };
   // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
   for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));
   for (const key of dropped.length === 0 ? changed : await changedKeys(deps, secret)) {
     const value = values[key];
     if (value !== undefined) await deps.secrets.put(namedSecret(namespace, name, key), value);
   }
-  return outcome;
+  return { outcome, warnings: [] };
 }
 
 async function changedKeys(deps: SecretDeps, secret: SecretDocument): Promise<readonly string[]> {

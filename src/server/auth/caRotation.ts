@@ -11,6 +11,7 @@ import type { Log } from '../../base/log.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import type { ObjectMetadata, Store, StoredObject } from '../../engine/store.ts';
+import { textAt } from '../../model/paths.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/names.ts';
 import { watchSealed } from '../../mongodb/effects/sealedWatch.ts';
 import {
@@ -42,6 +43,14 @@ export interface CaStatus {
   readonly fingerprint: string;
   /** Databases that use the control-plane CA, as `namespace/name`. A database's status lists at most itself. */
   readonly sharedWith: readonly string[];
+  /** For the control-plane CA: the databases that its rotation does not cover. */
+  readonly skipped?: readonly SkippedDatabase[];
+}
+
+interface SkippedDatabase {
+  readonly namespace: string;
+  readonly name: string;
+  readonly reason: 'OwnCA' | 'SuppliedCA';
 }
 
 export interface CaRotationDeps {
@@ -57,6 +66,8 @@ export interface CaRotationDeps {
 }
 
 type Database = Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'>;
+
+type DatabaseWithCa = Database & { readonly ca: ReplaceableAuthority; readonly supplied: boolean };
 
 /** Methods with an optional database act on the control-plane CA without one. */
 export class CaRotation {
@@ -175,13 +186,15 @@ export class CaRotation {
     return holders;
   }
 
-  async #databases(matches: (ca: ReplaceableAuthority) => boolean): Promise<readonly Database[]> {
+  async #databases(): Promise<readonly DatabaseWithCa[]> {
     const { store, databaseCas } = this.#deps;
-    const found: Database[] = [];
-    for await (const { metadata } of allOf(store, 'MongoDB')) {
+    const found: DatabaseWithCa[] = [];
+    for await (const { metadata, spec } of allOf(store, 'MongoDB')) {
       if (databaseCas.cached(metadata.uid) === null) await databaseCas.read(metadata.uid);
       const ca = databaseCas.cached(metadata.uid);
-      if (ca !== null && matches(ca)) found.push(metadata);
+      const supplied =
+        textAt(spec, 'security', 'tls', 'certsSecretPrefix') ?? textAt(spec, 'kubernetes', 'caFile');
+      if (ca !== null) found.push({ ...metadata, ca, supplied: supplied !== undefined });
     }
     return found;
   }
@@ -202,7 +215,17 @@ export class CaRotation {
 
   async status(database?: Database): Promise<CaStatus> {
     const ca = await this.#caOf(database);
-    const databases = database === undefined ? await this.#databases((used) => used === ca) : [database];
+    const all = database === undefined ? await this.#databases() : [];
+    const databases = database === undefined ? all.filter((one) => one.ca === ca) : [database];
+    const skipped = all
+      .filter((one) => one.ca !== ca || one.supplied)
+      .map(
+        ({ namespace, name, supplied }): SkippedDatabase => ({
+          namespace,
+          name,
+          reason: supplied ? 'SuppliedCA' : 'OwnCA',
+        }),
+      );
     const holders: CertificateHolder[] = [];
     for (const { uid, namespace } of databases) holders.push(...(await this.#members(uid, `${namespace}/`)));
     if (database === undefined) holders.push(...(await this.#hosts()));
@@ -218,6 +241,7 @@ export class CaRotation {
       notAfter: new Date(ca.authority.notAfter).toISOString(),
       fingerprint: `sha256:${ca.authority.issuer}`,
       sharedWith: shared ? databases.slice(0, LISTED).map((d) => `${d.namespace}/${d.name}`) : [],
+      ...(database === undefined && { skipped }),
     };
   }
 
@@ -253,13 +277,13 @@ export class CaRotation {
   /** Clients of a database that is moving to its own CA may still rely on the control-plane bundle. */
   async #refuseDuringSeparation(): Promise<void> {
     const { ca } = this.#deps;
-    const [moving] = await this.#databases(
-      (own) => own !== ca && own.authority.issuer === ca.authority.issuer,
+    const moving = (await this.#databases()).find(
+      ({ ca: own }) => own !== ca && own.authority.issuer === ca.authority.issuer,
     );
     if (moving === undefined) return;
     throw notReady(
       `${moving.name} is moving from the control-plane CA to its own CA`,
-      `finish that rotation first: ${commandFor(moving)} --clients-updated`,
+      `finish that rotation first: ${belay(moving.namespace, 'rotate', 'ca', moving.name, '--clients-updated')}`,
     );
   }
 

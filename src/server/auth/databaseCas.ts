@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
+import { DATABASE_CA_NAME } from '../../channel/serverIdentity.ts';
 import type { DatabaseCas } from '../../mongodb/effects/databaseCas.ts';
 import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/names.ts';
 import { type CaOptions, openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
@@ -25,6 +26,7 @@ export class StoredDatabaseCas implements DatabaseCas {
   readonly #deps: Deps;
   readonly #own = new Map<string, ReplaceableAuthority>();
   readonly #shared = new Set<string>();
+  readonly #listeners = new Set<() => void>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -55,6 +57,16 @@ export class StoredDatabaseCas implements DatabaseCas {
     return [...this.#own].filter(([, ca]) => ca.phase !== 'stable').map(([uid]) => uid);
   }
 
+  /** Notifies when a CA is first read, and when it changes. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
   forget(uid: string): void {
     this.#own.delete(uid);
     this.#shared.delete(uid);
@@ -83,7 +95,11 @@ export class StoredDatabaseCas implements DatabaseCas {
     const concurrent = this.#own.get(uid);
     if (concurrent !== undefined) return concurrent;
     this.#own.set(uid, ca);
-    ca.onChange(() => changed(uid));
+    ca.onChange(() => {
+      changed(uid);
+      this.#notify();
+    });
+    this.#notify();
     if (this.#shared.delete(uid)) changed(uid);
     return ca;
   }
@@ -95,6 +111,6 @@ export class StoredDatabaseCas implements DatabaseCas {
 
 const optionsOf = (uid: string): Required<CaOptions> => ({
   organization: 'Belay',
-  commonName: `Belay database CA ${uid.slice(0, 8)}`,
+  commonName: `${DATABASE_CA_NAME} ${uid.slice(0, 8)}`,
   prefix: databaseCaSecrets(uid),
 });

@@ -21,6 +21,7 @@ export interface MaintenanceEndpointOptions {
   readonly topology?: string;
   readonly scopes?: readonly DefaultScope[];
   readonly stepDown?: boolean;
+  readonly legacyNames?: boolean;
   readonly tenants?: boolean;
 }
 
@@ -55,6 +56,7 @@ export async function openMaintenanceEndpoint(
     scopes,
     stepDown,
     tenants,
+    legacyNames: options.legacyNames === true,
     failureDomains: () =>
       new Map(
         engine.informer.all('Host').map((o) => [o.metadata.name, (o.spec as Host['spec']).failureDomains]),

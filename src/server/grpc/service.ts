@@ -14,6 +14,7 @@ import {
   type TaskReply,
   type TaskStatus,
 } from '../../maintenance/availability/index.ts';
+import { listAt, mapAt, textAt } from '../../model/paths.ts';
 import { allows, type Identity, includesRole, type Role, requireRole } from '../../security/grants.ts';
 import type { AuditEntry, AuditLog } from '../auth/auditLog.ts';
 import { visibleNodes } from '../auth/visibleNodes.ts';
@@ -264,7 +265,7 @@ export const authService = (deps: ServiceDeps): UntypedServiceImplementation => 
           'UNAUTHORIZED',
           `Invalid user or password: the password is the API token of that name`,
         );
-      await audit(deps, call, { type: 'sign-in' });
+      await deps.audit?.record(auditEntry(call, { type: 'sign-in' }));
       return outcome('SUCCESS', [], packed(LoginResultSchema, { token: password.trim() }));
     },
   ),
@@ -301,7 +302,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
       // ydbops, which names no database, reports success for a listed tenant without nodes.
       const present = presenter(deps);
       const names =
-        numbers.topology === undefined && databaseOf(call) !== ''
+        numbers.topology === undefined && (deps.legacyNames === true || databaseOf(call) !== '')
           ? visibleNodes(caller, await deps.maintenance.nodes()).flatMap(({ node }) =>
               node.id === undefined ? [`/${node.cluster}`] : [],
             )
@@ -318,20 +319,32 @@ const actionsOf = ({ held, pending }: Entry): readonly Action[] =>
 
 const callers = new WeakMap<object, Caller>();
 
-async function audit(
-  deps: ServiceDeps,
-  call: Call<Message>,
-  entry: Pick<AuditEntry, 'type' | 'target' | 'detail'>,
-): Promise<void> {
+function auditEntry(call: Call<Message>, entry: Pick<AuditEntry, 'type' | 'target' | 'detail'>): AuditEntry {
   const caller = callers.get(call);
-  await deps.audit?.record({
+  return {
     api: 'grpc',
     actor: caller?.name ?? null,
     credential: caller?.id,
     address: call.getPeer().replace(/:\d+$/, ''),
     action: call.getPath().replace(/.*\//, ''),
     ...entry,
-  });
+  };
+}
+
+/** Records one entry per changed task. The first commits with the change. */
+async function audited(log: AuditLog, call: Call<Message>, work: () => Promise<Outcome>): Promise<Outcome> {
+  const { request } = call;
+  const base = auditEntry(call, { type: 'change' });
+  const about = (uid = ''): AuditEntry => ({ ...base, target: `MaintenanceTask/${uid}` });
+  const [named] = [request, mapAt(request, 'taskOptions'), ...listAt(request, 'actionUids')].flatMap(
+    (part) => textAt(part, 'taskUid') ?? [],
+  );
+  const pending = log.begin(() => about(named), base.action === 'RefreshMaintenanceTask');
+  const done = await pending.during(work);
+  const changed = done.status === 'SUCCESS' ? [...new Set(done.changed)] : [];
+  for (const [index, uid] of changed.entries())
+    await log.record(about(uid), index === 0 ? pending : undefined);
+  return done;
 }
 
 /** Requires the role for the whole installation. `any` admits every token, and the handler filters by namespace. */
@@ -352,11 +365,9 @@ function handler<Request extends Message>(
         `Access denied: '${caller.name}' has role ${caller.role}, but ${role} is required`,
       );
     requireRole(caller, role, null, 'maintenance tasks lock hosts that namespaces share');
-    const done = await work(call, caller);
-    if (done.status === 'SUCCESS')
-      for (const uid of new Set(done.changed))
-        await audit(deps, call, { type: 'change', target: `MaintenanceTask/${uid}` });
-    return done;
+    return role === 'viewer' || deps.audit === undefined
+      ? work(call, caller)
+      : audited(deps.audit, call, () => work(call, caller));
   });
 }
 
@@ -385,7 +396,7 @@ function unary<Request extends Message>(
         if (operation.status === STATUS.UNAUTHORIZED) {
           const reason = operation.issues[0]?.message;
           deps.log.warn('maintenance call denied', { method: call.getPath(), peer: call.getPeer(), reason });
-          await audit(deps, call, { type: 'denial', detail: reason });
+          await deps.audit?.record(auditEntry(call, { type: 'denial', detail: reason }));
         }
         done(null, { operation });
       },

@@ -119,3 +119,11 @@ test('a failed installation reports its cause, and is retried after a pause', as
   }
   expect(install).toHaveBeenCalledTimes(2);
 });
+
+test('a DELETE that declares JSON and has no body is answered like one that declares nothing', async () => {
+  await apply({});
+  const close = (headers = {}) =>
+    api.call('DELETE', `${ORDERS}/mcp`, { headers: { 'mcp-session-id': 'ended', ...headers } });
+  const { status, text } = await close({ 'content-type': 'application/json' });
+  expect([status, text]).toEqual([(await close()).status, expect.stringMatching(/session/i)]);
+});

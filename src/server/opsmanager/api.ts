@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Secret } from '../../base/secret.ts';
 import { INPUT_LIMITS } from '../../model/input/limits.ts';
+import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
 import { fromFastify, problemDocument } from '../rest/problem.ts';
 import { AUTOMATION_ROUTES } from './automationRoutes.ts';
@@ -158,15 +159,15 @@ async function handle(
     audit: { changed: writes },
   };
   audits.set(request, call.audit);
-  const body = await route.handle(call);
-  const { changed, ...subject } = call.audit;
-  if (changed || (route.secret && body !== undefined))
-    await deps.audit.record({
-      ...actorOf(request),
-      ...subject,
-      type: changed ? 'change' : 'secret-read',
-      action: route.action,
-    });
+  const actor = actorOf(request);
+  const entry = (type: AuditEntry['type']): AuditEntry => {
+    const { changed: _, ...subject } = call.audit;
+    return { ...actor, ...subject, type, action: route.action };
+  };
+  const pending = deps.audit.begin(() => entry('change'), route.polled);
+  const body = await (writes ? pending.during(() => route.handle(call)) : route.handle(call));
+  if (call.audit.changed) await deps.audit.record(entry('change'), pending);
+  else if (route.secret && body !== undefined) await deps.audit.record(entry('secret-read'));
   if (body === undefined) return reply.status(reply.statusCode === 200 ? 204 : reply.statusCode).send();
   return reply.type('application/json').send(JSON.stringify(body, null, query['pretty'] === 'true' ? 2 : 0));
 }

@@ -112,7 +112,11 @@ async function applyStorage(call: ProjectCall): Promise<Json | null> {
     accessKeyId: secret(credentials.accessKeyId),
     secretAccessKey: secret(credentials.secretAccessKey),
   };
-  const outcome = await applySecret(call.deps, { namespace: call.project.namespace, name, values }, false);
+  const { outcome } = await applySecret(
+    call.deps,
+    { namespace: call.project.namespace, name, values },
+    { dryRun: false, by: null },
+  );
   const object = await apply(call, 'BackupStorage', spec);
   call.audit.changed ||= outcome !== 'unchanged';
   return object;

@@ -8,6 +8,7 @@ export const DISRUPTION_ROUTE: ProjectRoute = {
   method: 'POST',
   path: '/belay/disruptions',
   action: 'grantDisruption',
+  polled: true,
   handle: async ({ deps, project, body, audit }) => {
     const request = parse(disruptionRequest, body);
     const reply = await deps.pods.disruptions.request(await databaseOf(deps.store, project), request);

@@ -147,7 +147,7 @@ async function applyDeployment(
   for (const { name, document, secretValues: values } of translation.users) {
     if (returning.includes(name)) continue;
     checkLease();
-    await applySecret(deps, { namespace, name, values }, false);
+    await applySecret(deps, { namespace, name, values }, { dryRun: false, by: null });
     await apply(document);
   }
   const removed = stored.filter(({ metadata }) => !wanted.has(metadata.name));

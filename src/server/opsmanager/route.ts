@@ -31,6 +31,8 @@ export interface PublicRoute<Call = PublicCall> {
   readonly action: string;
   /** The response contains secrets: reading it is audited, and refused for read-only keys. */
   readonly secret?: true;
+  /** Clients repeat the request while they wait for a lock. */
+  readonly polled?: true;
   /** Returns the response body, or undefined for 204. */
   readonly handle: (call: Call) => unknown;
 }

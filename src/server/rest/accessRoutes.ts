@@ -234,8 +234,8 @@ function tokenRoutes(deps: ApiDeps): readonly Route[] {
             retry: 'never',
             fix: 'see: belay token list',
           });
-        await deps.tokens.revoke(id);
         noteAudit(call.request, { target: `Token/${id}`, detail: `name=${row.name}` });
+        await deps.tokens.revoke(id);
         return call.reply.status(204).send();
       },
     },

@@ -61,13 +61,12 @@ test('S8 changes, secret reads and denials are recorded without secrets; reads, 
   expect((await belay(['audit', '--since', 'yesterday'])).err).toContain('since must be a time');
 });
 
-test('when the record cannot be stored, a password is withheld and a change is logged', async () => {
+test('when the record cannot be stored, a password is withheld', async () => {
   const { call, store, lines } = (await withDatabase()).api;
   vi.spyOn(store, 'appendAudit').mockRejectedValue(new BelayError('StoreFull', 'the disk is full'));
   const read = await call('POST', `${ORDERS}/connection`, { body: { user: 'backup' } });
   expect([read.status, read.text.includes('mongodb://')]).toEqual([507, false]);
-  expect((await call('DELETE', ORDERS)).status).toBe(202);
-  expect(lines).toContainEqual(expect.stringMatching(/^audit record not stored.*deleteMongoDB/));
+  expect(lines).toContainEqual(expect.stringMatching(/^audit record not stored.*readConnectionWithPassword/));
 });
 
 test('unauthenticated requests cause a bounded number of writes', async () => {
@@ -76,4 +75,27 @@ test('unauthenticated requests cause a bounded number of writes', async () => {
   await clock.advance(MINUTE);
   await call('GET', ORDERS, { as: null });
   expect(await store.audit({ type: 'denial', limit: 100 })).toHaveLength(61);
+});
+
+test('a change has its record even if nothing can be stored after it', async () => {
+  const { api, belay } = await withDatabase();
+  const { call, store } = api;
+  vi.spyOn(store, 'appendAudit').mockRejectedValue(new Error('the process has ended'));
+  await call('PATCH', ORDERS, { body: { metadata: { labels: { a: 'b' } } } });
+  await call('POST', '/api/v1/apply', {
+    body: { apiVersion: 'v1', kind: 'Secret', metadata: { name: 's' }, stringData: { a: '1', b: '2' } },
+  });
+  const { id } = (await call('POST', '/api/v1/tokens', { body: { name: 'ci', role: 'viewer' } })).body;
+  await call('DELETE', `/api/v1/tokens/${id}`);
+  await belay(['maintenance', 'switch', 'off']);
+  await call('DELETE', ORDERS);
+  expect((await store.audit({ limit: 99 })).toReversed()).toMatchObject([
+    { detail: 'created' },
+    { target: 'MongoDB/orders', detail: 'changed metadata' },
+    { target: 'Secret/s' },
+    { action: 'createToken', detail: 'name=ci role=viewer' },
+    { target: `Token/${id}`, detail: 'name=ci' },
+    { detail: 'disabled=true' },
+    { action: 'deleteMongoDB' },
+  ]);
 });

@@ -1,6 +1,7 @@
-/** Turns a REST request into an audit record, which is stored before the response is sent. */
+/** Turns a REST request into an audit record, which commits with the change and is complete before the response is sent. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isMap } from '../../model/paths.ts';
+import type { PendingAudit } from '../../store/pendingAudit.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
 import { identityOf, isDryRun, isRead, namespaceOf, type RoutePolicy } from './authorize.ts';
@@ -10,6 +11,8 @@ export interface AuditedRoute extends RoutePolicy {
   readonly tag: string;
   /** By default a successful request is recorded as a change, unless it is a GET or a dry run. Denials are always recorded. */
   readonly audit?: 'secret-read' | 'sign-in' | 'none';
+  /** Clients repeat the request while they wait for a lock. */
+  readonly polled?: true;
 }
 
 type Note = Partial<AuditEntry> & { readonly skip?: boolean };
@@ -38,16 +41,37 @@ export function noteAudit(request: FastifyRequest, note: Note): void {
   notes.set(request, { ...notes.get(request), ...note });
 }
 
+const pendingAudits = new WeakMap<FastifyRequest, PendingAudit>();
+
+/** Runs the handler so that its first write commits the request's record. */
+export function withAudit(
+  deps: ApiDeps,
+  request: FastifyRequest,
+  route: AuditedRoute,
+  handle: () => unknown,
+): unknown {
+  if (usualType(request, route) !== 'change') return handle();
+  const pending = deps.audit.begin(() => entryOf(request, route, 'change'), route.polled);
+  pendingAudits.set(request, pending);
+  return pending.during(handle);
+}
+
 export async function auditRequest(deps: ApiDeps, reply: FastifyReply, route: AuditedRoute): Promise<void> {
-  const { request } = reply;
-  const { skip, ...note } = notes.get(request) ?? {};
-  const type = note.type ?? typeOf(reply, route);
+  const { request, statusCode } = reply;
+  const { skip, type = typeOf(reply, route) } = notes.get(request) ?? {};
   if (type === 'none' || skip) return;
   // If recording fails, the error response passes through here again.
   noteAudit(request, { skip: true });
+  if (type === 'change' && statusCode >= 400)
+    noteAudit(request, { detail: `failed with status ${statusCode}; it may have taken effect` });
+  await deps.audit.record(entryOf(request, route, type), pendingAudits.get(request));
+}
+
+function entryOf(request: FastifyRequest, route: AuditedRoute, type: AuditEntry['type']): AuditEntry {
+  const { skip: _, ...note } = notes.get(request) ?? {};
   const identity = identityOf(request);
   const { name } = request.params as { readonly name?: string };
-  await deps.audit.record({
+  return {
     api: 'rest',
     type,
     actor: identity?.name ?? null,
@@ -61,15 +85,16 @@ export async function auditRequest(deps: ApiDeps, reply: FastifyReply, route: Au
         : `${route.tag === 'maintenance' ? 'MaintenanceTask' : route.tag}/${name}`,
     detail: recordedFields(request),
     ...note,
-    ...(reply.statusCode >= 500 && {
-      detail: `failed with status ${reply.statusCode}; it may have taken effect`,
-    }),
-  });
+  };
 }
+
+const usualType = (request: FastifyRequest, route: AuditedRoute): AuditEntry['type'] | 'none' =>
+  route.audit ?? (isRead(request) || isDryRun(request, route) ? 'none' : 'change');
 
 function typeOf({ request, statusCode }: FastifyReply, route: AuditedRoute): AuditEntry['type'] | 'none' {
   if (DENIALS.has(statusCode)) return 'denial';
-  const type = route.audit ?? (isRead(request) || isDryRun(request, route) ? 'none' : 'change');
+  if (pendingAudits.get(request)?.committed) return 'change';
+  const type = usualType(request, route);
   const uncertain = type === 'change' && statusCode >= 500 && identityOf(request) !== null;
   return statusCode < 400 || uncertain ? type : 'none';
 }

@@ -2,7 +2,13 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { type Identity, includesRole, type Role, requireRole } from '../../security/grants.ts';
+import {
+  type Identity,
+  includesRole,
+  namespacesWith,
+  type Role,
+  requireRole,
+} from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import { readCookie, requireCsrfToken } from './cookies.ts';
 
@@ -64,8 +70,10 @@ export async function authorize(deps: ApiDeps, reply: FastifyReply, route: Route
   const { request } = reply;
   const identity = await authenticate(deps, request);
   const needed = isDryRun(request, route) ? 'viewer' : route.role;
-  if (scopeOf(route) !== 'handler' || !includesRole(identity.role, needed))
-    requireRole(identity, needed, namespaceOf(request, route), route.summary);
+  if (scopeOf(route) !== 'handler') requireRole(identity, needed, namespaceOf(request, route), route.summary);
+  // The role is missing everywhere, and one of the caller's own namespaces would do.
+  else if (!includesRole(identity.role, needed))
+    requireRole(identity, needed, namespacesWith(identity, 'viewer')?.[0] ?? null, route.summary);
   closeWhenRevoked(deps, reply);
 }
 

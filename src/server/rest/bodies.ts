@@ -9,9 +9,11 @@ import { parseYamlBody } from './yamlBody.ts';
 /** Replaces Fastify's parsers with those for JSON, JSON merge patch and YAML. */
 export function addBodyParsers(app: FastifyInstance): void {
   const add = (types: string[], parse: (text: string, request: FastifyRequest) => Promise<unknown>): void => {
-    // Unknown paths are not authenticated, so their bodies are not parsed.
+    // Unknown paths are not authenticated, so their bodies are not parsed. Some clients declare a type for an empty DELETE.
     app.addContentTypeParser(types, { parseAs: 'buffer' }, async (request: FastifyRequest, body: Buffer) =>
-      request.is404 ? undefined : parse(decode(body), request),
+      request.is404 || (request.method === 'DELETE' && body.length === 0)
+        ? undefined
+        : parse(decode(body), request),
     );
   };
   const parseJson = app.getDefaultJsonParser('error', 'error');

@@ -1,6 +1,7 @@
 /** Routes for trust bundles and CA rotation. */
 import { z } from 'zod';
 import type { ObjectMetadata } from '../../engine/store.ts';
+import { namespacesWith } from '../../security/grants.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { clientCertificateRoute, refuseSuppliedCa } from './clientCertificates.ts';
@@ -22,12 +23,16 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       path: '/api/v1/ca',
       id: 'readCertificateAuthority',
       tag,
-      summary:
-        'The control-plane CA as PEM, two during a rotation. A database’s CA comes with its connection',
+      summary: 'Get the CAs of the control plane and of the caller’s databases',
       role: 'viewer',
       scope: 'handler',
-      answers: { 200: { description: 'caPem' } },
-      handle: () => ({ caPem: caPem() }),
+      answers: {
+        200: { description: 'caPem has all of them; API clients should trust only controlPlaneCaPem' },
+      },
+      handle: async ({ identity }) => ({
+        caPem: await deps.trustBundle(namespacesWith(identity, 'viewer')),
+        controlPlaneCaPem: caPem(),
+      }),
     },
     clientCertificateRoute(deps),
     ...rotationRoutes(deps, {
@@ -61,7 +66,11 @@ function rotationRoutes(
   deps: ApiDeps,
   { path, id, tag, subject, database }: RotationTarget,
 ): readonly Route[] {
-  const base = { path, tag, answers: { 200: { description: 'phase, waitsFor, ready, sharedWith' } } };
+  const base = {
+    path,
+    tag,
+    answers: { 200: { description: 'phase, waitsFor, ready, sharedWith, skipped' } },
+  };
   return [
     {
       ...base,

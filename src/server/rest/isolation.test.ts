@@ -318,3 +318,58 @@ test('gRPC lists only the own members, refuses tasks, and records denials and ch
     { type: 'denial', action: 'ListClusterNodes', actor: 'team', address: '127.0.0.1' },
   ]);
 });
+
+test.each(['viewer', 'operator'])(
+  'a dry run tells a %s nothing about the value of a Secret',
+  async (role) => {
+    const right = secret({ name: 'chosen', ...IN_SHOP });
+    const wrong = { ...right, stringData: { password: 'another' } };
+    await apply(right);
+    const { token: as } = await newToken(role);
+    for (const query of ['?dryRun=validate', '?dryRun=plan']) {
+      const answer = await apply(right, as, query);
+      expect([answer.status, answer.text]).toEqual([200, (await apply(wrong, as, query)).text]);
+    }
+    expect((await apply(right, token, '?dryRun=validate')).body.outcome).toBe('unchanged');
+  },
+);
+
+test('no denial suggests a token for more namespaces', SLOW, async () => {
+  const { token: viewer } = await newToken('viewer');
+  const invalid = await cli.belay(['apply', '-n', 'shop', '-f', '-', '--token', viewer], {
+    stdin: `${ORDERS_YAML}  typo: 1\n`,
+  });
+  const advice = [invalid.err];
+  for (const { method, path } of apiRoutes(api.deps, () => '').filter(({ role }) => role !== 'anyone'))
+    for (const namespace of ['shop', 'bank']) {
+      const url = path.replace('{ns}', namespace).replace(/\{\w+\}/g, 'x');
+      advice.push((await api.call(method, url, { token: viewer })).body?.fix ?? '');
+    }
+  expect(new Set(advice.flatMap((text) => text.match(/belay token create[^)]*/) ?? []))).toEqual(
+    new Set(['operator', 'admin'].map((role) => `belay token create NAME --role ${role} --namespaces shop`)),
+  );
+});
+
+test('a team sets only harmless server options, and keeps those that an admin has set', async () => {
+  const tuned = (additionalMongodConfig: Json) =>
+    orders({ additionalMongodConfig }, { name: 'tuned', ...IN_SHOP });
+  const file = { setParameter: { opensslDiffieHellmanParameters: '/some/file' } };
+  for (const options of [
+    file,
+    { 'setParameter.unknown': 1 },
+    { 'net.proxyPort': 9000 },
+    { security: { ldap: { servers: 'a' } } },
+  ])
+    expect((await apply(tuned(options))).body.code).toBe('Forbidden');
+  const shardOverrides = [{ shardIndexes: [0], additionalMongodConfig: file }];
+  const counts = { shardCount: 1, mongodsPerShardCount: 3, configServerCount: 3, mongosCount: 1 };
+  expect(
+    (await apply(document('MongoDB', { type: 'ShardedCluster', ...counts, shardOverrides }))).body.code,
+  ).toBe('Forbidden');
+  await apply(tuned(file), api.token.admin);
+  const more = {
+    'setParameter.opensslDiffieHellmanParameters': '/some/file',
+    'setParameter.notablescan': true,
+  };
+  expect((await apply(tuned(more))).body.outcome).toBe('configured');
+});

@@ -133,6 +133,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       ...base,
       path: `${ONE}/refresh`,
       id: 'refreshMaintenance',
+      polled: true,
       summary: 'Retry pending actions',
       answers: { 200: { description: 'The task' } },
       handle: async (call) => {

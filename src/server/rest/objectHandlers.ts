@@ -148,6 +148,7 @@ export async function store(
     ...conditions,
     by: call.identity,
     dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
   });
   if (mode === 'plan') return planDocument(deps, applied, current);
   return answer(call, applied, mode !== null);
@@ -162,6 +163,7 @@ export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<
     ifMatch,
     by: call.identity,
     dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
   });
   if (mode === 'plan') return planDocument(deps, applied, current);
   return answer(call, applied, mode !== null);
@@ -259,6 +261,7 @@ export async function apply(stored: ApiDeps, call: Call): Promise<unknown> {
   const applied = await applyDocument(deps, document, namespace, {
     by: call.identity,
     dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
   });
   if (mode === 'plan') return planDocument(deps, applied, current);
   noteChange(call, applied);

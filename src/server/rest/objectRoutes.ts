@@ -201,6 +201,7 @@ function changeRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: strin
       answers: { ...done, 201: { description: 'Created', schema: ref(kind) } },
       handle: (call) =>
         store(deps, call, info, {
+          replace: true,
           ifMatch: etag(call.header('if-match')),
           absent: call.header('if-none-match')?.trim() === '*' ? 'if-none-match' : undefined,
         }),

@@ -34,14 +34,14 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;
-  await pruneOperations(deps, admitted.cluster);
-  const object = await deps.store.create(input);
   const { namespace, name } = admitted.cluster.metadata;
   noteAudit(call.request, {
     namespace,
     target: `MongoDB/${name}`,
     detail: `${input.spec.type} (${input.name})`,
   });
+  await pruneOperations(deps, admitted.cluster);
+  const object = await deps.store.create(input);
   call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   return call.reply.status(201).send(presentObject(object));
 }

@@ -5,7 +5,7 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { problemsFromIssues } from '../../model/index.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
-import { type AuditedRoute, auditRequest, noteAudit } from './auditRequest.ts';
+import { type AuditedRoute, auditRequest, noteAudit, withAudit } from './auditRequest.ts';
 import { authorize, identityOf } from './authorize.ts';
 
 export type Json = Readonly<Record<string, unknown>>;
@@ -82,7 +82,7 @@ export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): voi
     onSend: (_request, reply) => auditRequest(deps, reply, route),
     handler: async (request, reply) => {
       const params = request.params as Readonly<Record<string, string>>;
-      return route.handle({
+      const call: Call = {
         request,
         reply,
         identity: identityOf(request),
@@ -90,7 +90,8 @@ export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): voi
         body: checkBody(request.body, route),
         param: (name) => params[name] ?? '',
         header: (name) => request.headers[name] as string | undefined,
-      });
+      };
+      return withAudit(deps, request, route, () => route.handle(call));
     },
   });
 }

@@ -103,6 +103,7 @@ export async function makeApi(
     tokens,
     audit: openAuditLog({ store: rig.store, clock: rig.clock, log }),
     maintenance,
+    trustBundle: async () => CA_PEM,
     databaseCaPem: async () => CA_PEM,
     reservedNames: async () => [],
     caRotation: {

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { AuditQuery, AuditRecord } from '../../../src/engine/audit.ts';
+import { PendingAudit } from '../../../src/store/pendingAudit.ts';
 import { type Bench, codeOf, token } from './bench.ts';
 
 // ── secrets, tokens, settings ──────────────────────────────────────────────────────────────────────────────────────
@@ -100,6 +101,29 @@ export function securityTests(at: Bench): void {
     expect(await times({ actor: 'ci' })).toEqual([30]);
     expect(await times({ target: 'Secret/a' })).toEqual([30]);
     expect(await times({ since: 20, until: 30 })).toEqual([20]);
+  });
+
+  test('a change and its audit record are stored together or not at all', async () => {
+    const { store } = at;
+    const object = (name: string) => ({ kind: 'MongoDB', namespace: 'shop', name, spec: {} });
+    const unwritable = Object.defineProperty(auditRecord(), 'detail', {
+      get: () => expect.unreachable('the record cannot be written'),
+    });
+    await expect(
+      new PendingAudit(() => unwritable, false).during(() => store.create(object('a'))),
+    ).rejects.toThrow();
+    expect(await store.get(object('a'))).toBeNull();
+
+    const pending = new PendingAudit(auditRecord, false);
+    await pending.during(async () => {
+      await store.deleteToken('absent');
+      await expect(store.update(object('a'), { spec: {} })).rejects.toThrow();
+      expect(await store.audit({ limit: 9 })).toEqual([]);
+      await Promise.all([store.create(object('a')), store.create(object('b'))]);
+    });
+    expect(await store.audit({ limit: 9 })).toEqual([{ ...auditRecord(), seq: pending.committed?.seq }]);
+    await store.appendAudit(auditRecord({ detail: 'completed' }), pending.committed?.seq);
+    expect(await store.audit({ limit: 9 })).toMatchObject([{ detail: 'completed' }]);
   });
 
   test('the audit log is bounded, and denials do not displace changes', async () => {
