@@ -30,7 +30,7 @@ test('bad JSON, no body, a body too large, text: problems that do not repeat wha
   const large = await call('POST', url, { body: JSON.stringify({ a: 'x'.repeat(1024 * 1024) }) });
   expect(large).toMatchObject({ status: 413, body: { code: 'TooLarge' } });
   expect((await call('POST', url, { body: 'a', type: 'text/plain' })).status).toBe(415);
-  expect((await call('DELETE', ORDERS, { body: '', type: 'application/json' })).status).toBe(400);
+  expect((await call('DELETE', ORDERS, { body: '', type: 'application/json' })).status).toBe(404);
 });
 
 test('unknown paths and kinds are problems with a way on', async () => {
