@@ -227,7 +227,7 @@ const command = union<MemberCommand>('kind', {
     drop: list(object({ user: text, db: text })),
   }),
   clearPbmConfig: object({}),
-  reopenReplicaSet: object({ hosts: list(text), epoch: z.int() }),
+  reopenReplicaSet: object({ remove: list(text), epoch: z.int() }),
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),

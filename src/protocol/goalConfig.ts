@@ -111,8 +111,8 @@ export type DatabaseCommand =
       readonly drop: readonly { readonly user: string; readonly db: string }[];
     }
   | { readonly kind: 'clearPbmConfig' }
-  /** Removes the members other than `hosts`, and raises the term and the config version to `epoch`. */
-  | { readonly kind: 'reopenReplicaSet'; readonly hosts: readonly string[]; readonly epoch: number }
+  /** Removes these hosts, and raises the term and the config version to `epoch`. */
+  | { readonly kind: 'reopenReplicaSet'; readonly remove: readonly string[]; readonly epoch: number }
   /** Reports as `conflict` why restoring only these collections would damage others. Changes nothing. */
   | {
       readonly kind: 'checkSelection';

@@ -72,7 +72,7 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
       reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: KEYFILE }, end);
       return;
     case 'reopenReplicaSet':
-      reopen(context, command.hosts, end);
+      reopen(context, command.remove, end);
       return;
     case 'verifyLogin':
       end(login(context.mongod, command.as) ?? done());
@@ -168,7 +168,7 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
 function reopen(context: CommandContext, hosts: readonly string[], end: Done): void {
   const { mongod } = context;
   const config = mongod.machine.config && plainConfig(mongod.machine.config);
-  const members = config?.members.filter(({ host }) => hosts.includes(host)) ?? [];
+  const members = config?.members.filter(({ host }) => !hosts.includes(host)) ?? [];
   const finish: Done = (outcome) => end(outcome.kind === 'done' ? (notPrimary(mongod) ?? outcome) : outcome);
   if (config === null || members.length === config.members.length) finish(done());
   else

@@ -14,10 +14,10 @@ const ELECTION_POLLS = 50;
  */
 export async function reopenReplicaSet(
   context: CommandContext,
-  { hosts, epoch }: Extract<MemberCommand, { kind: 'reopenReplicaSet' }>,
+  { remove, epoch }: Extract<MemberCommand, { kind: 'reopenReplicaSet' }>,
 ): Promise<CommandOutcome> {
   const db = (): Db => admin(context, internalLogin(context.snapshot));
-  await removeOthers(db, hosts);
+  await removeMembers(db, remove);
   const refusal = await notPrimary(context);
   if (refusal !== null) return refusal;
   const { config } = await db().command({ replSetGetConfig: 1 });
@@ -43,9 +43,9 @@ function ignoreRefusal(error: unknown): void {
 }
 
 /** Data that was set aside can list members that have been deleted since, and may have no majority with them. */
-async function removeOthers(db: () => Db, hosts: readonly string[]): Promise<void> {
+async function removeMembers(db: () => Db, hosts: readonly string[]): Promise<void> {
   const { config } = await db().command({ replSetGetConfig: 1 });
-  const members = (config.members as Document[]).filter(({ host }) => hosts.includes(host));
+  const members = (config.members as Document[]).filter(({ host }) => !hosts.includes(host));
   if (members.length < config.members.length)
     await db().command({ replSetReconfig: { ...config, members }, force: true });
 }

@@ -93,6 +93,9 @@ test.each([true, false])(
 
 test('commands report results and mistakes with their exit codes', async () => {
   for (const [line, code, text] of [
+    ['restore create orders --backup good --collection shop.a --yes', 4, '--previous-data discard'],
+    ['restore create orders --backup good --previous-data discard --keep-for 1h --yes', 4, 'has no effect'],
+    ['restore create orders --backup good --start-within 1s --yes', 4, 'between 10s and 7d'],
     ['wait backup good', 0, 'backups/good Succeeded'],
     ['wait backup bad --for Ready', 1, 'Failed: disk full'],
     ['wait backup bad --for Done', 2, 'states:'],

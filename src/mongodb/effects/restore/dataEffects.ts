@@ -9,7 +9,7 @@ import {
   type State,
 } from '../../plan/index.ts';
 import type { DataStep } from '../../plan/restore/types.ts';
-import { isRouter, memberHost } from '../../plan/topology.ts';
+import { isRouter } from '../../plan/topology.ts';
 import type { Effect } from '../effect.ts';
 import { command } from '../steps/commands.ts';
 import { type MemberSettings, publish } from '../steps/memberConfigs.ts';
@@ -65,10 +65,10 @@ function currentSettings(state: State, target: MemberState): MemberSettings | un
 
 export function reopen(work: Work, via: string): Promise<Effect> {
   const { replicaSet, role } = member(work, via);
-  const hosts = work.state.members.flatMap((m) => (m.replicaSet === replicaSet && memberHost(m)) || []);
+  const remove = work.state.restore?.reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
   // The clients of a shard are the cluster's own processes, which have all restarted.
   const epoch = role === 'replicaSet' ? (work.state.restore?.epoch ?? 0) : 0;
-  return command(work, via, { kind: 'reopenReplicaSet', hosts, epoch });
+  return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
 }
 
 export const setUsers = (

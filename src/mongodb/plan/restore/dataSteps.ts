@@ -64,10 +64,10 @@ const reopenTarget = ({ via, primary, replicaSet }: Extract<DataStep, { kind: 'r
   primary ? replicaSet : via;
 
 function reopenSteps(input: PlannerInput): readonly Step[] {
-  return (input.state.restore?.reopening ?? []).flatMap(({ name, pruned }) => {
+  return (input.state.restore?.reopening ?? []).flatMap(({ name, gone }) => {
     const members = viewsOfSet(input, name);
     const primary = primaryOf(members);
-    const via = primary ?? members.find((view) => !pruned && stateOf(view) === 'SECONDARY');
+    const via = primary ?? members.find((view) => gone.length > 0 && stateOf(view) === 'SECONDARY');
     if (via === undefined) return [];
     const step = {
       kind: 'reopenSet',
@@ -140,7 +140,7 @@ export const DATA_STEPS: StepTable<DataStep> = {
     guard: alwaysAllowed,
     onSuccess: (state, { replicaSet, primary }) => {
       const others = (state.restore?.reopening ?? []).filter(({ name }) => name !== replicaSet);
-      if (!primary) return withRestore(state, { reopening: [...others, { name: replicaSet, pruned: true }] });
+      if (!primary) return withRestore(state, { reopening: [...others, { name: replicaSet, gone: [] }] });
       const retries = state.retries.filter(({ action }) => action !== 'reopenSet');
       return withRestore(withUsersReset({ ...state, retries }, replicaSet), {
         reopening: others.length === 0 ? undefined : others,

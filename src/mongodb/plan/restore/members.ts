@@ -122,5 +122,15 @@ export function foundingConfig(input: PlannerInput, restore: ActiveRestore, set:
       const priority = Math.sign(settings.priority);
       return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');
     });
-  return { _id: set, version: 1, ...(founder?.role === 'configServer' ? { configsvr: true } : {}), members };
+  const { replicaSetId: _, getLastErrorModes, ...common } = restore.settings?.[set] ?? {};
+  // The server rejects a write concern that the members' tags cannot satisfy.
+  const settings =
+    getLastErrorModes === undefined || restore.leftOut?.length ? common : { ...common, getLastErrorModes };
+  return {
+    _id: set,
+    version: 1,
+    settings,
+    ...(founder?.role === 'configServer' ? { configsvr: true } : {}),
+    members,
+  };
 }

@@ -85,6 +85,13 @@ export function withRoutersStarted(state: State): State {
 export const endExclusion = (state: State): State =>
   state.restore?.active?.exclusive ? withActive(withRoutersStarted(state), { exclusive: false }) : state;
 
+/** A later binary may not know this version. */
+function withoutStartupFcv(member: MemberState): MemberState {
+  if (member.data?.fcv === undefined) return member;
+  const { fcv: _, ...data } = member.data;
+  return { ...member, data };
+}
+
 export function finish(state: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
   const { uid, startedAt, pbmName, touched, keepForMillis = 0 } = restore;
   const succeeded = outcome.state === 'Succeeded';
@@ -105,7 +112,7 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
       : outcome.message;
   const retries = state.retries.filter(({ action }) => action !== restore.stage);
   const next = withRestore(
-    { ...state, retries },
+    { ...state, retries, members: state.members.map(withoutStartupFcv) },
     {
       active: undefined,
       kept,

@@ -9,8 +9,8 @@ import { hasEnded, type MemberView, views } from '../interpret.ts';
 import { runningOperations, withOperations } from '../operations/running.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withMembersRecreated } from '../repair/lostHosts.ts';
-import { plannedSet, retire, retryOf, withMember, withoutRetry } from '../state.ts';
-import { isRouter } from '../topology.ts';
+import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../state.ts';
+import { isRouter, memberHost } from '../topology.ts';
 import type { EndedOperation, MemberStage, MemberState, ReplicaSetState, State } from '../types.ts';
 import { withKeptData } from './kept.ts';
 import { directoryOf, emptyDirectory, nextEpoch } from './memberData.ts';
@@ -35,8 +35,12 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
   let state = setsAside ? withKeptData(input, restore, { directories: describeData(input) }) : input.state;
   state = cancelOperations(settleMembers({ ...input, state }, target === undefined), restore, input);
   const hold = state.restore?.hold;
+  const hosts = state.members.map(memberHost);
+  const gone =
+    target?.members.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host)) ?? [];
+  const settings = restore.settings ?? configSettings(input);
   state = withRestore(
-    withActive(state, { touched: true, blocked: false, routersStopped: false, leftOut: [] }),
+    withActive(state, { touched: true, blocked: false, routersStopped: false, leftOut: [], settings }),
     {
       epoch,
       generation: target?.generation ?? epoch,
@@ -44,7 +48,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
       hold: hold && { ...hold, physical: false },
       reopening: target?.replicaSets
         .filter(({ stage }) => stage === 'ready')
-        .map(({ name }) => ({ name, pruned: false })),
+        .map(({ name }) => ({ name, gone })),
     },
   );
   const goalOf = (member: MemberState): DataGoal => {
@@ -69,14 +73,22 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
   };
 }
 
+const configSettings = ({ all }: PlannerInput): NonNullable<ActiveRestore['settings']> =>
+  Object.fromEntries(
+    all.flatMap(({ member, database }) =>
+      database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
+    ),
+  );
+
 const describeData = (input: PlannerInput): KeptDirectories => ({
   generation: input.state.restore?.generation ?? 0,
   available: hasPrimaries(input),
   replicaSets: input.state.replicaSets,
   users: input.state.users,
-  members: input.state.members.map((member) => ({
+  members: everyMember(input.state).map((member) => ({
     name: member.name,
     index: member.index,
+    host: memberHost(member),
     directory: directoryOf(member),
     // A member that lost its runtime is back at `planned`.
     hasData:

@@ -62,6 +62,7 @@ export interface KeptDirectories {
   readonly members: readonly {
     readonly name: string;
     readonly index: number;
+    readonly host: string | null;
     readonly directory: number;
     readonly hasData: boolean;
   }[];
@@ -144,6 +145,8 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly blocked?: boolean;
   /** Members that did not start on their new directories in time. They join later, by initial sync. */
   readonly leftOut?: readonly string[];
+  /** By replica set, the `settings` of its config before the switch. */
+  readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** Present during the rollback, which runs the stages again with the kept data as their source. */
   readonly failure?: RestoreOutcome;
   /** The safety backup has none of the namespaces, so dropping them is enough. */
@@ -184,8 +187,8 @@ export interface RestoreState {
   readonly epoch?: number;
   /** Oldest first. */
   readonly kept?: readonly KeptData[];
-  /** Replica sets that are back on kept directories, which have old passwords, members and PBM settings. */
-  readonly reopening?: readonly { readonly name: string; readonly pruned: boolean }[] | undefined;
+  /** Replica sets that are back on kept directories, which have old passwords and PBM settings, and list the `gone` hosts. */
+  readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
   /** After the store went back in time, directories that it does not list are kept until then. */
   readonly keepUnlistedUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
