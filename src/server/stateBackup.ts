@@ -11,6 +11,8 @@ import type { MongoDBSpec } from '../model/index.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/restore/objects.ts';
 import type { State } from '../mongodb/plan/index.ts';
+import { abandonRestore } from '../mongodb/plan/restore/outcome.ts';
+import { withRestore } from '../mongodb/plan/restore/state.ts';
 import { markRestored } from '../mongodb/plan/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -157,10 +159,7 @@ async function abandonRestores(store: Store): Promise<readonly string[]> {
     const state = stored?.value as State | undefined;
     const isClone = (spec as MongoDBSpec).dataSource !== undefined;
     if (!stored || !state || !(state.restore?.active || isClone)) continue;
-    const value: State = {
-      ...state,
-      restore: { ...state.restore, active: undefined, ...(isClone && { initialRestore: 'proven' }) },
-    };
+    const value = withRestore(abandonRestore(state, Date.now()), isClone ? { initialRestore: 'proven' } : {});
     await store.commit({ state: { uid, version: stored.version, value } });
   }
   const restores = (await listAll(store, 'Restore')).filter(isRestoreOpen);

@@ -2,6 +2,7 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../support/database.ts';
+import { killHost, startHost } from '../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import {
   backUp,
@@ -13,14 +14,15 @@ import {
   startWithDisk,
   untilRestore,
 } from '../support/restores.ts';
-import { commandOf, kill, type Stack } from '../support/stack.ts';
+import type { Stack } from '../support/stack.ts';
 
 const BACKED_UP = { 'shop.orders': range(100) };
 let stack: Stack;
 let db: Database;
 
 beforeAll(async () => {
-  stack = await startWithDisk(['h1', 'h2', 'h3']);
+  stack = await startWithDisk([]);
+  for (const host of ['db1', 'db2', 'db3']) await startHost(stack, host);
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
@@ -33,26 +35,15 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-function powerOff(host: string): void {
-  stack.agents.get(host)?.kill('SIGKILL');
-  for (const pid of [...stack.mongods(), ...stack.pbmAgents()])
-    if (
-      commandOf(pid)
-        .join(' ')
-        .includes(`${stack.agentDir(host)}/`)
-    )
-      kill(pid);
-}
-
 const volumeOf = (host: string): string => globSync(`${stack.agentDir(host)}/volumes/*`)[0] as string;
 
 test('a majority that misses the restore joins it on its return, and takes part in the undo', async () => {
   await insert(db, 'shop.orders', [100]);
-  for (const host of ['h2', 'h3']) powerOff(host);
+  for (const host of ['db2', 'db3']) await killHost(stack, host);
   await stack.apply(restoreDocument(db, 'alone', { backup: 'first' }));
   expect(await untilRestore(stack, 'alone')).toMatchObject({ state: 'Succeeded' });
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
-  for (const host of ['h2', 'h3']) await stack.startAgent(host);
+  for (const host of ['db2', 'db3']) await startHost(stack, host);
   expect(await db.ready()).toMatchObject({ readyMembers: 3 });
   expect(await contents(db)).toEqual(BACKED_UP);
   expect(await db.fcvs()).toEqual(['7.0']);
@@ -62,14 +53,13 @@ test('a majority that misses the restore joins it on its return, and takes part 
 
 test('corrupt, emptied and deleted volumes are restored with the same connection string and CA', async () => {
   const login = await db.login();
-  for (const host of stack.agents.keys()) powerOff(host);
-  await stack.until(() => stack.mongods().length === 0, 'all members down');
-  writeFileSync(`${volumeOf('h1')}/data/WiredTiger.wt`, 'corrupt');
-  rmSync(`${volumeOf('h2')}/data`, { recursive: true });
-  rmSync(volumeOf('h3'), { recursive: true });
-  for (const host of ['h1', 'h2', 'h3']) await stack.startAgent(host);
+  for (const host of stack.agents.keys()) await killHost(stack, host);
+  writeFileSync(`${volumeOf('db1')}/data/WiredTiger.wt`, 'corrupt');
+  rmSync(`${volumeOf('db2')}/data`, { recursive: true });
+  rmSync(volumeOf('db3'), { recursive: true });
+  for (const host of ['db1', 'db2', 'db3']) await startHost(stack, host);
   await restore(db, 'rebuild', { backup: 'first' });
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
   expect(await db.login()).toEqual(login);
-  expect(readFileSync(`${volumeOf('h1')}/kept/0/WiredTiger.wt`, 'utf8')).toBe('corrupt');
+  expect(readFileSync(`${volumeOf('db1')}/kept/0/WiredTiger.wt`, 'utf8')).toBe('corrupt');
 });

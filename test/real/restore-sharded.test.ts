@@ -70,7 +70,11 @@ test('A12.1 a full restore restarts the routers and removes collections that wer
 
 test('an undo brings back the later collections, and can itself be undone', async () => {
   await restore(db, 'undo', { undo: 'full' });
-  await expectCluster(db, { ...BACKED_UP, 'shop.later': range(100), 'later.things': range(100) }, 'full');
+  await expectCluster(
+    db,
+    { ...BACKED_UP, 'shop.marks': [1, 2], 'shop.later': range(100), 'later.things': range(100) },
+    'full',
+  );
   await restore(db, 'redo', { undo: 'undo' });
   await expectCluster(db, BACKED_UP, 'full');
 });

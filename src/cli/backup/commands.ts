@@ -6,6 +6,7 @@ import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units
 import { API_VERSION } from '../../model/meta.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { type Candidate, cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { withFileLayout } from '../../mongodb/plan/restore/fileLayout.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
 import { showPlans } from '../commands/plan.ts';
@@ -176,11 +177,12 @@ async function clone(
     ...cloneShape(backup.status, options['members'] as number),
     dataSource: { backup: backup.name, pointInTime: options['time'] },
   };
+  const physical = textAt((await read(context, 'backups', backup.name)).spec, 'type') === 'physical';
   const database = await create(context, {
     apiVersion: API_VERSION,
     kind: 'MongoDB',
     metadata: { name },
-    spec,
+    spec: physical ? withFileLayout(spec, (await findDatabase(context, source))?.spec) : spec,
   });
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));

@@ -9,7 +9,7 @@ import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
 import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
-import { backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
+import { backupSpecOf, backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
 import { DRILL_FINALIZER, systemPasswordSecret } from '../../mongodb/effects/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
 import {
@@ -89,6 +89,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     backups: objectsOf(deps, 'Backup', key).map((backup) => ({
       name: backup.metadata.name,
       status: backupStatusOf(backup),
+      physical: backupSpecOf(backup).type === 'physical',
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>

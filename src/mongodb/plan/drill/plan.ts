@@ -22,6 +22,7 @@ import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
+import { withFileLayout } from '../restore/fileLayout.ts';
 
 /** The scratch database may share a disk with production members, so a drill never takes the last of it. */
 const DISK_RESERVE: Bytes = 2 * GIB;
@@ -48,7 +49,7 @@ export interface DrillInput {
   readonly scratch: Database | null;
   /** The status of the Restore that fills it. */
   readonly restore: Partial<NonNullable<Restore['status']>>;
-  readonly backups: readonly Candidate[];
+  readonly backups: readonly (Candidate & { readonly physical?: boolean })[];
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
   /** Connected hosts that can restore. */
@@ -166,7 +167,7 @@ function create(input: DrillInput, name: string): DrillAction {
 
 /** Has no `backup`, so it writes no backups or oplog and prunes none. */
 function scratchSpec(
-  { spec, status, source }: DrillInput,
+  { spec, status, source, backups }: DrillInput,
   backup: Candidate,
   hosts: readonly string[] | null,
 ): Readonly<Record<string, unknown>> {
@@ -175,7 +176,7 @@ function scratchSpec(
   const resources = { memory: spec.memory };
   const shardStorage =
     source?.spec.type === 'ShardedCluster' ? { storage: largestShardStorage(source.spec) } : {};
-  return {
+  const scratch = {
     ...shape,
     ...(seriesOf(version) === shape['version'] ? { version } : {}),
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
@@ -183,6 +184,9 @@ function scratchSpec(
     ...(hosts && { placement: { hosts } }),
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
   };
+  return backups.some(({ name, physical }) => physical && name === backup.name)
+    ? withFileLayout(scratch, source?.spec)
+    : scratch;
 }
 
 function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shard']['storage'] {

@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
 import { admitted } from '../../../../test/support/effects/rig.ts';
+import { running, seen } from '../../../../test/support/plan/fixtures.ts';
+import { GIB } from '../../../base/units.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
-import { type Desired, desiredFrom, initialState } from '../index.ts';
+import { type Desired, desiredFrom, initialState, views } from '../index.ts';
 import { replicaSetMapping, restoreProblems } from './checks.ts';
+import { acceptRestore } from './method.ts';
 import type { RestoreSource } from './types.ts';
 
 const target = (spec: object): Desired =>
@@ -100,4 +103,28 @@ test('the outdated feature compatibility version of a new shard is ignored', () 
   }));
   const request = { source: { ...SOURCE, ...TWO_SHARDS }, time: null, namespaces: [] };
   expect(restoreProblems(request, sharded(2), { ...state, replicaSets })).toEqual([]);
+});
+
+test.each([
+  [[9, 9, 9], 'PRIMARY', 'directories'],
+  [[9, 9, 9], 'SECONDARY', 'directories'],
+  [[9, 9, 2], 'PRIMARY', 'backup'],
+  [[9, 9, 2], 'SECONDARY', 'directories'],
+  [[9, 2, 2], 'SECONDARY', 'a safety backup needs a primary; to restore without a way back'],
+] as const)('a backup of 1 GiB onto disks with %j GiB free and a %s keeps: %s', (free, first, expected) => {
+  const desired = target({ type: 'ReplicaSet', members: 3, backup: { storage: 's3' } });
+  const base = running(desired);
+  const state = { ...base, members: base.members.map((member) => ({ ...member, host: member.name })) };
+  const reports = seen(state, desired, [first, 'SECONDARY', 'SECONDARY']);
+  const data = { epoch: 0, directory: 0, generation: 0, setAside: [] };
+  const members = reports.members.map((member, i) => ({
+    ...member,
+    facts: { ...member.facts!, data, volume: { id: 'v', totalBytes: 10 * GIB, freeBytes: free[i]! * GIB } },
+  }));
+  const observed = { ...reports, members };
+  const accepted = acceptRestore(
+    { desired, state, observed, now: 0, all: views(state, observed) },
+    { uid: 'r', name: 'r', source: { ...SOURCE, sizeBytes: GIB }, time: null, namespaces: [] },
+  );
+  expect(accepted.ok ? accepted.value.keeps : accepted.error[0]?.message).toContain(expected);
 });

@@ -39,8 +39,8 @@ export function withKeptData(
  */
 export function expireKeptData(input: PlannerInput): State {
   const { state, observed, now } = input;
-  const { kept: before = [], active } = state.restore ?? {};
-  if (active !== undefined || damageOf(state) !== undefined) return state;
+  const { kept: before = [], active, keepAllUntil = 0 } = state.restore ?? {};
+  if (active !== undefined || damageOf(state) !== undefined || now < keepAllUntil) return state;
   const isDue = ({ uid, name, until }: KeptData): boolean =>
     !observed.restores?.some(({ undo }) => undo === name) &&
     (!observed.restoreUids?.includes(uid) || (until <= now && hasPrimaries(input)));
@@ -61,7 +61,7 @@ const remains = (input: PlannerInput, { backup, directories }: KeptData): boolea
 /** The member's expired directories and, once it is healthy without them, those that no restore keeps. */
 export function unwantedDirectories(input: PlannerInput, view: MemberView): readonly number[] {
   const { member, facts } = view;
-  const { kept = [], active, keepUnlistedUntil = 0 } = input.state.restore ?? {};
+  const { kept = [], active, keepAllUntil = 0 } = input.state.restore ?? {};
   if (facts?.data === undefined || facts.data.epoch !== member.data?.epoch || active !== undefined) return [];
   return facts.data.setAside.filter((directory) => {
     const keepers = kept.filter(
@@ -72,7 +72,7 @@ export function unwantedDirectories(input: PlannerInput, view: MemberView): read
       member.stage === 'active' &&
       isHealthy(view, input.all) &&
       damageOf(input.state) === undefined &&
-      keepUnlistedUntil <= input.now
+      keepAllUntil <= input.now
     );
   });
 }

@@ -1,5 +1,5 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
-import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
@@ -130,3 +130,7 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
     ...(pbmName === undefined ? {} : { pbmName }),
   });
 }
+
+/** For a store that went back in time: its restore has probably ended, and its kept data may still be wanted. */
+export const abandonRestore = (state: State, now: Millis): State =>
+  withRestore(endExclusion(state), { active: undefined, keepAllUntil: now + DAY });

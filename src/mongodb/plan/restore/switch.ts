@@ -193,7 +193,7 @@ export function adoptNewerData(input: PlannerInput): State {
       continue;
     const { epoch, directory, generation } = facts.data;
     state = withMember(state, member.name, { data: { epoch, directory, generation, replaces: directory } });
-    state = withRestore(state, { keepUnlistedUntil: now + DAY });
+    state = withRestore(state, { keepAllUntil: now + DAY });
     const { active, epoch: known = 0, generation: current = 0, kept = [] } = state.restore ?? {};
     if (epoch <= known || generation === current) continue;
     if (active !== undefined) {

@@ -189,8 +189,8 @@ export interface RestoreState {
   readonly kept?: readonly KeptData[];
   /** Replica sets that are back on kept directories, which have old passwords and PBM settings, and list the `gone` hosts. */
   readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
-  /** After the store went back in time, directories that it does not list are kept until then. */
-  readonly keepUnlistedUntil?: Millis;
+  /** After the store went back in time, no kept data is deleted until then. */
+  readonly keepAllUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];

@@ -1,0 +1,12 @@
+import { expect, test } from 'vitest';
+import { withFileLayout } from './fileLayout.ts';
+
+test('a clone gets only the options that determine the format of the data files', () => {
+  const source = { additionalMongodConfig: { 'storage.directoryPerDB': true, systemLog: { verbosity: 2 } } };
+  const layout = { additionalMongodConfig: { storage: { directoryPerDB: true } } };
+  expect(withFileLayout({ members: 1 }, source)).toEqual({ members: 1, ...layout });
+  expect(withFileLayout({ shard: { resources: {} } }, { shard: source })).toEqual({
+    shard: { resources: {}, ...layout },
+  });
+  expect(withFileLayout({ members: 1 }, undefined)).toEqual({ members: 1 });
+});
