@@ -67,7 +67,10 @@ export class Administrator {
         READING_TIME[remedy.losesData && remedy.action !== 'DeclareHostLost' ? 'losesData' : 'safe']
       )
         continue;
-      await this.#follow(remedy);
+      const alike = status?.remedies?.filter((one) => one.action === remedy.action && this.#canDo(one)) ?? [];
+      await Promise.all(
+        [...new Map(alike.map((one) => [keyOf(one), one])).values()].map((one) => this.#follow(one)),
+      );
       firstSeen.clear();
     }
   }

@@ -1,10 +1,11 @@
 /** Hosts with real agents and servers, and the ways to damage them. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { Rng } from '../../../src/base/rng.ts';
 import { killChild, processesOn, storedOn } from '../hosts.ts';
+import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { commandOf, kill, type Stack } from '../stack.ts';
 import type { Damage } from './cases.ts';
 
@@ -15,12 +16,17 @@ export class Site {
   /** Hosts that a recovery cannot start. */
   readonly lost = new Set<string>();
   readonly #smallDisks: boolean;
+  readonly #binDir: string;
   readonly #mounts: string[] = [];
 
   /** With `smallDisks`, each host gets a tmpfs that can be filled, which needs root. */
   constructor(stack: Stack, smallDisks = false) {
     this.stack = stack;
     this.#smallDisks = smallDisks;
+    // An agent runs every build that it finds when it starts.
+    this.#binDir = path.join(stack.dir, 'builds');
+    mkdirSync(this.#binDir);
+    symlinkSync(path.join(MONGODB_DIR, MONGODB_8), path.join(this.#binDir, MONGODB_8));
   }
 
   get hosts(): readonly string[] {
@@ -44,7 +50,7 @@ export class Site {
 
   async startAgent(host: string): Promise<void> {
     const portsFrom = (Number(host.slice('db'.length)) - 1) * PORTS_PER_HOST;
-    await this.stack.startAgent(host, { address: os.hostname(), portsFrom });
+    await this.stack.startAgent(host, { address: os.hostname(), portsFrom, binDir: this.#binDir });
   }
 
   async powerOff(host: string): Promise<void> {
