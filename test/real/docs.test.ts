@@ -3,12 +3,12 @@ import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { commandsOf } from '../support/markdown.ts';
-import { expectPageToRun, installation, isRun, PAGES, read } from '../support/pages.ts';
+import { DISASTER_RECOVERY, expectPageToRun, installation, isRun, PAGES, read } from '../support/pages.ts';
 import { ROOT } from '../support/stack.ts';
 
 const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) => isRun(text)));
 
-test.each(runnable.filter((page) => page !== 'README.md'))(
+test.each(runnable.filter((page) => page !== 'README.md' && page !== DISASTER_RECOVERY))(
   '%s: every command does what the page shows',
   (page) => expectPageToRun(page),
 );

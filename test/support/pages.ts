@@ -11,6 +11,8 @@ import { ROOT, Stack } from './stack.ts';
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
   (name) => name.endsWith('.md') && !name.startsWith('docs/reference/'),
 );
+/** Its commands need damage, so test/real/disaster-recovery.test.ts runs them. */
+export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
 export const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8');
 
 /** Commands that run until they are stopped, or need a terminal or a stopped control plane. */
