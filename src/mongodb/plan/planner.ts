@@ -90,7 +90,7 @@ const refusedFor = (retry: RetryState): Decision =>
 /** The advice for a member whose disk is full. */
 export function freeDisk({ state }: PlannerInput, member: string): Remedy {
   const host = memberOf(state, member)?.host ?? null;
-  const description = `free or add disk space on ${host === null ? 'the host' : `host ${host}`}; no data was lost`;
+  const description = `free or add disk space on ${host === null ? 'the host' : `host ${host}`}`;
   return host === null ? manual(description) : { action: 'FreeDisk', host, description };
 }
 

@@ -30,15 +30,10 @@ export class Administrator {
   }
 
   async create(kind: string, name: string, spec: Fields): Promise<void> {
-    const { object, problems } = validate(
-      { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec },
-      { readOnlyKinds: true },
-    );
-    if (object === undefined) throw new Error(JSON.stringify(problems));
     const labels = kind === 'Operation' ? { [OPERATION_TARGET_LABEL]: DATABASE } : {};
     await this.#world.people.create({
       ...keyOf(kind, name),
-      spec: object.spec,
+      spec: admitted(kind, name, spec),
       labels,
       finalizers: FINALIZERS[kind] ?? [],
     });
@@ -54,7 +49,9 @@ export class Administrator {
   async change(kind: string, name: string, fields: Fields): Promise<void> {
     const { people } = this.#world;
     const current = await people.get(keyOf(kind, name));
-    await people.update(keyOf(kind, name), { spec: { ...(current?.spec as Fields), ...fields } });
+    await people.update(keyOf(kind, name), {
+      spec: admitted(kind, name, { ...(current?.spec as Fields), ...fields }),
+    });
   }
 
   async deleteDatabase(): Promise<void> {
@@ -112,3 +109,12 @@ export class Administrator {
 }
 
 const keyOf = (kind: string, name: string) => ({ kind, namespace: 'default', name });
+
+function admitted(kind: string, name: string, spec: Fields): unknown {
+  const { object, problems } = validate(
+    { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec },
+    { readOnlyKinds: true },
+  );
+  if (object === undefined) throw new Error(JSON.stringify(problems));
+  return object.spec;
+}

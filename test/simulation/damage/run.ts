@@ -77,6 +77,11 @@ class DamageRun {
     const set = sharded ? `${DATABASE}-${component === 'config' ? 'cfg' : 's0'}` : DATABASE;
     const length = sharded ? 3 : world.rng.fork('size').pick([1, 3, 3, 3, 5]);
     this.#members = Array.from({ length }, (_, i) => `${set}-${i}`);
+    world.watch({
+      logged: (_, message, fields) => {
+        if (message === 'reconcile failed') this.#fail('RECOVERY', `${message}: ${textAt(fields, 'error')}`);
+      },
+    });
     for (const id of INVARIANTS) world.watch(CHECKERS[id]?.({ world } as Stage) ?? {});
   }
 

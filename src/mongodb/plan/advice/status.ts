@@ -5,7 +5,8 @@ import { DATA_RISK, manual, type Remedy, remedyCommand, remedyText } from '../..
 import { isBackupAction } from '../backup/state.ts';
 import { RETRY_KEEPS_FAILING } from '../limits.ts';
 import { holderOf } from '../maintenanceLocks.ts';
-import { failureText, recover } from '../planner.ts';
+import { failureText, freeDisk, recover } from '../planner.ts';
+import { isDiskFull } from '../provisioning/exits.ts';
 import { type StallInput, stalledWaits } from '../stalls.ts';
 import { everyMember, isUserAction } from '../state.ts';
 import { remediesFor, scopeOf } from './explain.ts';
@@ -17,30 +18,35 @@ interface Problem {
   readonly remedies: readonly Remedy[];
 }
 
-function blockingProblems(input: StallInput): readonly Problem[] {
-  const { plan, state } = input;
-  if (plan.blocks.length > 0)
-    return plan.blocks.map(({ by, detail, remedies }) => ({ reason: by, detail, remedies }));
-  const failing = state.retries.find(
-    (r) => r.failures >= RETRY_KEEPS_FAILING && !isUserAction(r.action) && !isBackupAction(r.action),
-  );
-  if (failing === undefined)
-    return stalledWaits(input).map(({ detail, advice }) => ({
-      reason: 'Stalled',
-      detail,
-      remedies: remediesFor(input, advice),
-    }));
-  const { action, member, failures } = failing;
-  return [
-    {
+/** Users and backups report their own failures, unless they hold up a deletion. */
+function failingSteps(input: StallInput): readonly Problem[] {
+  const counts = (action: string): boolean =>
+    !isUserAction(action) && (!isBackupAction(action) || input.desired.deleting !== null);
+  return input.state.retries
+    .filter(({ action, failures }) => failures >= RETRY_KEEPS_FAILING && counts(action))
+    .map((retry) => ({
       reason: 'KeepsFailing',
-      detail: `${action} of ${member} keeps failing (${failures} times): ${failureText(failing)}`,
-      remedies: remediesFor(input, [
-        manual('correct the reported error; the step is retried'),
-        recover(member),
-      ]),
-    },
-  ];
+      detail: `${retry.action} of ${retry.member} keeps failing (${retry.failures} times): ${failureText(retry)}`,
+      remedies:
+        retry.code === 'DiskFull'
+          ? [freeDisk(input, retry.member)]
+          : remediesFor(input, [
+              manual('correct the reported error; the step is retried'),
+              recover(retry.member),
+            ]),
+    }));
+}
+
+function blockingProblems(input: StallInput): readonly Problem[] {
+  const { blocks } = input.plan;
+  if (blocks.length > 0) return blocks.map(({ by, detail, remedies }) => ({ reason: by, detail, remedies }));
+  const [failing] = failingSteps(input);
+  if (failing !== undefined) return [failing];
+  return stalledWaits(input).map(({ detail, advice }) => ({
+    reason: 'Stalled',
+    detail,
+    remedies: remediesFor(input, advice),
+  }));
 }
 
 export function blockedCondition(
@@ -73,10 +79,22 @@ function silentAgents(input: StallInput): readonly Omit<Problem, 'detail'>[] {
     .map((member) => ({ reason: 'AgentNotConnected', remedies: hostRecovery(input, member) }));
 }
 
+/** A full disk also stops the repair of other damage. */
+function fullDisks(input: StallInput): readonly Omit<Problem, 'detail'>[] {
+  const hasFailed = (name: string): boolean =>
+    input.state.retries.some(({ member, code }) => member === name && code === 'DiskFull');
+  return input.all
+    .filter(({ member, facts }) => facts !== null && (isDiskFull(facts) || hasFailed(member.name)))
+    .map(({ member }) => ({ reason: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
+}
+
 /** From the least to the most destructive. */
 export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBStatus, 'remedies'> {
   const settled = phase === 'Ready' || phase === 'Suspended';
-  const remedies = [...(settled ? [] : silentAgents(input)), ...blockingProblems(input)]
+  const remedies = [
+    ...(settled ? [] : [...silentAgents(input), ...fullDisks(input)]),
+    ...blockingProblems(input),
+  ]
     .flatMap(({ reason, remedies }) =>
       remedies.map((remedy) => {
         const command = remedyCommand(remedy, scopeOf(input.desired));
