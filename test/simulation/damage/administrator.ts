@@ -7,6 +7,7 @@ import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
 } from '../../../src/mongodb/effects/names.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../../src/mongodb/plan/backup/desired.ts';
 import { type AdvisedRemedy, nextRemedy } from '../../support/damage/follow.ts';
 import type { World } from '../world.ts';
 
@@ -79,7 +80,7 @@ export class Administrator {
     return host === undefined || this.#world.machines.get(host)?.up === (action !== 'DeclareHostLost');
   }
 
-  #carryOut({ action, host = '', member, backup, operation = '' }: AdvisedRemedy): unknown {
+  #carryOut({ action, host = '', member, backup, restore, operation = '' }: AdvisedRemedy): unknown {
     const machine = this.#world.machines.get(host);
     switch (action) {
       case 'StartAgent':
@@ -98,6 +99,12 @@ export class Administrator {
         return this.request('Operation', { type: action, acknowledge: 'LoseUnreplicatedWrites' });
       case 'RestoreBackup':
         return this.request('Restore', { backup });
+      case 'UndoRestore':
+        return this.request('Restore', { undo: restore });
+      case 'DeleteDatabase':
+        return this.#world.people.update(keyOf('MongoDB', DATABASE), {
+          annotations: { [KEEP_BACKUPS_ANNOTATION]: 'true' },
+        });
       case 'CancelOperation':
         return this.#world.people.update(keyOf('Operation', operation), {
           annotations: { [CANCEL_ANNOTATION]: 'administrator' },

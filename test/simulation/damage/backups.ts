@@ -85,12 +85,17 @@ export class Backups {
     return [...this.stored.values()].map(({ metadata }) => metadata).reverse();
   }
 
+  /** An agent stops and forgets PBM when it switches data directories. */
+  #sidecarKey({ host, serviceId }: MemberRef): string {
+    return `${serviceId}/${this.#world.machines.get(host)?.disk.snapshots.get(serviceId)?.data?.epoch}`;
+  }
+
   #mongodAt({ host, serviceId }: MemberRef): Mongod | null {
     return mongodOf(this.#world.machines.get(host)?.runs.get(serviceId));
   }
 
   #facts(ref: MemberRef): PbmFacts | undefined {
-    const sidecar = this.#sidecars.get(ref.serviceId);
+    const sidecar = this.#sidecars.get(this.#sidecarKey(ref));
     if (sidecar === undefined) return undefined;
     const { version, run } = sidecar.goal;
     const mongod = this.#mongodAt(ref);
@@ -122,9 +127,9 @@ export class Backups {
   }
 
   #accept(ref: MemberRef, command: PbmCommand): void {
-    const requests = this.#sidecars.get(ref.serviceId)?.requests ?? new Map<string, PbmRequest>();
+    const requests = this.#sidecars.get(this.#sidecarKey(ref))?.requests ?? new Map<string, PbmRequest>();
     if (command.kind === 'pbmGoal') {
-      this.#sidecars.set(ref.serviceId, { goal: command.goal, requests });
+      this.#sidecars.set(this.#sidecarKey(ref), { goal: command.goal, requests });
       return;
     }
     const { timeline } = this.#world;

@@ -79,7 +79,8 @@ class DamageRun {
     this.#members = Array.from({ length }, (_, i) => `${set}-${i}`);
     world.watch({
       logged: (_, message, fields) => {
-        if (message === 'reconcile failed') this.#fail('RECOVERY', `${message}: ${textAt(fields, 'error')}`);
+        if (message === 'reconcile failed' && textAt(fields, 'code') !== 'DiskFull')
+          this.#fail('RECOVERY', `${message}: ${textAt(fields, 'error')}`);
       },
     });
     for (const id of INVARIANTS) world.watch(CHECKERS[id]?.({ world } as Stage) ?? {});

@@ -1,4 +1,6 @@
 /** The Blocked condition and `status.remedies`. */
+
+import { MINUTE } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/meta.ts';
 import { DATA_RISK, manual, type Remedy, remedyCommand, remedyText } from '../../../model/remedy.ts';
@@ -81,8 +83,12 @@ function silentAgents(input: StallInput): readonly Omit<Problem, 'detail'>[] {
 
 /** A full disk also stops the repair of other damage. */
 function fullDisks(input: StallInput): readonly Omit<Problem, 'detail'>[] {
+  // A step that is no longer retried says nothing about the disk now.
   const hasFailed = (name: string): boolean =>
-    input.state.retries.some(({ member, code }) => member === name && code === 'DiskFull');
+    input.state.retries.some(
+      ({ member, code, nextTryAt }) =>
+        member === name && code === 'DiskFull' && input.now < nextTryAt + MINUTE,
+    );
   return input.all
     .filter(({ member, facts }) => facts !== null && (isDiskFull(facts) || hasFailed(member.name)))
     .map(({ member }) => ({ reason: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
