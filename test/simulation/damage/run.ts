@@ -152,12 +152,23 @@ class DamageRun {
       await user.change('MongoDB', DATABASE, sharded ? { shard: config, configSrv: config } : config);
     if (during === 'backup') await user.request('Backup');
     if (during === 'restore') await user.request('Restore', { backup: 'backup-0' });
-    const length = during === 'backup' ? TRANSFER_TIME : (sharded ? 100 : 50) * SECOND;
+    const length = {
+      idle: 10 * SECOND,
+      rollout: sharded ? 2 * MINUTE : MINUTE,
+      backup: TRANSFER_TIME,
+      restore: 30 * SECOND,
+    }[during];
     await this.#wait(Math.round(progress * length));
   }
 
-  #damage(): void {
-    for (const damage of this.#case.damages) inflict(this.world, this.#uid, damage, this.#members);
+  /** In some cases the later damage strikes while the earlier is being repaired. */
+  async #damage(): Promise<void> {
+    const rng = this.world.rng.fork('intervals');
+    const staggered = rng.chance(0.4);
+    for (const [i, damage] of this.#case.damages.entries()) {
+      if (staggered && i > 0) await this.#followAdvice(rng.below(MINUTE), () => false);
+      inflict(this.world, this.#uid, damage, this.#members);
+    }
   }
 
   /** Returns false if the limit passed first. */
@@ -187,7 +198,7 @@ class DamageRun {
     const { timeline, machines } = this.world;
     await this.#prepare();
     const survived = this.#survivingWrites();
-    this.#damage();
+    await this.#damage();
     const damagedAt = timeline.now;
     await this.#reachReady();
     const took = timeline.now - damagedAt - STAYS_READY;
@@ -275,7 +286,7 @@ class DamageRun {
 
   async deleteWithin(recovery: Millis): Promise<void> {
     await this.#prepare();
-    this.#damage();
+    await this.#damage();
     const rng = this.world.rng.fork('deletion');
     if (rng.chance(0.5)) await this.#wait(rng.below(2 * MINUTE));
     else await this.#followAdvice(rng.next() * recovery, () => false);
