@@ -5,7 +5,7 @@ import { InformerFleet, MaintenanceService } from '../src/maintenance/service/in
 import type { FreshHealth } from '../src/mongodb/plan/index.ts';
 import { openMemoryStore } from '../src/store/memory.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
-import { quiet } from '../test/support/maintenance/played.ts';
+import { quiet } from '../test/support/maintenance/fakeFleet.ts';
 import { taskOf } from '../test/support/maintenance/tasks.ts';
 import { type BenchResult, compared, median } from './lib.ts';
 

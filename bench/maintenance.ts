@@ -1,4 +1,9 @@
-import { Desk, Fleet, type FleetSpec, type RequestInput } from '../src/maintenance/availability/index.ts';
+import {
+  Fleet,
+  type FleetSpec,
+  LockManager,
+  type RequestInput,
+} from '../src/maintenance/availability/index.ts';
 import { MaintenanceService } from '../src/maintenance/service/index.ts';
 import { AvailabilityMode } from '../src/server/grpc/gen/maintenance_pb.js';
 import { type Caller, serveMaintenance } from '../src/server/grpc/index.ts';
@@ -6,7 +11,7 @@ import { openMemoryStore } from '../src/store/memory.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
 import { MaintenanceClient } from '../test/support/grpc/client.ts';
 import { asTopology, TOPOLOGY } from '../test/support/grpc/stage.ts';
-import { PlayedFleet, quiet } from '../test/support/maintenance/played.ts';
+import { FakeFleet, quiet } from '../test/support/maintenance/fakeFleet.ts';
 import { plainOf, plainPass } from '../test/support/maintenance/recount.ts';
 import { type BenchResult, compared, load, measured, median, quantile, round } from './lib.ts';
 
@@ -75,12 +80,12 @@ function wholeCluster(): BenchResult {
   const times: number[] = [];
   let granted = 0;
   for (let r = 0; r < ROUNDS; r++) {
-    const desk = new Desk(fleet);
+    const manager = new LockManager(fleet);
     const started = performance.now();
-    const answer = desk.request(task, 0);
+    const answer = manager.request(task, 0);
     times.push(performance.now() - started);
     granted = answer.granted.length;
-    for (const entry of [...desk.entries()]) desk.drop(entry.id);
+    for (const entry of [...manager.entries()]) manager.drop(entry.id);
   }
   if (granted !== NODES / BLOCK) throw new Error(`${granted} nodes were granted`);
   const plain = plainOf(spec, [], 0);
@@ -109,7 +114,7 @@ function wholeCluster(): BenchResult {
 async function throughGrpc(): Promise<BenchResult> {
   const clock = new ManualClock(0);
   const store = openMemoryStore({ clock });
-  const source = new PlayedFleet({ [TOPOLOGY]: asTopology(cluster()) });
+  const source = new FakeFleet({ [TOPOLOGY]: asTopology(cluster()) });
   const maintenance = new MaintenanceService({ store, clock, log: quiet, source });
   await maintenance.open();
   const authenticate = async (): Promise<Caller> => ({ name: 'bench', role: 'operator' });
@@ -173,9 +178,9 @@ function hostChecks(): readonly BenchResult[] {
     interruption: false,
     members: [0, 1, 2].map((i) => ({ node: `s${s}-${i}`, votes: 1 as const, priority: 1 })),
   }));
-  const desk = new Desk(new Fleet({ nodes: members, replicaSets }));
+  const manager = new LockManager(new Fleet({ nodes: members, replicaSets }));
   const ask = (host: number, dry: boolean): number =>
-    desk.request(
+    manager.request(
       {
         owner: 'bench',
         mode: 'strong',

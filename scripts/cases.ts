@@ -1,11 +1,11 @@
 /**
  * `npm run cases -- FILE…`: plays scenario files in the form of test/cases/maintenance.yaml and prints each failure and the
- * count. Internal scenarios are played on the pure desk, public ones and the calls of ydbops through gRPC. They describe the original service: one that only passes with the compat switch is named, and counts as passed,
+ * count. Internal scenarios are run on the lock manager, public ones and the calls of ydbops through gRPC. They describe the original service: one that only passes with the compat switch is named, and counts as passed,
  * since a client that depends on it can have it. `--compat` plays everything with the switch on, `--better` nothing.
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
-import { BETTER, type Compat, ORIGINAL } from '../src/maintenance/availability/index.ts';
+import { BELAY_BEHAVIOUR, type Compat, YDB_BEHAVIOUR } from '../src/maintenance/availability/index.ts';
 import { playInternal } from '../test/cases/runner/internal.ts';
 import { playPublic } from '../test/cases/runner/public.ts';
 import { type Scenario, World } from '../test/cases/runner/scenario.ts';
@@ -41,9 +41,9 @@ async function overGrpc(scenario: Scenario, compat: Compat): Promise<readonly st
 
 /** The modes a scenario may pass in, the one its status asks for first. */
 function modes(scenario: Scenario): readonly Compat[] {
-  if (only === '--compat') return [ORIGINAL];
-  if (only === '--better') return [BETTER];
-  return scenario.status === 'quirk' ? [ORIGINAL, BETTER] : [BETTER, ORIGINAL];
+  if (only === '--compat') return [YDB_BEHAVIOUR];
+  if (only === '--better') return [BELAY_BEHAVIOUR];
+  return scenario.status === 'quirk' ? [YDB_BEHAVIOUR, BELAY_BEHAVIOUR] : [BELAY_BEHAVIOUR, YDB_BEHAVIOUR];
 }
 
 const count = { passed: 0, compat: 0, failed: 0, skipped: 0 };
@@ -61,8 +61,8 @@ for (const file of files) {
     }
     if (passedBy !== null) {
       count.passed++;
-      if (passedBy === ORIGINAL) count.compat++;
-      if (passedBy === ORIGINAL) console.log(`compat  ${scenario.id}: passes with the compat switch`);
+      if (passedBy === YDB_BEHAVIOUR) count.compat++;
+      if (passedBy === YDB_BEHAVIOUR) console.log(`compat  ${scenario.id}: passes with the compat switch`);
     } else if (problems === null) {
       count.skipped++;
       console.log(

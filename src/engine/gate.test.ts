@@ -3,14 +3,14 @@ import type { LockRequest } from '../base/lock.ts';
 import {
   type Admission,
   admitMember,
-  Desk,
   Fleet,
+  LockManager,
   releaseMember,
 } from '../maintenance/availability/index.ts';
 import { acquireLocks } from './gate.ts';
 
 /** Three members of one set on three hosts, and the real desk. */
-function desk(): Desk {
+function manager(): LockManager {
   const nodes = [0, 1, 2].map((i) => ({
     key: `default/orders-${i}`,
     name: `orders-${i}`,
@@ -29,7 +29,7 @@ function desk(): Desk {
     writeConcern: 'majority' as const,
     interruption: false,
   };
-  return new Desk(new Fleet({ nodes, replicaSets: [set] }));
+  return new LockManager(new Fleet({ nodes, replicaSets: [set] }));
 }
 
 const ask = (member: string): LockRequest => ({
@@ -42,7 +42,7 @@ const ask = (member: string): LockRequest => ({
   duration: 60_000,
 });
 
-const gateOf = (at: Desk) => ({
+const gateOf = (at: LockManager) => ({
   acquire: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000),
   mayTake: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000, { dry: true }),
   release: async (id: string) => releaseMember(at, id),
@@ -54,7 +54,7 @@ const step = (member: string) => ({ kind: 'reload', member });
 const asks = ({ member }: { readonly member: string }): readonly LockRequest[] => [ask(member)];
 
 test('C3.2 S2 S13 a second member waits at the gate with the words of the maintenance service; asking again for the first is asking once', async () => {
-  const gate = gateOf(desk());
+  const gate = gateOf(manager());
   const first = await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
   expect([first.steps.length, first.waits]).toEqual([1, []]);
   expect(first.grants.get(JSON.stringify(step('orders-0')))?.[0]?.node).toBe('default/orders-0');
@@ -67,7 +67,7 @@ test('C3.2 S2 S13 a second member waits at the gate with the words of the mainte
 });
 
 test('C1.2 the wait ends when the lock does, as far as that is known, and else after the usual time', async () => {
-  const at = desk();
+  const at = manager();
   const gate = gateOf(at);
   await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
   const until = async (now: number): Promise<number | undefined> =>
@@ -81,13 +81,13 @@ test('C1.2 the wait ends when the lock does, as far as that is known, and else a
 });
 
 test('a step that takes nothing down passes without a question', async () => {
-  const gate = { ...gateOf(desk()), acquire: () => Promise.reject(new Error('asked')) };
+  const gate = { ...gateOf(manager()), acquire: () => Promise.reject(new Error('asked')) };
   const passed = await acquireLocks(gate, [step('x')], () => [], 5_000, 1_000);
   expect(passed.steps).toHaveLength(1);
 });
 
 test('S2 S13 a step that takes two members down passes with both grants or not at all', async () => {
-  const at = desk();
+  const at = manager();
   const both = () => [ask('orders-0'), ask('orders-1')];
   const passed = await acquireLocks(gateOf(at), [step('orders-0')], both, 5_000, 1_000);
   expect(passed.steps).toEqual([]);
@@ -96,7 +96,7 @@ test('S2 S13 a step that takes two members down passes with both grants or not a
 });
 
 test('S13 A14.2 of several that are needed nothing is locked in vain, each is asked for once, and the refused one is named', async () => {
-  const at = desk();
+  const at = manager();
   const force = (member: string): LockRequest => ({ ...ask(member), mode: 'force' });
   admitMember(at, { ...ask('orders-2'), id: 'someone' }, 1_000);
   const asked: string[] = [];

@@ -5,7 +5,7 @@ import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
 import type { LockRequest } from '../base/lock.ts';
 import { SECOND } from '../base/units.ts';
-import { admitMember, Desk, Fleet, releaseMember } from '../maintenance/availability/index.ts';
+import { admitMember, Fleet, LockManager, releaseMember } from '../maintenance/availability/index.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
@@ -35,20 +35,20 @@ async function scene(
   }));
   const members = nodes.map(({ key }) => ({ node: key, votes: 1 as const, priority: 1 }));
   const set = { key: 'default/a', role: 'replicaSet' as const, members, writeConcern: 'majority' as const };
-  const desk = new Desk(new Fleet({ nodes, replicaSets: [{ ...set, interruption: false }] }));
+  const manager = new LockManager(new Fleet({ nodes, replicaSets: [{ ...set, interruption: false }] }));
   const held = new Set<string>();
   const released: string[] = [];
   const asked: string[] = [];
   const gate: Gate = {
     acquire: async (ask) => {
       asked.push(ask.id);
-      const admission = admitMember(desk, ask, clock.now());
+      const admission = admitMember(manager, ask, clock.now());
       held.add(ask.id);
       return admission;
     },
-    mayTake: async (ask) => admitMember(desk, ask, clock.now(), { dry: true }),
+    mayTake: async (ask) => admitMember(manager, ask, clock.now(), { dry: true }),
     release: async (id) => {
-      releaseMember(desk, id);
+      releaseMember(manager, id);
       held.delete(id);
       released.push(id);
     },
@@ -86,7 +86,7 @@ async function scene(
   await engine.open();
   await settle();
   const opened = (): readonly string[] => world.effects.filter((e) => e.kind === 'open').map((e) => e.box);
-  return { clock, store, engine, executor, desk, held, asked, released, down, opened, metrics, world };
+  return { clock, store, engine, executor, manager, held, asked, released, down, opened, metrics, world };
 }
 
 test('S2 C3.2 a grant is kept while its work is under way; the next member waits for it, and nothing is held at the end', async () => {
@@ -202,7 +202,7 @@ test('S13 S11 nothing is asked for what is not wanted any more, and nothing done
 });
 
 test('C7.1 the journal tells how long a step waited at the gate once what was begun before it was over', async () => {
-  const { clock, store, engine, desk, down, opened } = await scene();
+  const { clock, store, engine, manager, down, opened } = await scene();
   const journal = async (): Promise<readonly (readonly [string, number | undefined])[]> => {
     const entries = await store.journal({ clusterUid: 'uid-1', limit: 10 });
     return entries.filter((e) => e.step === 'open').map(({ target, heldBack }) => [target, heldBack]);
@@ -211,11 +211,11 @@ test('C7.1 the journal tells how long a step waited at the gate once what was be
   down.add('x');
   await createToy(store, 'a', ['x', 'y', 'z']);
   await clock.advance(20 * SECOND);
-  admitMember(desk, { ...other, mode: 'force', duration: LONG }, clock.now());
+  admitMember(manager, { ...other, mode: 'force', duration: LONG }, clock.now());
   down.delete('x');
   await clock.advance(40 * SECOND);
   expect(opened()).toEqual(['x']);
-  releaseMember(desk, 'other');
+  releaseMember(manager, 'other');
   await clock.advance(10 * SECOND);
   const [x, [, heldBack] = [], z] = await journal();
   // The wait was over when y was opened.

@@ -1,7 +1,6 @@
 /**
- * Watches one member's database over loopback. The server itself says when something changes: it pushes a hello over the
- * driver's monitor. Status and configuration are read after such a change, and at a slow pace for what makes none (lag,
- * peers). A quiet member costs one status in ten seconds, and no report.
+ * Monitors one member over loopback. The driver's streaming hello reports state changes. The status and configuration
+ * are read after each change and every ten seconds; only changed facts are reported.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -50,19 +49,19 @@ export interface ObserverOptions {
   readonly clock: Clock;
   /** The version of the executable that the process runs. */
   readonly executableVersion: () => string | null;
-  /** The facts changed in substance. */
+  /** The facts have changed. */
   readonly changed: () => void;
-  /** The database answered. */
+  /** The server responded. */
   readonly answered: () => void;
-  /** The database does not answer (any more); the process may have ended. */
+  /** The server stopped responding; its process may have exited. */
   readonly lost: () => void;
-  /** Who else has the port, in words; null: the member's own process, or nobody. Only its own has anything to say of it. */
+  /** Describes another process that listens on the port; null if there is none. */
   readonly stranger: (port: number) => string | null;
-  /** The set this data belongs to, once read. */
+  /** Called with the replica set id once it is known. */
   readonly identified: (replicaSetId: string) => void;
 }
 
-/** What one connection's life has shown so far. */
+/** The observations of the current connection. */
 interface Seen {
   binaryVersion: string;
   hello: HelloReading;
@@ -76,7 +75,7 @@ interface Seen {
   indexBuilds?: readonly IndexBuild[];
 }
 
-/** A client and the newest hello its monitor got. */
+/** A client and its latest hello reply. */
 interface Watched {
   readonly client: MongoClient;
   hello: Document | null;
@@ -90,18 +89,18 @@ export class Observer {
   #snapshot: MemberGoalConfig | null = null;
   #watched: Watched | null = null;
   #loggedIn = false;
-  /** The snapshot's own login was refused: the one to come is tried. */
+  /** The current credentials were rejected, so the next ones are in use. */
   #triedNext = false;
   #seen: Seen | null = null;
   /**
-   * Halves of a look may be told. Not those of the first one at a process that ran before us: they would be told as a set without
-   * its votes, or as a router without its config servers, though nothing happened.
+   * Partial observations may be reported. False during the first observation of an adopted process, which would
+   * otherwise appear to have lost its votes or config servers.
    */
   #whole = true;
-  /** Told once when there is something to say of the process, be it that it does not answer. */
+  /** Resolves `looked` after the first observation, successful or not. */
   #looked: () => void = () => {};
   readonly looked: Promise<void>;
-  /** Changes with every start and loss; what belongs to an older one ends by itself. */
+  /** Incremented on every start and disconnect, which cancels the work of earlier rounds. */
   #round = 0;
   #refreshing = false;
   #refreshAgain = false;
@@ -132,7 +131,7 @@ export class Observer {
     return this.#facts;
   }
 
-  /** A process runs with this snapshot: watch it. `adopted`: it ran before this agent did. */
+  /** Starts monitoring. `adopted`: the process was running before this agent started. */
   start(snapshot: MemberGoalConfig, adopted = false): void {
     this.#reset();
     this.#reconnectWait = 0;
@@ -143,12 +142,12 @@ export class Observer {
     void this.#probe(this.#round, PROBE_FIRST);
   }
 
-  /** A newer snapshot that the running process was not restarted for: only the login may differ. */
+  /** Applies a config that needed no restart; only the credentials may differ. */
   update(snapshot: MemberGoalConfig): void {
     const before = this.#snapshot;
     if (!before) return;
     this.#snapshot = snapshot;
-    // One that is given besides changes nothing for the login in use.
+    // A change to `nextMonitor` alone does not affect the connection.
     const same = sameLogin(before.monitor, snapshot.monitor);
     if (same || !this.#seen) return;
     this.#triedNext = false;
@@ -156,7 +155,6 @@ export class Observer {
     this.poke();
   }
 
-  /** Nothing runs. */
   stop(): void {
     this.#reset();
     this.#snapshot = null;
@@ -164,7 +162,7 @@ export class Observer {
     this.#looked();
   }
 
-  /** Something was just done to the database: look now. */
+  /** Observes at once, after a command has changed the database. */
   poke(): void {
     if (!this.#seen) return;
     this.#pace = STATUS_FIRST;
@@ -229,7 +227,7 @@ export class Observer {
 
   // ── connect ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** A bare TCP connection first: while a server starts, a driver's attempts would cost far more and take longer. */
+  /** Waits for the port with plain TCP connections, which are much cheaper than the driver's. */
   async #probe(round: number, wait: Millis): Promise<void> {
     const port = this.#snapshot?.port ?? 0;
     const listening = await listens(port);
@@ -251,7 +249,7 @@ export class Observer {
     const watched = this.#connect(snapshot, null);
     this.#watched = watched;
     try {
-      // The driver sends nothing before its monitor had a first hello, so there is one when this answers.
+      // The driver sends no command before its first hello, so a hello is available after this reply.
       const binaryVersion = await this.#readVersion(watched.client);
       if (round !== this.#round) return;
       this.#seen = {
@@ -283,12 +281,12 @@ export class Observer {
     }
   }
 
-  /** A client whose hellos count as long as it is the one in use; the newest is kept for the moment it becomes that. */
+  /** Hello replies are applied only while this client is the current one; the latest is kept until then. */
   #connect(snapshot: MemberGoalConfig, login: Login | null): Watched {
     const round = this.#round;
     const client = openClient(endpointOf(snapshot), login, {
       hello: (reply) => {
-        // Anew for every connection: the process may have died and its port been taken before this one was made.
+        // Checked for every connection, because another process may have taken the port.
         const strange = watched.hello === null ? this.#strange() : null;
         if (strange !== null) {
           if (watched === this.#watched) this.#lose(round, new Error(strange));
@@ -306,7 +304,7 @@ export class Observer {
     return watched;
   }
 
-  /** In words, when it is not the member's own process that has its port. */
+  /** An error message if another process listens on the member's port. */
   #strange(): string | null {
     const { port } = this.#snapshot ?? { port: 0 };
     const by = this.#options.stranger(port);
@@ -340,7 +338,7 @@ export class Observer {
     try {
       await this.#read();
     } catch (failure) {
-      // Another login took the client's place below the look: that says nothing of the database.
+      // The client was replaced during the read, so the failure says nothing about the server.
       if (round === this.#round && watched !== this.#watched) {
         this.#refreshing = false;
         void this.#refresh(round);
@@ -380,7 +378,7 @@ export class Observer {
     return due ? Math.max(0, this.#loginAt - now) : Number.POSITIVE_INFINITY;
   }
 
-  /** Nothing is going on: either there is no set yet, or all of it is up and we can see it. */
+  /** The replica set is uninitiated or fully healthy, so slow polling is enough. */
   #quiet(): boolean {
     const seen = this.#seen;
     if (!seen || seen.hello.initiated === false) return true;
@@ -405,8 +403,8 @@ export class Observer {
   }
 
   /**
-   * Whether users exist, without being one. While there is no user and no role, the localhost exception lets a loopback
-   * connection call replSetGetStatus (it answers, or says 94 before the initiation); once it is closed the answer is 13.
+   * Detects users without authenticating. Under the localhost exception replSetGetStatus succeeds, or fails with code
+   * 94 before initiation. Once a user or role exists it fails with code 13.
    */
   async #readAsStranger(seen: Seen, client: MongoClient): Promise<void> {
     try {
@@ -435,25 +433,25 @@ export class Observer {
       dropClient(client);
       const code = codeOf(failure);
       if (code === AUTHENTICATION_FAILED && snapshot.nextMonitor !== null && !this.#triedNext) {
-        // While passwords change, whichever of the two works is the right one (A13.4).
+        // During a rotation either password may be the valid one.
         this.#triedNext = true;
         await this.#logIn(seen);
         return;
       }
       this.#triedNext = false;
       if (code === null) throw failure;
-      // A router that cannot ask its config servers knows no users: that says nothing of our password.
+      // A router without its config servers cannot check any password.
       seen.authenticated = snapshot.product === 'mongos' && code !== 18 ? null : false;
       this.#loginAt = clock.now() + this.#loginWait;
       this.#loginWait = Math.min(LOGIN_RETRY_CAP, this.#loginWait * 2);
       return;
     }
-    // A newer snapshot may have come meanwhile: its login is the one that counts.
+    // The credentials may have changed in the meantime.
     if (round !== this.#round || snapshot !== this.#snapshot) {
       dropClient(client);
       return;
     }
-    // No hello of it counted: members of one cluster share their passwords, and a login proves no more than that.
+    // Members share their passwords, so authentication does not prove that this is the right process.
     if (watched.hello === null) {
       dropClient(client);
       throw new Error(this.#strange() ?? 'another process responded');
@@ -467,7 +465,7 @@ export class Observer {
     return this.#triedNext && nextMonitor !== null ? nextMonitor : monitor;
   }
 
-  /** The login is no good (any more): look as a stranger until one is. */
+  /** Falls back to an unauthenticated connection. */
   #logOut(): void {
     const snapshot = this.#snapshot;
     if (!this.#loggedIn || !snapshot) return;
@@ -513,7 +511,7 @@ export class Observer {
     } catch (failure) {
       const code = codeOf(failure);
       if (code === null) throw failure;
-      // Dropped users or a changed password show as these; anything else (not initiated, removed) has no status to give.
+      // The user was dropped or its password changed. Other codes mean that there is no status to report.
       if (code === 13 || code === 18) {
         seen.authenticated = false;
         this.#logOut();
@@ -533,7 +531,7 @@ export class Observer {
     }
   }
 
-  /** It changes only when somebody raises it, or the set becomes a shard: asked for rarely where it is that of the binary. */
+  /** Polled rarely once the FCV equals the binary's release series. */
   async #readFcv(seen: Seen, client: MongoClient): Promise<void> {
     const now = this.#options.clock.now();
     const every = seen.fcv === seriesOf(seen.binaryVersion) ? FCV_EVERY : STATUS_CAP;
@@ -560,7 +558,7 @@ export class Observer {
       replicaSetId: seen.config ? replicaSetIdOf(seen.config) : null,
       state: hello.state ?? status?.state ?? null,
       term: status?.term ?? null,
-      // A router calls itself writable; it is no primary.
+      // A router reports isWritablePrimary too.
       writablePrimary: seen.router === null && hello.writablePrimary,
       primary: knownPrimary(hello, status),
       peers: hello.initiated ? this.#settlePeers(status?.peers ?? []) : [],
@@ -600,7 +598,7 @@ export class Observer {
   }
 }
 
-/** `{version}` of the parameter; while it is being raised there is a `targetVersion` too, which is not reached yet. */
+/** The FCV in effect, ignoring the `targetVersion` of a change in progress. */
 function fcvOf(parameters: Document): string | null {
   const version = (parameters['featureCompatibilityVersion'] as { version?: unknown } | undefined)?.version;
   return typeof version === 'string' ? version : null;

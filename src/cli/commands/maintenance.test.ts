@@ -10,7 +10,7 @@ afterEach(() => cli.close());
 
 const lines = (text: string): readonly string[] => text.trimEnd().split('\n');
 
-test('C6.1 create shows what is on each host, what was granted and what waits for what', async () => {
+test('C6.1 create lists each host’s members, the granted locks and the reasons for pending ones', async () => {
   const made = await cli.belay([
     'maintenance',
     'create',
@@ -32,7 +32,7 @@ test('C6.1 create shows what is on each host, what was granted and what waits fo
   expect(waits).toMatch(
     /^ {8}pending: too many .* strong allows 1; unavailable: node 1 of ydb \(locked by the-admin-p-1 of task kernel \(owner the admin\) until \S+Z\)$/,
   );
-  // It waits for its own turn: going without the rules is no advice.
+  // Force mode is not suggested for an action that waits for its own task.
   expect(when).toMatch(/^ {8}retry at \S+Z$/);
   const list = await cli.belay(['maintenance', 'list']);
   expect(list.out).toMatch(
@@ -43,7 +43,7 @@ test('C6.1 create shows what is on each host, what was granted and what waits fo
   );
 });
 
-test('C1.2 where nobody knows when it becomes possible that is said, with a time to look again', async () => {
+test('C1.2 an unknown retry time is shown as no estimate, with a time to check again', async () => {
   const down = TOPOLOGY.replace('id: 8, host: y8, state: Up', 'id: 8, host: y8, state: Down');
   expect(down).not.toBe(TOPOLOGY);
   await cli.belay(['apply', '-f', cli.file('ydb.yaml', down)]);
@@ -54,7 +54,7 @@ test('C1.2 where nobody knows when it becomes possible that is said, with a time
   );
 });
 
-test('C6.1 C6.4 list shows on request what the control plane holds itself; get shows whose a task is and why', async () => {
+test('C6.1 C6.4 list --all includes Belay’s own locks; get shows the owner and reason', async () => {
   const { belay, api } = cli;
   await api.deps.maintenance.acquire({
     id: 'uid-of-orders/orders-1',
@@ -80,7 +80,7 @@ test('C6.1 C6.4 list shows on request what the control plane holds itself; get s
     name: string;
   }[];
   const [own = ''] = json.flatMap(({ name }) => (name === 't' ? [] : [name]));
-  // Nobody but the control plane gives that back.
+  // Only Belay can release its own lock.
   const dropped = await belay(['maintenance', 'drop', own]);
   expect([dropped.code, dropped.err]).toEqual([1, expect.stringContaining('Task not found')]);
   expect(lines((await belay(['maintenance', 'get', 't'])).out)[1]).toBe(
@@ -88,7 +88,7 @@ test('C6.1 C6.4 list shows on request what the control plane holds itself; get s
   );
 });
 
-test('C6.1 refresh, complete and drop; errors name the fix and end with 4', async () => {
+test('C6.1 refresh, complete and drop work, and their errors give a fix and exit with 4', async () => {
   const { belay } = cli;
   await belay(['maintenance', 'create', '--host', 'y1', '--host', 'y2', '--name', 't']);
   expect((await belay(['maintenance', 'complete', 't', '--host', 'y1'])).out).toBe(
@@ -107,7 +107,7 @@ test('C6.1 refresh, complete and drop; errors name the fix and end with 4', asyn
   expect([unknown.code, unknown.err]).toEqual([4, expect.stringContaining('host nowhere does not exist')]);
 });
 
-test('C1.3 C6.1 extend holds longer what is held, all of it or what is named; only for its owner and admins', async () => {
+test('C1.3 C6.1 the owner or an admin can extend all or some locks', async () => {
   const { belay, api } = cli;
   const env = { BELAY_TOKEN: api.token.operator };
   await belay(
@@ -141,7 +141,7 @@ test('C1.3 C6.1 extend holds longer what is held, all of it or what is named; on
   expect([none.code, none.err]).toEqual([4, expect.stringContaining('belay maintenance get u')]);
 });
 
-test('C1.3 C6.1 an extension that ends before what is held says that nothing changed and until when it is held', async () => {
+test('C1.3 C6.1 an extension shorter than the lock reports the unchanged deadline', async () => {
   const { belay } = cli;
   await belay(['maintenance', 'create', '--host', 'y1', '--duration', '2h', '--name', 't']);
   const [, , granted = ''] = lines((await belay(['maintenance', 'get', 't'])).out).slice(1);
@@ -159,7 +159,7 @@ test('C1.3 C6.1 an extension that ends before what is held says that nothing cha
   ]);
 });
 
-test('C6.1 a task that has ended is told from one that there never was: how, when, and what to do', async () => {
+test('C6.1 the error for an ended task says how and when it ended', async () => {
   const { belay, api } = cli;
   const told = async (...words: string[]) => {
     const { code, err } = await belay(['maintenance', ...words]);
@@ -189,14 +189,14 @@ test('C6.1 a task that has ended is told from one that there never was: how, whe
   ]);
 });
 
-test('C6.1 a time limit for no wait is refused, and nothing is asked for', async () => {
+test('C6.1 --timeout without --wait is refused and creates no task', async () => {
   const { belay } = cli;
   const asked = await belay(['maintenance', 'create', '--host', 'y1', '--timeout', '5m']);
   expect([asked.code, asked.err]).toEqual([2, expect.stringContaining('--timeout requires --wait')]);
   expect((await belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
-test('C6.1 what is mistyped below maintenance points to the help of maintenance; its verbs tell their exit codes', async () => {
+test('C6.1 a mistyped subcommand points to the help, which lists exit codes', async () => {
   const { belay } = cli;
   for (const words of [['bogus'], ['create', '--host', 'y1', '--mode', 'bad']]) {
     const typo = await belay(['maintenance', ...words]);
@@ -210,7 +210,7 @@ test('C6.1 what is mistyped below maintenance points to the help of maintenance;
     expect((await belay(['maintenance', verb, '--help'])).out).toMatch(/\nExit codes: 0 /);
 });
 
-test('C6.1 explain says what would be granted and changes nothing; it ends with 4 when something would wait', async () => {
+test('C6.1 explain changes nothing and exits with 4 if a lock would be pending', async () => {
   const fine = await cli.belay(['maintenance', 'explain', '--hosts', 'y1']);
   expect([fine.code, lines(fine.out)[1]]).toEqual([0, '        would be granted']);
   const waits = await cli.belay(['maintenance', 'explain', '--hosts', 'y1,y2', '-o', 'json']);
@@ -222,7 +222,7 @@ test('C6.1 explain says what would be granted and changes nothing; it ends with 
   expect((await cli.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
-test('C6.4 nodes, and hosts with who holds and who waits', async () => {
+test('C6.4 nodes lists nodes, or hosts with their locks and pending tasks', async () => {
   const { belay } = cli;
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 't']);
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'u']);
@@ -235,7 +235,7 @@ test('C6.4 nodes, and hosts with who holds and who waits', async () => {
   );
 });
 
-test('C6.1 run takes host after host, runs the command for each and leaves nothing behind', async () => {
+test('C6.1 run executes the command for each host in turn and removes its task', async () => {
   const script = cli.file('work.sh', 'echo "on $1 as $BELAY_MAINTENANCE_HOST"\n');
   const ran = await cli.belay([
     'maintenance',
@@ -254,7 +254,7 @@ test('C6.1 run takes host after host, runs the command for each and leaves nothi
   expect((await cli.belay(['maintenance', 'list'])).out).toBe('No maintenance tasks\n');
 });
 
-test('C6.1 run stops at a command that fails, names it and what it never began, and gives the rest back', async () => {
+test('C6.1 run stops at a failed command, lists the skipped hosts and releases its locks', async () => {
   const script = cli.file('work.sh', 'test "$1" != y2 || exit 3\n');
   const ran = await cli.belay([
     'maintenance',
@@ -286,7 +286,7 @@ test('C6.1 run stops at a command that fails, names it and what it never began, 
   expect([on.code, on.out]).toEqual([1, '2 of 3 done, failed: y2 (exit 3)\n']);
 });
 
-test('C6.1 members are of the namespace the verb is about; problems name the options that were given', async () => {
+test('C6.1 members default to the current namespace, and errors name the options', async () => {
   const other = await cli.belay(['maintenance', 'create', '--node', 'orders-0', '-n', 'other']);
   expect([other.code, other.err]).toEqual([4, expect.stringContaining('node other/orders-0 does not exist')]);
   const twice = await cli.belay(['maintenance', 'explain', '--hosts', 'y1,y1', '--hosts', 'y1']);
@@ -299,7 +299,7 @@ test('C6.1 members are of the namespace the verb is about; problems name the opt
   expect((await cli.belay([...create, 'nope'])).err).toContain('--topology  topology nope does not exist');
 });
 
-test('C6.4 nodes of what is not known is an error; what is gone still has its events', async () => {
+test('C6.4 nodes fails for an unknown cluster; an ended task keeps its events', async () => {
   const { belay } = cli;
   const unknown = await belay(['maintenance', 'nodes', '--cluster', 'nosuch']);
   expect([unknown.code, unknown.out]).toEqual([1, '']);
@@ -316,7 +316,7 @@ test('C6.4 nodes of what is not known is an error; what is gone still has its ev
   expect((await belay(['events', 'maintenancetask', 'never'])).code).toBe(1);
 });
 
-test('C1.5 complete with nothing held names the way out; the switch is a verb, and doctor tells of it', async () => {
+test('C1.5 complete without locks gives a fix; doctor reports the maintenance switch', async () => {
   const { belay } = cli;
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 't']);
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'u']);
@@ -338,7 +338,7 @@ test('C1.5 complete with nothing held names the way out; the switch is a verb, a
   expect((await belay(['maintenance', 'switch', 'maybe'])).code).toBe(2);
 });
 
-test('help shows durations as people write them', async () => {
+test('help shows readable durations', async () => {
   for (const verb of [
     ['maintenance', 'create'],
     ['maintenance', 'run'],
@@ -356,7 +356,7 @@ test('help shows durations as people write them', async () => {
   }
 });
 
-test('C6.4 what is in maintenance is described as that, and as no fault', async () => {
+test('C6.4 describe shows a locked member as in maintenance, not as failed', async () => {
   const { describeText } = await import('./describe.ts');
   const member = (name: string, health: string) => ({
     name,
@@ -405,7 +405,7 @@ test('C6.4 what is in maintenance is described as that, and as no fault', async 
   expect(held).not.toContain('mongod.log');
 });
 
-test('QRM-01 A14.1 nobody is told to replace a member of what is being deleted, or of a set that has no majority for it', async () => {
+test('QRM-01 A14.1 replacement is not suggested during deletion or without a majority', async () => {
   const { describeText } = await import('./describe.ts');
   const member = (name: string, replicaSet: string, health: string) => ({
     ...{ name, replicaSet, health, hostName: `host-of-${name}`, stage: 'active', state: 'SECONDARY' },
@@ -443,7 +443,7 @@ test('QRM-01 A14.1 nobody is told to replace a member of what is being deleted, 
   expect(going).toContain('host host-of-s1-2 is unreachable');
 });
 
-test('C6.4 S16 whoever gives back or drops what is not theirs is told whose it was, and so is everybody', async () => {
+test('C6.4 S16 releasing another user’s task names its owner in the output and in an event', async () => {
   const { belay, api } = cli;
   const env = { BELAY_TOKEN: api.token.operator };
   await belay(['maintenance', 'create', '--host', 'y1,y2', '--name', 't'], { env });
@@ -465,7 +465,7 @@ test('C6.4 S16 whoever gives back or drops what is not theirs is told whose it w
   expect((await belay(['maintenance', 'drop', 'own'], { env })).err).toBe('');
 });
 
-test('C6.4 S16 deleting a task as an object says who did it; get hosts shows a host in maintenance', async () => {
+test('C6.4 S16 deleting a task object records the user; get hosts shows the lock', async () => {
   const { belay, api } = cli;
   const env = { BELAY_TOKEN: api.token.operator };
   const host = 'apiVersion: belay.dev/v1\nkind: Host\nmetadata: { name: db2 }\nspec: {}\n';
@@ -488,7 +488,7 @@ test('C6.4 S16 deleting a task as an object says who did it; get hosts shows a h
   );
 });
 
-test('C6.4 an agent that is away because somebody works on its host is no fault', async () => {
+test('C6.4 a disconnected agent on a locked host is not reported as a fault', async () => {
   const { belay, api } = cli;
   const host = 'apiVersion: belay.dev/v1\nkind: Host\nmetadata: { name: db2 }\nspec: {}\n';
   await belay(['apply', '-f', cli.file('host.yaml', host)]);
@@ -505,14 +505,14 @@ test('C6.4 an agent that is away because somebody works on its host is no fault'
   expect(described).not.toContain('start the agent');
 });
 
-test('C1.5 a group larger than what may be in flight is refused with the option', async () => {
+test('C1.5 an atomic group larger than --in-flight is refused', async () => {
   const args = ['maintenance', 'create', '--host', 'y1', '--host', 'y2', '--together', '--in-flight', '1'];
   const refused = await cli.belay(args);
   expect(refused.code).toBe(4);
   expect(refused.err).toMatch(/--in-flight +is 1, but a group of 2 actions must be granted together/);
 });
 
-test('C6.4 S16 who switched new grants off and since when is told, and explain goes on explaining', async () => {
+test('C6.4 S16 explain works while maintenance is switched off, and says who did it and when', async () => {
   const { belay } = cli;
   await belay(['maintenance', 'switch', 'off']);
   const off = /switched off by the admin since \S+Z/;

@@ -1,22 +1,22 @@
-/** `belay maintenance …`: asking for hosts and nodes, and what became of it. */
+/** The `belay maintenance` subcommands, except `run`. */
 import { BelayError } from '../../base/error.ts';
 import { type Context, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { Patience } from './patience.ts';
 import { pause } from './pause.ts';
+import { Reconnector } from './reconnector.ts';
 import {
   type ActionRow,
-  aboutText,
   actionLines,
   detailsOf,
   type HostRow,
   hostsTable,
   type NodeRow,
   nameOf,
-  nextLook,
+  namesText,
   nodesTable,
   offText,
+  refreshDelay,
   type SwitchRow,
   staleText,
   type TaskRow,
@@ -25,8 +25,8 @@ import {
   waiting,
 } from './taskText.ts';
 
-/** What a task is made from. Names may be given several times or with commas between them. */
-export interface Wanted {
+/** The options that describe a task. */
+export interface TaskRequest {
   readonly hosts: readonly string[];
   readonly nodes: readonly string[];
   readonly topology: string | undefined;
@@ -43,9 +43,9 @@ export interface Wanted {
 const TASKS = '/api/v1/maintenance/tasks';
 export const taskPath = (name: string): string => `${TASKS}/${encodeURIComponent(name)}`;
 
-/** The body of a request; `Usage` when it names nothing. Members are of the namespace the verb is about. */
-function bodyOf(context: Context, wanted: Wanted): object {
-  const { hosts, nodes, topology, name, ...rest } = wanted;
+/** Builds the request body. Unqualified member names get the current namespace. */
+function bodyOf(context: Context, request: TaskRequest): object {
+  const { hosts, nodes, topology, name, ...rest } = request;
   if (hosts.length + nodes.length === 0)
     throw new BelayError('Usage', 'no hosts or nodes specified', {
       retry: 'never',
@@ -63,14 +63,14 @@ function bodyOf(context: Context, wanted: Wanted): object {
   };
 }
 
-/** The answer to a request; problems are told of the options that were given. */
-export async function ask(context: Context, path: string, wanted: Wanted): Promise<TaskRow> {
-  const body = bodyOf(context, wanted);
+/** Sends the request. Validation errors name the command-line options. */
+export async function send(context: Context, path: string, request: TaskRequest): Promise<TaskRow> {
+  const body = bodyOf(context, request);
   try {
     return await context.client.request<TaskRow>('POST', path, { body });
   } catch (failure) {
     if (!(failure instanceof BelayError) || failure.problems.length === 0) throw failure;
-    const told = new Map(
+    const reported = new Map(
       failure.problems.map(({ path: at, message }) => {
         const [field, name = at] = OPTION_OF.find(([pattern]) => pattern.test(at)) ?? [];
         const option = field === undefined ? at : at.replace(field, name);
@@ -81,12 +81,12 @@ export async function ask(context: Context, path: string, wanted: Wanted): Promi
     throw new BelayError(code, message, {
       retry,
       ...(fix === undefined ? {} : { fix }),
-      problems: [...told.values()],
+      problems: [...reported.values()],
     });
   }
 }
 
-/** What people gave where the API names a field. */
+/** Maps API fields to command-line options. */
 const OPTION_OF: readonly (readonly [RegExp, string])[] = [
   [/^(groups\.\d+\.actions\.\d+\.)?duration$/, '--duration'],
   [/^hosts([.[]\d+\]?)?$/, '--host'],
@@ -95,7 +95,7 @@ const OPTION_OF: readonly (readonly [RegExp, string])[] = [
   [/^(topology|priority|reason|name|mode)$/, '--$1'],
 ];
 
-/** Each name once, with a remark about what was said twice. */
+/** Removes duplicates, with a warning. */
 function once(context: Context, names: readonly string[]): readonly string[] {
   const twice = new Set(names.filter((name, i) => names.indexOf(name) !== i));
   for (const name of context.quiet ? [] : twice)
@@ -103,40 +103,41 @@ function once(context: Context, names: readonly string[]): readonly string[] {
   return [...new Set(names)];
 }
 
-/** `create`: asks, and with `waitMillis` asks again until everything is granted. */
-export async function create(context: Context, wanted: Wanted, waitMillis: number | null): Promise<void> {
-  const asked = await ask(context, TASKS, wanted);
-  if (waitMillis === null) return print(context, asked);
-  const task = await askAgain(context, asked, waitMillis);
+/** With `waitMillis`, refreshes the task until all its locks are granted. */
+export async function create(
+  context: Context,
+  request: TaskRequest,
+  waitMillis: number | null,
+): Promise<void> {
+  const initial = await send(context, TASKS, request);
+  if (waitMillis === null) return print(context, initial);
+  const task = await refreshUntilGranted(context, initial, waitMillis);
   await print(context, task);
-  refuseWaiting(task);
+  failIfPending(task);
 }
 
-/**
- * Waits until everything is granted of a task that a document asked for. `Invalid` where it was refused for good,
- * `WaitTimedOut`.
- */
+/** Waits for all locks of an applied MaintenanceTask. Throws `Invalid` if it was rejected, or `WaitTimedOut`. */
 export async function untilGranted(context: Context, name: string, waitMillis: number): Promise<void> {
-  const asked = await context.client.get<TaskRow>(taskPath(name));
-  refuseWaiting(await askAgain(context, asked, waitMillis));
+  const initial = await context.client.get<TaskRow>(taskPath(name));
+  failIfPending(await refreshUntilGranted(context, initial, waitMillis));
 }
 
-/** The task as it stands when everything is granted, or the time is over. */
-async function askAgain(context: Context, asked: TaskRow, waitMillis: number): Promise<TaskRow> {
-  let task = asked;
+/** Returns the task once it is fully granted or the timeout has passed. */
+async function refreshUntilGranted(context: Context, initial: TaskRow, waitMillis: number): Promise<TaskRow> {
+  let task = initial;
   const until = context.now() + waitMillis;
   const stop = context.io.interrupted;
-  const patience = new Patience(context);
+  const reconnector = new Reconnector(context);
   while (waiting(task).length > 0 && context.now() < until) {
-    await pause(context, Math.min(nextLook(task, context.now()), until - context.now()), stop());
+    await pause(context, Math.min(refreshDelay(task, context.now()), until - context.now()), stop());
     const refresh = () => context.client.request<TaskRow>('POST', `${taskPath(task.name)}/refresh`);
-    if (!stop().aborted) task = await patience.ask(refresh, stop()).catch(unlessAborted(stop(), task));
+    if (!stop().aborted) task = await reconnector.send(refresh, stop()).catch(unlessAborted(stop(), task));
     if (stop().aborted) return leave(context, task);
   }
   return task;
 }
 
-function refuseWaiting(task: TaskRow): void {
+function failIfPending(task: TaskRow): void {
   const [first] = waiting(task);
   if (first === undefined) return;
   throw new BelayError('WaitTimedOut', `task ${task.name} is still pending: ${first.message}`, {
@@ -152,7 +153,7 @@ const unlessAborted =
     throw failure;
   };
 
-/** Ctrl-C ends the waiting, not the task: what it holds, and what it keeps from others. */
+/** Ctrl-C stops the wait but keeps the task and its locks. */
 function leave(context: Context, task: TaskRow): never {
   const waits = waiting(task).length;
   const held = task.groups.flat().length - waits;
@@ -162,14 +163,11 @@ function leave(context: Context, task: TaskRow): never {
   throw new Exit(EXIT.interrupted);
 }
 
-/**
- * `explain`: what would be granted and what stands in the way; nothing changes. Ends with 4 when something would wait, or
- * new grants are switched off.
- */
-export async function explain(context: Context, wanted: Wanted): Promise<void> {
-  const told = await ask(context, '/api/v1/maintenance/explain', wanted);
-  // What is not kept has no wish of its own to tell of.
-  const task = { ...told, stepDown: wanted.stepDown };
+/** A dry run. Exits with 4 if a lock would be pending or maintenance is switched off. */
+export async function explain(context: Context, request: TaskRequest): Promise<void> {
+  const reported = await send(context, '/api/v1/maintenance/explain', request);
+  // The reply to a dry run omits the task's options.
+  const task = { ...reported, stepDown: request.stepDown };
   const off = task.switch?.disabled === true ? offText(task.switch) : null;
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText(task, format));
@@ -180,7 +178,7 @@ export async function explain(context: Context, wanted: Wanted): Promise<void> {
   if (waiting(task).length > 0 || off !== null) throw new Exit(EXIT.refused);
 }
 
-/** Tasks there are; with `all` also what the control plane itself holds and waits for. */
+/** `all` includes Belay's own locks and requests. */
 export async function tasksOf(
   context: Context,
   { owner, all = false }: { readonly owner?: string | undefined; readonly all?: boolean } = {},
@@ -189,12 +187,11 @@ export async function tasksOf(
   return (await context.client.get<{ items: readonly TaskRow[] }>(TASKS, query)).items;
 }
 
-/** `list`: tasks, with `all` also what the control plane itself holds and waits for. */
 export async function list(context: Context, owner: string | undefined, all: boolean): Promise<void> {
   const items = await tasksOf(context, { owner, all });
   const format = structured(context);
   if (format !== null) return context.terminal.out(await asText(items, format));
-  // What has no name to give back is not named.
+  // Belay's own locks have no name that other commands accept.
   const tasks = items.filter((t) => t.holder == null);
   if (context.output === 'name') return tasks.forEach((t) => void context.terminal.out(t.name));
   await warnIfOff(context);
@@ -215,48 +212,52 @@ export async function refresh(context: Context, name: string): Promise<void> {
   await print(context, await context.client.request<TaskRow>('POST', `${taskPath(name)}/refresh`));
 }
 
-/** Which granted actions are meant; none named: everything the task holds. */
-export interface Which {
+/** Selects locks of a task. Empty lists select all of them. */
+export interface LockSelection {
   readonly hosts: readonly string[];
   readonly actions: readonly string[];
 }
 
-const whichBody = ({ hosts, actions }: Which): object => ({
+const selectionBody = ({ hosts, actions }: LockSelection): object => ({
   ...(hosts.length > 0 ? { hosts } : {}),
   ...(actions.length > 0 ? { ids: actions } : {}),
   all: hosts.length + actions.length === 0,
 });
 
-/** `extend`: what is held is held for so long from now on; never shorter than before. */
-export async function extend(context: Context, name: string, duration: string, which: Which): Promise<void> {
-  const body = { ...whichBody(which), duration };
+/** Extends the locks to `duration` from now. A lock is never shortened. */
+export async function extend(
+  context: Context,
+  name: string,
+  duration: string,
+  selection: LockSelection,
+): Promise<void> {
+  const body = { ...selectionBody(selection), duration };
   const before = await context.client.get<TaskRow>(taskPath(name));
   const after = await context.client.request<TaskRow>('POST', `${taskPath(name)}/extend`, { body });
   await print(context, after);
-  for (const line of unchanged(before, after, which)) context.terminal.err(line);
+  for (const line of unchanged(before, after, selection)) context.terminal.err(line);
 }
 
-/** What would have ended before what is held already: nothing is ever held shorter. A line for each deadline. */
-function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: Which): readonly string[] {
+/** Lists the selected locks that already lasted longer, one line per deadline. */
+function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: LockSelection): readonly string[] {
   const was = new Map(before.groups.flat().map((a) => [a.id, a.deadline]));
   const all = hosts.length + actions.length === 0;
-  const isMeant = ({ id, scope }: ActionRow): boolean =>
+  const isSelected = ({ id, scope }: ActionRow): boolean =>
     id !== null && (all || actions.includes(id) || hosts.includes(scope.host ?? ''));
-  const same = after.groups.flat().filter((a) => isMeant(a) && was.get(a.id) === a.deadline);
+  const same = after.groups.flat().filter((a) => isSelected(a) && was.get(a.id) === a.deadline);
   return [...new Set(same.map((a) => a.deadline))].map((deadline) => {
-    const names = aboutText(same.filter((a) => a.deadline === deadline).map(nameOf));
+    const names = namesText(same.filter((a) => a.deadline === deadline).map(nameOf));
     const until = deadline === null ? 'indefinitely' : `until ${deadline}`;
     return `${names} unchanged: already locked ${until}, which is longer (to release early: belay maintenance complete ${after.name})`;
   });
 }
 
-/** `complete`: what is meant is given back. */
-export async function complete(context: Context, name: string, which: Which): Promise<void> {
+export async function complete(context: Context, name: string, selection: LockSelection): Promise<void> {
   const owner = await otherOwner(context, name);
   const reply = await context.client.request<{ completed: readonly string[]; task: TaskRow | null }>(
     'POST',
     `${taskPath(name)}/complete`,
-    { body: whichBody(which) },
+    { body: selectionBody(selection) },
   );
   const format = structured(context);
   if (format !== null) return context.terminal.out(await asText(reply, format));
@@ -274,19 +275,18 @@ export async function drop(context: Context, name: string): Promise<void> {
     context.terminal.err(`task ${inLine(name)} belonged to ${owner}, whose work may still be in progress`);
 }
 
-/** Whose a task is, if not the caller's. */
+/** The task's owner; null if it is the caller. */
 async function otherOwner(context: Context, name: string): Promise<string | null> {
   try {
     const { owner } = await context.client.get<TaskRow>(taskPath(name));
     const me = await context.client.get<{ name: string }>('/api/v1/whoami');
     return owner === me.name ? null : owner;
   } catch {
-    // The request itself says what is wrong.
+    // The request that follows reports the error.
     return null;
   }
 }
 
-/** `nodes`: every node, or with `byHost` every host with holders, waiting tasks and warnings. */
 export async function nodes(context: Context, cluster: string | undefined, byHost: boolean): Promise<void> {
   if (byHost) return hosts(context);
   const items = await nodesOf(context, cluster);
@@ -296,7 +296,7 @@ export async function nodes(context: Context, cluster: string | undefined, byHos
   context.terminal.out(nodesTable(items));
 }
 
-/** `NotFound` when nothing is known of the topology or database; a database without namespace is of the verb's own. */
+/** Throws `NotFound` for an unknown cluster. An unqualified name is also tried in the current namespace. */
 async function nodesOf(context: Context, cluster: string | undefined): Promise<readonly NodeRow[]> {
   const names =
     cluster === undefined || cluster.includes('/') ? [cluster] : [cluster, `${context.namespace}/${cluster}`];
@@ -311,7 +311,7 @@ async function nodesOf(context: Context, cluster: string | undefined): Promise<r
   });
 }
 
-/** That new grants are switched off, since when and by whom; null: they are not. */
+/** Describes when and by whom maintenance was switched off; null if it is on. */
 export async function switchedOff(context: Context): Promise<string | null> {
   const path = '/api/v1/maintenance/switch';
   const state = await context.client.get<SwitchRow>(path);
@@ -323,7 +323,7 @@ async function warnIfOff(context: Context): Promise<void> {
   if (off !== null) context.terminal.err(`warning: maintenance is ${off}; belay maintenance switch on`);
 }
 
-/** `switch`: whether anything new is granted; what is held stays held. */
+/** Enables or disables new locks. Existing locks are kept. */
 export async function switchGrants(context: Context, to: string): Promise<void> {
   if (to !== 'on' && to !== 'off')
     throw new BelayError('Usage', `invalid value ${to}: must be on or off`, {

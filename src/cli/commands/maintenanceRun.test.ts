@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type CliRig, makeCli, type Ran, type RunOptions } from '../../../test/support/cli/rig.ts';
 import { TOPOLOGY } from '../../../test/support/cli/topology.ts';
 import { MINUTE } from '../../base/units.ts';
-import { AWAY_LIMIT } from './patience.ts';
+import { RECONNECT_TIMEOUT } from './reconnector.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -26,7 +26,7 @@ function held(): { readonly command: readonly string[]; readonly release: () => 
   return { command: ['sh', script, '{host}', gate], release: () => writeFile(gate, 'go\n') };
 }
 
-/** Waiting moves the clock of the control plane, one wait after the other; `each` is done after every one. */
+/** Each sleep advances the control plane's clock and then calls `each`. */
 function playedTime(each: () => Promise<void> | void = () => {}): NonNullable<RunOptions['sleep']> {
   let turn: Promise<unknown> = Promise.resolve();
   return (millis, signal) => {
@@ -51,7 +51,7 @@ interface ActionShown {
   readonly state: string;
 }
 
-test('C6.1 C1.3 S13 run holds a host as long as its command runs, far beyond the duration, then goes on', async () => {
+test('C6.1 C1.3 S13 run renews the lock for as long as the command runs', async () => {
   const { command, release } = held();
   const from = cli.api.clock.now();
   let seen: readonly string[] | null = null;
@@ -67,7 +67,7 @@ test('C6.1 C1.3 S13 run holds a host as long as its command runs, far beyond the
   expect(await tasks()).toEqual([]);
 });
 
-test('C6.1 S13 run says when a host is not locked any more under its command, and goes on with the next', async () => {
+test('C6.1 S13 run warns when it loses a lock during the command, and continues', async () => {
   const { command, release } = held();
   let taken = false;
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '10m'], command, {
@@ -87,7 +87,7 @@ test('C6.1 S13 run says when a host is not locked any more under its command, an
   expect(await tasks()).toEqual([]);
 });
 
-/** Requests fail while `away` says so. */
+/** Requests fail while `away` is true. */
 const flaky =
   (away: () => boolean): typeof fetch =>
   (...given) =>
@@ -95,7 +95,7 @@ const flaky =
       ? Promise.reject(new TypeError('fetch failed', { cause: new Error('connect ECONNREFUSED') }))
       : fetch(...given);
 
-test('C6.1 run outlives a control plane that is away for a while, and says so', async () => {
+test('C6.1 run survives and reports a short outage of the control plane', async () => {
   const from = cli.api.clock.now();
   const now = (): number => cli.api.clock.now() - from;
   const { command, release } = held();
@@ -114,7 +114,7 @@ test('C6.1 run outlives a control plane that is away for a while, and says so', 
   expect([ran.code, ran.out]).toEqual([0, '2 of 2 done\n']);
 });
 
-test('C6.1 run gives a control plane up that stays away, waits for its command, and says what stays locked', async () => {
+test('C6.1 run gives up after a long outage, waits for its command and lists the remaining locks', async () => {
   const from = cli.api.clock.now();
   const { command, release } = held();
   let away = false;
@@ -130,10 +130,10 @@ test('C6.1 run gives a control plane up that stays away, waits for its command, 
   expect(ran.err).toContain('warning: cannot renew the lock on y1 (no response from');
   expect(ran.err).toContain('task roll could not be dropped; y1 is locked until 20');
   expect(ran.err).toContain('error ServerUnreachable');
-  expect(cli.api.clock.now() - from).toBeGreaterThanOrEqual(AWAY_LIMIT);
+  expect(cli.api.clock.now() - from).toBeGreaterThanOrEqual(RECONNECT_TIMEOUT);
 });
 
-test('C6.1 create --wait outlives a control plane that is away; Ctrl-C says what stays', async () => {
+test('C6.1 create --wait survives an outage of the control plane; Ctrl-C keeps the task', async () => {
   await cli.belay(['maintenance', 'create', '--host', 'y1', '--name', 'first', '--duration', '6m']);
   const from = cli.api.clock.now();
   const now = (): number => cli.api.clock.now() - from;
@@ -155,7 +155,7 @@ test('C6.1 create --wait outlives a control plane that is away; Ctrl-C says what
   ]);
 });
 
-test('C6.1 S13 after Ctrl-C run waits for the command, says so, keeps the host locked until its end and begins nothing more', async () => {
+test('C6.1 S13 after Ctrl-C run starts nothing and keeps the lock until the command exits', async () => {
   const { command, release } = held();
   const stop = new AbortController();
   let seen: readonly string[] = [];
@@ -180,7 +180,7 @@ test('C6.1 S13 after Ctrl-C run waits for the command, says so, keeps the host l
   expect(await tasks()).toEqual([]);
 });
 
-test('C6.1 S13 a second Ctrl-C gives up: what stays locked until when is said, and nothing more is wanted', async () => {
+test('C6.1 S13 a second Ctrl-C lists the remaining locks and withdraws the pending actions', async () => {
   const script = cli.file('work.sh', 'echo started; exec sleep 60\n');
   const [stop, insist] = [new AbortController(), new AbortController()];
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '10m'], ['sh', script], {
@@ -203,7 +203,7 @@ test('C6.1 S13 a second Ctrl-C gives up: what stays locked until when is said, a
   expect(await tasks()).toEqual(['roll: y1 performed']);
 });
 
-test('C6.1 S13 a host that does not come back is a failure, and the next is not begun', async () => {
+test('C6.1 S13 run fails and stops if a host does not recover', async () => {
   const script = cli.file('work.sh', 'echo "started $1"\n');
   const ran = await roll(
     ['--hosts', 'y1,y2', '--duration', '2m', '--settle', '5s'],
@@ -223,7 +223,7 @@ test('C6.1 S13 a host that does not come back is a failure, and the next is not 
   expect(ran.err).not.toContain('started y2');
 });
 
-test('C6.1 run whose task somebody drops names what it never began, and does not count as done', async () => {
+test('C6.1 run fails and lists the skipped hosts if its task is dropped', async () => {
   const { command, release } = held();
   const ran = await roll(['--hosts', 'y1,y2'], command, {
     sleep: playedTime(),
@@ -235,7 +235,7 @@ test('C6.1 run whose task somebody drops names what it never began, and does not
   expect(ran.err).toContain('task roll no longer exists; no further commands will start\n');
 });
 
-test('C6.1 {host} and {node} are the machine and the node that was taken; {node} is refused where hosts are', async () => {
+test('C6.1 {host} and {node} are substituted; {node} is refused with host locks', async () => {
   const script = cli.file('work.sh', 'echo "$1 $2 $BELAY_MAINTENANCE_HOST $BELAY_MAINTENANCE_NODE"\n');
   const nodes = ['--nodes', '3,4,3', '--topology', 'ydb'];
   const ran = await roll(nodes, ['sh', script, '{host}', '{node}'], {});

@@ -1,23 +1,23 @@
 /**
- * `belay maintenance run … -- COMMAND`: takes hosts as they are granted, runs the command for each, gives each back when what
- * is on it has come back, and cleans up however it ends. A host stays locked as long as its command runs, however long that
- * takes and whatever else happens: who gives one back under a running command has two members of a set down.
+ * `belay maintenance run`: runs a command for each host as its lock is granted, and releases the lock when the host's
+ * nodes have recovered. The lock is renewed while the command runs, because releasing it early could take down two
+ * members of a replica set.
  */
 import { BelayError } from '../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../base/units.ts';
 import type { Context } from '../context.ts';
 import { makePainter } from '../display/progress.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { ask, taskPath, type Wanted } from './maintenance.ts';
-import { Patience } from './patience.ts';
+import { send, type TaskRequest, taskPath } from './maintenance.ts';
 import { pause } from './pause.ts';
-import { checkCommand, type Place, placeOf, type Started, start } from './rollCommand.ts';
+import { Reconnector } from './reconnector.ts';
+import { type CommandTarget, checkCommand, type Started, start, targetOf } from './rollCommand.ts';
 import {
   type ActionRow,
   type HostRow,
   type NodeRow,
   nameOf,
-  nextLook,
+  refreshDelay,
   type TaskRow,
   waiting,
 } from './taskText.ts';
@@ -25,28 +25,28 @@ import {
 export interface RunOptions {
   readonly command: readonly string[];
   readonly allHosts: boolean;
-  /** How long nothing may change on a host after the command before it is looked at. */
+  /** The delay between the command and the health check. */
   readonly settleMillis: Millis;
-  /** Go on with others when a command has failed. */
+  /** Continue with the other hosts after a failure. */
   readonly keepGoing: boolean;
 }
 
-/** Longest sleep before a look at the clock: one that was set on, or a machine that slept, is noticed in time. */
-const LOOK_AT_CLOCK: Millis = 30 * SECOND;
+/** The longest sleep between renewal checks, so that a clock change or system suspend is noticed in time. */
+const RENEWAL_CHECK: Millis = 30 * SECOND;
 
-/** See the head of this file. Ends with 1 when a command failed or something was never begun, with 130 after Ctrl-C. */
-export async function run(context: Context, asked: Wanted, options: RunOptions): Promise<void> {
-  checkCommand(options.command, options.allHosts || asked.hosts.length > 0);
-  const hosts = options.allHosts ? (await hostsOf(context)).map((h) => h.host) : asked.hosts;
-  const task = await ask(context, '/api/v1/maintenance/tasks', { ...asked, hosts });
-  const roll = new Roll(context, task, options, asked.topology);
+/** Exits with 1 if a command failed or was never started, and with 130 after Ctrl-C. */
+export async function run(context: Context, initial: TaskRequest, options: RunOptions): Promise<void> {
+  checkCommand(options.command, options.allHosts || initial.hosts.length > 0);
+  const hosts = options.allHosts ? (await hostsOf(context)).map((h) => h.host) : initial.hosts;
+  const task = await send(context, '/api/v1/maintenance/tasks', { ...initial, hosts });
+  const rolling = new RollingRun(context, task, options, initial.topology);
   try {
-    await roll.go();
+    await rolling.go();
   } finally {
-    await roll.end();
+    await rolling.end();
   }
-  const { done, failed, total, left } = roll;
-  // Named one and all: who goes on later asks for just these.
+  const { done, failed, total, left } = rolling;
+  // The full list lets the user resume with exactly these.
   const rest = left.length === 0 ? '' : `; not started: ${left.join(', ')}`;
   if (context.io.interrupted().aborted) {
     context.terminal.err(`interrupted: ${done} of ${total} done${rest}`);
@@ -65,38 +65,38 @@ interface Job {
   readonly action: ActionRow;
   readonly name: string;
   readonly startedAt: Millis;
-  /** How long it was asked for, and is asked for again. */
+  /** The duration of the lock and of each renewal. */
   readonly duration: Millis;
-  /** By our own clock: that of the control plane may be another. */
+  /** The expiry by the local clock, which may differ from the control plane's. */
   until: Millis;
   doing: string;
   command: Started | null;
-  /** The lock has ended under it. */
+  /** The lock expired or was released while the command ran. */
   lost: boolean;
 }
 
-class Roll {
+class RollingRun {
   readonly total: number;
   readonly failed: string[] = [];
   done = 0;
   readonly #context: Context;
   readonly #options: RunOptions;
   readonly #topology: string | undefined;
-  /** Ctrl-C: nothing more is begun. */
+  /** The first Ctrl-C: start no more commands. */
   readonly #stop: AbortSignal;
-  /** A second one: nothing is waited for. */
+  /** The second Ctrl-C: stop waiting. */
   readonly #quit: AbortSignal;
-  readonly #patience: Patience;
+  readonly #reconnector: Reconnector;
   readonly #jobs = new Map<string, Job>();
-  /** Ids of everything that was begun, over or not. */
+  /** The ids of the actions that have been started. */
   readonly #begun = new Set<string>();
-  /** Names of what no command was started for. */
+  /** The hosts and nodes whose command has not started. */
   readonly #left: Set<string>;
   readonly #running = new Set<Promise<void>>();
   readonly #paint: (lines: readonly string[]) => void;
-  /** What ended a piece of work that is no failure of its command. */
+  /** An error other than the failure of a command. */
   #fault: unknown = null;
-  #saidDisabled = false;
+  #reportedDisabled = false;
   #task: TaskRow | null;
   readonly #name: string;
 
@@ -111,46 +111,46 @@ class Roll {
     this.#paint = context.quiet ? () => {} : makePainter(context.terminal);
     this.#stop = context.io.interrupted();
     this.#quit = context.io.insisted();
-    this.#patience = new Patience(context);
-    this.#stop.addEventListener('abort', () => this.#sayStopping());
+    this.#reconnector = new Reconnector(context);
+    this.#stop.addEventListener('abort', () => this.#onInterrupt());
   }
 
-  /** What no command was started for, in the order it was asked for. */
+  /** In the order of the request. */
   get left(): readonly string[] {
     return [...this.#left];
   }
 
-  /** Until nothing is left of the task, a command has failed, or Ctrl-C. */
+  /** Runs until the task ends, a command fails or the user interrupts. */
   async go(): Promise<void> {
     while (this.#task !== null && !this.#stop.aborted) {
       this.#begin(this.#task);
       this.#show();
       if (this.#running.size > 0) await Promise.race([...this.#running, aborted(this.#stop)]);
-      else await pause(this.#context, nextLook(this.#task, this.#context.now()), this.#stop);
+      else await pause(this.#context, refreshDelay(this.#task, this.#context.now()), this.#stop);
       if (this.#fault !== null) throw this.#fault;
       if (this.#stop.aborted || (this.failed.length > 0 && !this.#options.keepGoing)) return;
-      await this.#again();
+      await this.#refresh();
     }
     this.#show();
     if (this.#task === null && this.#left.size > 0)
       this.#context.terminal.err(`task ${this.#name} no longer exists; no further commands will start`);
   }
 
-  /** Everything that was granted and has not begun yet. */
+  /** Starts a job for each newly granted action. */
   #begin(task: TaskRow): void {
     for (const action of task.groups.flat()) {
       const { id, deadline } = action;
       if (id === null || action.state !== 'performed' || this.#begun.has(id)) continue;
       this.#begun.add(id);
       const now = this.#context.now();
-      const told = deadline === null ? Number.POSITIVE_INFINITY : Date.parse(deadline) - now;
+      const reported = deadline === null ? Number.POSITIVE_INFINITY : Date.parse(deadline) - now;
       const job: Job = {
         id,
         action,
         name: nameOf(action),
         startedAt: now,
         duration: action.durationMillis,
-        until: now + Math.min(action.durationMillis, Math.max(0, told)),
+        until: now + Math.min(action.durationMillis, Math.max(0, reported)),
         doing: this.#options.command[0] ?? '',
         command: null,
         lost: false,
@@ -166,26 +166,26 @@ class Roll {
   }
 
   async #work(job: Job): Promise<void> {
-    const place = placeOf(job.action, this.#topology, await this.#nodes());
+    const target = targetOf(job.action, this.#topology, await this.#nodes());
     if (this.#stop.aborted) return;
     const over = new AbortController();
-    const kept = this.#keep(job, AbortSignal.any([over.signal, this.#quit]));
+    const kept = this.#renewLock(job, AbortSignal.any([over.signal, this.#quit]));
     try {
-      job.command = start(this.#context, this.#options.command, job.name, place);
+      job.command = start(this.#context, this.#options.command, job.name, target);
       this.#left.delete(job.name);
       const end = await job.command.ended;
       job.command = null;
-      await this.#judge(job, place, end);
+      await this.#recordResult(job, target, end);
     } finally {
       over.abort();
       await kept;
     }
-    if (!this.#quit.aborted && !job.lost) await this.#giveBack(job);
+    if (!this.#quit.aborted && !job.lost) await this.#release(job);
     this.#jobs.delete(job.id);
   }
 
-  /** How it went: by the command's end, and by what is on the host afterwards. */
-  async #judge(job: Job, place: Place, end: number | string): Promise<void> {
+  /** Records success or failure from the exit status and the health of the nodes. */
+  async #recordResult(job: Job, target: CommandTarget, end: number | string): Promise<void> {
     const { name } = job;
     if (end !== 0) {
       const how = typeof end === 'number' ? `exit ${end}` : end;
@@ -194,7 +194,7 @@ class Roll {
       return;
     }
     job.doing = 'recovering';
-    const down = await this.#cameBack(job, place);
+    const down = await this.#awaitRecovery(job, target);
     if (down.length > 0) {
       this.failed.push(`${name} (still down: ${down.join(', ')})`);
       this.#context.terminal.err(
@@ -205,11 +205,11 @@ class Roll {
     this.done++;
   }
 
-  /** What is not up again so long as the host was asked for; none after Ctrl-C, when nobody waits for it. */
-  async #cameBack(job: Job, place: Place): Promise<readonly string[]> {
-    const keys = new Set(place.nodes.map((n) => n.key));
+  /** Waits for up to the lock's duration and returns the nodes that are still down; none after Ctrl-C. */
+  async #awaitRecovery(job: Job, target: CommandTarget): Promise<readonly string[]> {
+    const keys = new Set(target.nodes.map((n) => n.key));
     const until = this.#context.now() + job.duration;
-    // It is looked at long enough after the command that its going down was seen.
+    // Give the control plane time to notice that the nodes went down.
     await pause(this.#context, this.#options.settleMillis, this.#stop);
     for (;;) {
       if (this.#stop.aborted) return [];
@@ -221,18 +221,18 @@ class Roll {
     }
   }
 
-  /** Holds the lock until the work is over: asks for it again when half of its time has passed, or says that it has ended. */
-  async #keep(job: Job, over: AbortSignal): Promise<void> {
+  /** Renews the lock halfway through each period until the job ends. */
+  async #renewLock(job: Job, over: AbortSignal): Promise<void> {
     const path = `${taskPath(this.#name)}/extend`;
     while (!over.aborted) {
       const wait = job.until - job.duration / 2 - this.#context.now();
       if (wait > 0) {
-        await pause(this.#context, Math.min(wait, LOOK_AT_CLOCK), over);
+        await pause(this.#context, Math.min(wait, RENEWAL_CHECK), over);
         continue;
       }
       const body = { ids: [job.id], duration: `${job.duration}ms` };
       try {
-        const askedAt = await this.#patience.ask(async () => {
+        const askedAt = await this.#reconnector.send(async () => {
           const at = this.#context.now();
           await this.#context.client.request('POST', path, { body });
           return at;
@@ -240,12 +240,12 @@ class Roll {
         job.until = askedAt + job.duration;
       } catch (failure) {
         if (over.aborted) return;
-        return this.#cannotKeep(job, failure);
+        return this.#warnRenewalFailed(job, failure);
       }
     }
   }
 
-  #cannotKeep(job: Job, failure: unknown): void {
+  #warnRenewalFailed(job: Job, failure: unknown): void {
     const { terminal } = this.#context;
     job.lost = failure instanceof BelayError && failure.code === 'NotFound';
     const why = failure instanceof Error ? failure.message : String(failure);
@@ -256,40 +256,43 @@ class Roll {
     );
   }
 
-  /** One that is not held any more, an answer that was lost among the reasons, is given back already. */
-  async #giveBack({ id }: Job): Promise<void> {
+  /** A lock that no longer exists counts as released: an earlier reply may have been lost. */
+  async #release({ id }: Job): Promise<void> {
     const complete = { body: { ids: [id] } };
-    await this.#patience
-      .ask(
+    await this.#reconnector
+      .send(
         () => this.#context.client.request('POST', `${taskPath(this.#name)}/complete`, complete),
         this.#quit,
       )
       .catch(unlessGone);
   }
 
-  /** Null: nothing is left of the task. */
-  async #again(): Promise<void> {
-    this.#task = await this.#patience
-      .ask(() => this.#context.client.request<TaskRow>('POST', `${taskPath(this.#name)}/refresh`), this.#stop)
+  /** Sets `#task` to null if the task has ended. */
+  async #refresh(): Promise<void> {
+    this.#task = await this.#reconnector
+      .send(
+        () => this.#context.client.request<TaskRow>('POST', `${taskPath(this.#name)}/refresh`),
+        this.#stop,
+      )
       .catch((failure) => {
         if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
         return unlessGone(failure);
       });
   }
 
-  /** New grants are switched off: that is waited out. */
+  /** Maintenance is switched off; the run waits until it is switched on. */
   #isDisabled(failure: unknown): boolean {
     if (!(failure instanceof BelayError) || failure.code !== 'MaintenanceDisabled') return false;
-    if (!this.#saidDisabled)
+    if (!this.#reportedDisabled)
       this.#context.terminal.err(`${failure.message}; waiting until maintenance is switched on`);
-    this.#saidDisabled = true;
+    this.#reportedDisabled = true;
     return true;
   }
 
   async #nodes(): Promise<readonly NodeRow[]> {
     const path = '/api/v1/maintenance/nodes';
-    const ask = () => this.#context.client.get<{ items: readonly NodeRow[] }>(path);
-    return (await this.#patience.ask(ask, this.#quit)).items;
+    const send = () => this.#context.client.get<{ items: readonly NodeRow[] }>(path);
+    return (await this.#reconnector.send(send, this.#quit)).items;
   }
 
   #show(): void {
@@ -305,13 +308,11 @@ class Roll {
     this.#paint([` ${this.done}/${this.total}  ${bar}  ${doing.join(', ')}${why}`.trimEnd()]);
   }
 
-  // ── the end ────────────────────────────────────────────────────────────────────────────────────────────────────────
-
   get #busy(): readonly Job[] {
     return [...this.#jobs.values()].filter((job) => job.command !== null);
   }
 
-  #sayStopping(): void {
+  #onInterrupt(): void {
     const names = this.#busy.map((job) => job.name);
     if (names.length === 0) return;
     if (this.#context.io.terminated?.()) {
@@ -326,15 +327,15 @@ class Roll {
     );
   }
 
-  /** Commands that run are waited for. Then whatever is still held or wanted is given back. */
+  /** Waits for running commands, then drops the task. */
   async end(): Promise<void> {
-    if (this.#running.size > 0 && this.#task !== null) await this.#wantNothingMore();
+    if (this.#running.size > 0 && this.#task !== null) await this.#withdrawPending();
     await Promise.race([Promise.allSettled(this.#running), aborted(this.#quit)]);
     if (this.#quit.aborted) return this.#giveUp();
     if (this.#task === null) return;
     try {
       const drop = () => this.#context.client.request('DELETE', taskPath(this.#name));
-      await this.#patience.ask(drop, this.#quit);
+      await this.#reconnector.send(drop, this.#quit);
     } catch (failure) {
       if (failure instanceof BelayError && failure.code === 'NotFound') return;
       const until = [...this.#jobs.values()].map((job) => `; ${job.name} is locked until ${iso(job.until)}`);
@@ -342,8 +343,8 @@ class Roll {
     }
   }
 
-  /** Others need not wait for what this roll would have taken next. Dropping the task later does it as well. */
-  async #wantNothingMore(): Promise<void> {
+  /** Withdraws the pending actions early, so that they do not block other tasks. */
+  async #withdrawPending(): Promise<void> {
     await this.#context.client.request('POST', `${taskPath(this.#name)}/withdraw`).catch(() => undefined);
   }
 
@@ -361,7 +362,7 @@ class Roll {
 
 const iso = (at: Millis): string => new Date(at).toISOString();
 
-/** Null for what is not there any more. */
+/** Converts `NotFound` to null. */
 function unlessGone(failure: unknown): null {
   if (failure instanceof BelayError && failure.code === 'NotFound') return null;
   throw failure;

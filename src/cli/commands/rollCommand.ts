@@ -1,25 +1,25 @@
-/** The command of a rolling task on one machine. */
+/** Runs the user's command for one host or node of a rolling task. */
 import { spawn } from 'node:child_process';
 import { BelayError } from '../../base/error.ts';
 import type { Context } from '../context.ts';
 import type { ActionRow, NodeRow } from './taskText.ts';
 
-/** What a command is about. */
-export interface Place {
-  /** Machine: of the host that was taken, or the one the node is on. */
+/** The host or node that a command works on. */
+export interface CommandTarget {
+  /** The locked host, or the host of the locked node. */
   readonly host: string;
-  /** Node that was taken: name of a member, or number of a node of a topology; null: a whole host was. */
+  /** A member name or topology node id; null for a host lock. */
   readonly node: string | null;
-  /** Everything that was taken. */
+  /** All nodes that the lock covers. */
   readonly nodes: readonly NodeRow[];
 }
 
-/** Where an action is, among all nodes there are. */
-export function placeOf(
+/** Finds the host and nodes of an action. */
+export function targetOf(
   { scope }: ActionRow,
   topology: string | undefined,
   nodes: readonly NodeRow[],
-): Place {
+): CommandTarget {
   if (scope.node === undefined) {
     const host = scope.host ?? '';
     return { host, node: null, nodes: nodes.filter((n) => n.host === host) };
@@ -29,7 +29,7 @@ export function placeOf(
   return { host: taken[0]?.host ?? '', node: scope.node.split('/').at(-1) ?? scope.node, nodes: taken };
 }
 
-/** `Usage` for a command that is empty, or that wants a node where hosts are taken. */
+/** Throws `Usage` if the command is empty, or uses `{node}` with host locks. */
 export function checkCommand(command: readonly string[], takesHosts: boolean): void {
   if (command.length === 0)
     throw new BelayError('Usage', 'no command specified', {
@@ -43,26 +43,30 @@ export function checkCommand(command: readonly string[], takesHosts: boolean): v
     });
 }
 
-/** A command that was started. */
 export interface Started {
   /** Its exit code, or the name of the signal that ended it. */
   readonly ended: Promise<number | string>;
-  /** Asks it to end; it is waited for. */
+  /** Sends SIGTERM. */
   readonly terminate: () => void;
-  /** Asks it to end and waits for it no longer. */
+  /** Sends SIGTERM and detaches from the process. */
   readonly abandon: () => void;
 }
 
-/** Starts the command with what it is about filled in; its output goes to stderr behind the name. */
-export function start(context: Context, command: readonly string[], name: string, place: Place): Started {
-  const { host, node } = place;
+/** Substitutes the placeholders and starts the command. Its output goes to stderr, prefixed with `name`. */
+export function start(
+  context: Context,
+  command: readonly string[],
+  name: string,
+  target: CommandTarget,
+): Started {
+  const { host, node } = target;
   const fill = (text: string): string => text.replaceAll('{host}', host).replaceAll('{node}', node ?? '');
   const [program = '', ...args] = command.map(fill);
   const child = spawn(program, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, BELAY_MAINTENANCE_HOST: host, BELAY_MAINTENANCE_NODE: node ?? '' },
   });
-  for (const stream of [child.stdout, child.stderr]) tell(context, name, stream);
+  for (const stream of [child.stdout, child.stderr]) forwardOutput(context, name, stream);
   const ended = new Promise<number | string>((resolve) => {
     child.on('error', (failure) => {
       context.terminal.err(`${name}: ${failure.message}`);
@@ -79,7 +83,7 @@ export function start(context: Context, command: readonly string[], name: string
   return { ended, terminate: () => void child.kill('SIGTERM'), abandon };
 }
 
-function tell(context: Context, name: string, stream: NodeJS.ReadableStream): void {
+function forwardOutput(context: Context, name: string, stream: NodeJS.ReadableStream): void {
   let rest = '';
   stream.setEncoding('utf8');
   stream.on('data', (chunk: string) => {

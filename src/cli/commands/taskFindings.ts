@@ -1,6 +1,6 @@
-/** What `belay doctor` says of maintenance tasks: whose work goes on, and what was probably forgotten. */
+/** The findings of `belay doctor` about maintenance tasks. */
 import { formatDuration, HOUR, type Millis } from '../../base/units.ts';
-import { aboutActions, staleText, type TaskRow, waiting } from './taskText.ts';
+import { actionNames, staleText, type TaskRow, waiting } from './taskText.ts';
 
 export interface Finding {
   readonly level: 'ok' | 'warning' | 'problem';
@@ -9,28 +9,28 @@ export interface Finding {
   readonly fix?: string;
 }
 
-/** Who has got nothing for so long may wait for something that does not come by itself. */
+/** A task that has been pending this long probably needs intervention. */
 const LONG_WAIT: Millis = HOUR;
 
 const about = 'maintenance';
 
-/** One line for all that hold something as they should, and one for each that somebody has to look at. */
+/** One finding for all held locks, and a warning for each task that needs attention. */
 export function taskFindings(tasks: readonly TaskRow[], now: Millis): readonly Finding[] {
-  const odd = tasks.flatMap((task) => oddity(task, now) ?? []);
+  const warnings = tasks.flatMap((task) => warningFor(task, now) ?? []);
   const holding = tasks.filter((task) => heldOf(task).length > 0);
-  if (holding.length === 0) return odd;
+  if (holding.length === 0) return warnings;
   const message = `locked: ${holding.map(holdingText).join('; ')}`;
-  return [{ level: 'ok', about, message }, ...odd];
+  return [{ level: 'ok', about, message }, ...warnings];
 }
 
-/** Null: it is as it should be. */
-function oddity(task: TaskRow, now: Millis): Finding | null {
+/** Null if the task needs no attention. */
+function warningFor(task: TaskRow, now: Millis): Finding | null {
   const { name } = task;
   const drop = `delete the task: belay maintenance drop ${name}`;
   if (task.stale) return { level: 'warning', about, message: staleText(task) };
   const overdue = overdueOf(task, now);
   if (overdue.length > 0) {
-    const message = `task ${name} (owner ${task.owner}) has locked ${aboutActions(overdue)} for longer than requested, and the lock does not expire`;
+    const message = `task ${name} (owner ${task.owner}) has locked ${actionNames(overdue)} for longer than requested, and the lock does not expire`;
     return {
       level: 'warning',
       about,
@@ -40,9 +40,9 @@ function oddity(task: TaskRow, now: Millis): Finding | null {
   }
   const [first] = waiting(task).filter((action) => action.message !== '');
   const age = ageOf(task, now);
-  // One that holds something goes on with the rest by and by.
+  // A task that holds a lock is making progress.
   if (first === undefined || age < LONG_WAIT || heldOf(task).length > 0) return null;
-  const message = `task ${name} (owner ${task.owner}) was created ${formatDuration(age)} ago and is waiting for ${aboutActions(waiting(task))}: ${first.message}`;
+  const message = `task ${name} (owner ${task.owner}) was created ${formatDuration(age)} ago and is waiting for ${actionNames(waiting(task))}: ${first.message}`;
   return {
     level: 'warning',
     about,
@@ -58,10 +58,10 @@ function holdingText(task: TaskRow): string {
   const held = heldOf(task);
   const ends = held.flatMap(({ deadline }) => deadline ?? []).sort();
   const until = ends.length === held.length ? ` until ${ends.at(-1)}` : '';
-  return `${aboutActions(held)} by task ${task.name} (owner ${task.owner})${until}`;
+  return `${actionNames(held)} by task ${task.name} (owner ${task.owner})${until}`;
 }
 
-/** What ends with a deadline is given back by itself; a drain or a cordon is not. */
+/** Drains and cordons do not expire, so they can outlast their requested duration. */
 const overdueOf = (task: TaskRow, now: Millis): TaskRow['groups'][number] =>
   heldOf(task).filter(
     ({ deadline, durationMillis }) => deadline === null && ageOf(task, now) > durationMillis,

@@ -1,11 +1,7 @@
-/**
- * Maintenance as people read it: rows as the API tells them, tasks as lines and tables, who holds what, and when it makes sense
- * to ask again. What is said here is said alike by every verb.
- */
+/** The response types of the maintenance API and their text output. */
 import { formatCount } from '../../base/units.ts';
 import { table } from '../display/output.ts';
 
-/** One action as the API tells it. */
 export interface ActionRow {
   readonly id: string | null;
   readonly scope: {
@@ -19,24 +15,23 @@ export interface ActionRow {
     };
   };
   readonly state: 'pending' | 'performed' | 'in_progress';
-  /** How long it was asked for. */
+  /** The requested duration. */
   readonly durationMillis: number;
   readonly reason: string;
   readonly message: string;
   readonly deadline: string | null;
   readonly retryAfter: string | null;
-  /** Whether the mode force would get it. */
+  /** Force mode would grant the action. */
   readonly forceHelps?: boolean;
   readonly members?: readonly string[];
-  /** Members among it that could hand over before they go down. */
+  /** The affected primaries that could step down first. */
   readonly primaries?: readonly string[];
 }
 
-/** One task as the API tells it. */
 export interface TaskRow {
   readonly name: string;
   readonly owner: string | null;
-  /** What the control plane holds it for (`MongoDB default/orders`): it is no task, and nobody else gives it back. */
+  /** Set for Belay's own locks, which users cannot release: `MongoDB default/orders`. */
   readonly holder?: string | null;
   readonly reason: string;
   readonly mode: string | null;
@@ -45,22 +40,20 @@ export interface TaskRow {
   readonly stepDown?: boolean;
   readonly createTime: string | null;
   readonly lastRefreshTime: string | null;
-  /** Nobody has asked again in time: what waits holds nobody back. */
+  /** The task was not refreshed in time and blocks no other task. */
   readonly stale: boolean;
   readonly retryAfter: string | null;
   readonly groups: readonly (readonly ActionRow[])[];
-  /** With an explanation: whether it would be granted at all now. */
+  /** Present in the reply to `explain`. */
   readonly switch?: SwitchRow;
 }
 
-/** Whether new grants are switched off for everybody. */
 export interface SwitchRow {
   readonly disabled: boolean;
   readonly since?: string | null;
   readonly by?: string | null;
 }
 
-/** Whose task holds something, and until when. */
 export interface HolderRow {
   readonly task: string;
   readonly owner: string;
@@ -83,13 +76,13 @@ export interface NodeRow {
   readonly holders: readonly HolderRow[];
 }
 
-/** A host with what is on it, who holds of that, and who waits. */
+/** A host with its nodes, lock holders and pending tasks. */
 export interface HostRow {
   readonly host: string;
   readonly state: string;
   readonly nodes: readonly NodeRow[];
   readonly holders: readonly HolderRow[];
-  /** Whose task holds the host as a whole, with its agent. */
+  /** The task that has locked the whole host. */
   readonly held: HolderRow | null;
   readonly waiting: readonly {
     readonly task: string;
@@ -100,13 +93,12 @@ export interface HostRow {
   readonly warnings: readonly string[];
 }
 
-// ── a task ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── one task ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** What of a task is not granted. */
 export const waiting = (task: TaskRow): readonly ActionRow[] =>
   task.groups.flat().filter((a) => a.state === 'pending');
 
-/** A task with everything it asks for. `details`: lines below its name. */
+/** A task and its actions. `details` are printed below its name. */
 export function taskLines(task: TaskRow, details: readonly string[], now: number): readonly string[] {
   const actions = task.groups.flat();
   const held = actions.length - waiting(task).length;
@@ -120,7 +112,6 @@ export function taskLines(task: TaskRow, details: readonly string[], now: number
   ];
 }
 
-/** Whose a task is and how it was asked for. */
 export const detailsOf = ({
   owner,
   mode,
@@ -137,7 +128,6 @@ export const detailsOf = ({
   ...(reason === '' ? [] : [`reason: ${reason}`]),
 ];
 
-/** What an action is about, for people. */
 export function nameOf({ scope }: ActionRow): string {
   if (scope.host !== undefined) return scope.host;
   if (scope.node !== undefined) return scope.node;
@@ -145,7 +135,7 @@ export function nameOf({ scope }: ActionRow): string {
   return path === undefined ? `disk ${id} of ${node}` : `disk ${path} of ${host}`;
 }
 
-/** Lines for every action: what is on it, until when it is held, or what it waits for and when to ask again. */
+/** For each action: its members, then its deadline or the reason it is pending and the retry time. */
 export function actionLines(task: TaskRow, dry: boolean, now: number): readonly string[] {
   const actions = task.groups.flat();
   const width = Math.max(3, ...actions.map((a) => nameOf(a).length));
@@ -161,7 +151,7 @@ export function actionLines(task: TaskRow, dry: boolean, now: number): readonly 
   });
 }
 
-/** An election at a moment that is chosen is shorter than one after a loss. */
+/** Suggests --step-down, because a planned election is faster than a failover. */
 function primaryLines(task: TaskRow, { primaries = [] }: ActionRow, dry: boolean): readonly string[] {
   if (primaries.length === 0 || task.stepDown === true) return [];
   const how = dry ? 'create the task' : `run belay maintenance drop ${task.name} and create the task again`;
@@ -177,7 +167,7 @@ function stateLines(task: TaskRow, a: ActionRow, dry: boolean, now: number): rea
 }
 
 function whenText(task: TaskRow, action: ActionRow, now: number): string {
-  if (action.reason === HANDS_OVER) return 'granted after the step-down';
+  if (action.reason === STEP_DOWN_REASON) return 'granted after the step-down';
   const at = action.retryAfter ?? task.retryAfter;
   const other =
     task.mode !== 'force' && action.forceHelps ? ', or use --mode force (skips availability checks)' : '';
@@ -187,32 +177,30 @@ function whenText(task: TaskRow, action: ActionRow, now: number): string {
   return isKnown(task, action) ? `retry at ${at}${other}` : `no estimate; check again at ${at}${other}`;
 }
 
-/** Whether the time a task was told is that of something known, and not only when to look again. */
+/** The retry time comes from a lock's deadline, not from the default interval. */
 function isKnown(task: TaskRow, action: ActionRow): boolean {
   const tried = waiting(task).filter((a) => a.reason !== 'NotTried' && a.reason !== 'InFlightCap');
   const about = tried.includes(action) ? [action] : tried;
   return about.length === 0 || about.some((a) => a.retryAfter !== null);
 }
 
-/** Nothing else is in the way but a primary that steps down for it, which takes a moment. */
-const HANDS_OVER = 'PrimaryStepsDown';
+/** The action waits only for a step-down. */
+const STEP_DOWN_REASON = 'PrimaryStepsDown';
 
-/** How long until it makes sense to ask again: the time that was told, but no longer than ten seconds. */
-export function nextLook(task: TaskRow, now: number): number {
-  if (waiting(task).some((a) => a.reason === HANDS_OVER)) return LOOK_LEAST;
-  const told = task.retryAfter === null ? Number.POSITIVE_INFINITY : Date.parse(task.retryAfter) - now;
-  return Math.max(LOOK_LEAST, Math.min(told, LOOK_MOST));
+/** The delay until the next refresh: the task's retry time, but at most ten seconds. */
+export function refreshDelay(task: TaskRow, now: number): number {
+  if (waiting(task).some((a) => a.reason === STEP_DOWN_REASON)) return MIN_REFRESH_DELAY;
+  const reported = task.retryAfter === null ? Number.POSITIVE_INFINITY : Date.parse(task.retryAfter) - now;
+  return Math.max(MIN_REFRESH_DELAY, Math.min(reported, MAX_REFRESH_DELAY));
 }
-const LOOK_LEAST = 500;
-const LOOK_MOST = 10_000;
+const MIN_REFRESH_DELAY = 500;
+const MAX_REFRESH_DELAY = 10_000;
 
-/** That a task waits and is not asked for any more. */
 export const staleText = (task: TaskRow): string =>
   `task ${task.name} is stale (last refreshed ${task.lastRefreshTime}) and no longer blocks other tasks; run belay maintenance refresh ${task.name} or belay maintenance drop ${task.name}`;
 
-// ── many tasks ─────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── task lists ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Tasks, one a row. */
 export function tasksTable(tasks: readonly TaskRow[]): string {
   const headings = ['NAME', 'OWNER', 'MODE', 'PRIORITY', 'GRANTED', 'UNTIL', 'REASON', 'ABOUT'];
   return table(headings, tasks.map(taskRow));
@@ -229,7 +217,7 @@ function taskRow(task: TaskRow): string[] {
     `${held}/${actions.length}${task.stale ? ' (stale)' : ''}`,
     deadlineOf(task),
     task.reason || '–',
-    aboutActions(actions),
+    actionNames(actions),
   ];
 }
 
@@ -238,20 +226,18 @@ const deadlineOf = (task: TaskRow): string =>
     .flat()
     .reduce((latest, a) => (a.deadline !== null && a.deadline > latest ? a.deadline : latest), '') || '–';
 
-/** What actions are about: some names, and how many more there are. */
-export const aboutActions = (actions: readonly ActionRow[]): string =>
-  aboutText(actions.map(nameOf).map((n) => (/^\d+$/.test(n) ? `node ${n}` : n)));
+export const actionNames = (actions: readonly ActionRow[]): string =>
+  namesText(actions.map(nameOf).map((n) => (/^\d+$/.test(n) ? `node ${n}` : n)));
 
-/** Some names and how many more there are. */
-export function aboutText(names: readonly string[]): string {
+/** The first few names, and the number of the others. */
+export function namesText(names: readonly string[]): string {
   const more = names.length - NAMES_SHOWN;
   return `${names.slice(0, NAMES_SHOWN).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 const NAMES_SHOWN = 5;
 
-// ── hosts, nodes and who holds them ────────────────────────────────────────────────────────────────────────────────
+// ── hosts and nodes ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Nodes, one a row. */
 export function nodesTable(items: readonly NodeRow[]): string {
   // The name of a topology node already shows its id.
   const hasMembers = items.some((n) => n.kind === 'member' || n.kind === 'router');
@@ -271,7 +257,6 @@ export function nodesTable(items: readonly NodeRow[]): string {
   );
 }
 
-/** Hosts, one a row. */
 export function hostsTable(items: readonly HostRow[]): string {
   const rows = items.map((h) => [
     h.host,
@@ -283,7 +268,6 @@ export function hostsTable(items: readonly HostRow[]): string {
   return table(['HOST', 'STATE', 'NODES', 'HELD BY', 'WAITING'], rows);
 }
 
-/** Whose maintenance something is in. */
 export function inMaintenance({ task, owner, until }: HolderRow): string {
   return `in maintenance: ${task} (${owner})${until === null ? '' : ` until ${until}`}`;
 }
@@ -292,7 +276,6 @@ const holdersText = (holders: readonly HolderRow[]): string =>
   holders.map((h) => `${h.task} (${h.owner})${h.until === null ? '' : ` until ${h.until}`}`).join(', ') ||
   '–';
 
-/** That nothing new is granted, since when and by whom. */
 export function offText({ since, by }: SwitchRow): string {
   const who = by ? ` by ${by}` : '';
   return `switched off${who}${since ? ` since ${since}` : ''}: no new locks are granted, including for restarts by Belay`;

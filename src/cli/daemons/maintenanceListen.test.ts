@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { maintenanceOf } from './maintenanceListen.ts';
 
-test('C3.2 C6.1 how urgent our own work is, and where YDB’s service is served, are told apart', () => {
+test('C3.2 C6.1 Belay’s lock priority is independent of the gRPC endpoint', () => {
   expect(maintenanceOf({})).toEqual({});
   expect(maintenanceOf({ maintenancePriority: 20 })).toEqual({ maintenancePriority: 20 });
   expect(
@@ -27,4 +27,15 @@ test('scopes are parsed, and wrong or unused ones are refused', () => {
   expect(() => parse('mongodb/orders')).toThrow('is not a scope');
   expect(() => parse('a=mongodb', 'a=topology/ydb')).toThrow('twice for a');
   expect(() => maintenanceOf({ maintenanceStepDown: true })).toThrow('only to the gRPC endpoint');
+});
+
+test('C4.1 the fleet limit is a number, a percentage or both', () => {
+  const parse = (text: string) => maintenanceOf({ maintenanceMaxUnavailable: text }).maintenanceLimit;
+  expect(['5', '10%', '5,100%'].map(parse)).toEqual([
+    { nodes: 5, percent: 0 },
+    { nodes: 0, percent: 10 },
+    { nodes: 5, percent: 100 },
+  ]);
+  for (const text of ['', '0', '5,', '101%', '-1', 'all'])
+    expect(() => parse(text)).toThrow('is not a limit');
 });

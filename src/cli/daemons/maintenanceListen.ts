@@ -2,7 +2,7 @@ import { BelayError } from '../../base/error.ts';
 import { parseAddress } from '../../server/address.ts';
 import type { ServerOptions } from '../../server/start.ts';
 
-/** Options of the processes that serve YDB's maintenance service. */
+/** The maintenance options of `belay server` and `belay up`. */
 export interface MaintenanceListen {
   readonly maintenanceListen?: string;
   readonly maintenanceCompat?: boolean;
@@ -15,7 +15,7 @@ export interface MaintenanceListen {
   readonly maintenanceMaxUnavailable?: string;
 }
 
-/** Where and how YDB's maintenance service is served, and how urgent our own work is, as options say it. */
+/** Converts the command-line options to server options. */
 export function maintenanceOf(
   options: MaintenanceListen,
 ): Pick<ServerOptions, 'maintenance' | 'maintenancePriority' | 'maintenanceLimit'> {

@@ -1,7 +1,7 @@
-/** The verbs of maintenance tasks and their options. */
+/** Declares the `belay maintenance` subcommands. */
 import { type Command, Option } from 'commander';
 import { BelayError } from '../../base/error.ts';
-import type { Wanted, Which } from '../commands/maintenance.ts';
+import type { LockSelection, TaskRequest } from '../commands/maintenance.ts';
 import {
   examples,
   flag,
@@ -19,8 +19,8 @@ const parseNames = (value: string, previous: string[]): string[] => [
   ...value.split(',').filter((n) => n !== ''),
 ];
 
-/** What a task is about and how much it may cost. */
-function wanting(command: Command, duration: string): Command {
+/** Adds the options that describe a task. */
+function withTaskOptions(command: Command, duration: string): Command {
   return command
     .option(
       '--host, --hosts <hosts>',
@@ -42,7 +42,7 @@ function wanting(command: Command, duration: string): Command {
     .option('--name <name>', 'task name (default: generated)');
 }
 
-const wantedOf = (o: Options): Wanted => ({
+const taskRequestOf = (o: Options): TaskRequest => ({
   hosts: o['hosts'] as readonly string[],
   nodes: o['nodes'] as readonly string[],
   topology: text(o, 'topology'),
@@ -58,7 +58,7 @@ const wantedOf = (o: Options): Wanted => ({
 
 const WAIT_DEFAULT = '1h';
 
-/** How long to wait until all is granted; null: not at all. A time limit for no wait would be ignored. */
+/** The timeout of --wait; null without --wait. */
 function waitOf(o: Options): number | null {
   const limit = o['timeout'] as number | undefined;
   if (flag(o, 'wait')) return limit ?? parseTimeout(WAIT_DEFAULT);
@@ -69,34 +69,32 @@ function waitOf(o: Options): number | null {
   });
 }
 
-/** Parts of what a task holds. */
-const which = (command: Command): Command =>
+/** Adds the options that select some of a task's locks. */
+const selection = (command: Command): Command =>
   command
     .option('--host, --hosts <hosts>', 'only these hosts (default: all locks of the task)', parseNames, [])
     .option('--action <ids>', 'only these action IDs', parseNames, []);
 
-const whichOf = (o: Options): Which => ({
+const selectionOf = (o: Options): LockSelection => ({
   hosts: o['hosts'] as readonly string[],
   actions: o['action'] as readonly string[],
 });
 
-const verbs = () => import('../commands/maintenance.ts');
+const load = () => import('../commands/maintenance.ts');
 
-/** Adds them below the program. */
-export function maintenanceVerbs(program: Command, verb: MakeVerb): void {
+export function maintenanceVerbs(program: Command, subcommand: MakeVerb): void {
   const parent = program.command('maintenance').description('take hosts out of service safely');
-  taskVerbs(parent, verb);
-  heldVerbs(parent, verb);
-  fleetVerbs(parent, verb);
-  runVerb(parent, verb);
+  taskCommands(parent, subcommand);
+  lockCommands(parent, subcommand);
+  fleetCommands(parent, subcommand);
+  runCommand(parent, subcommand);
 }
 
-/** Asking for hosts, and looking whether they are granted. */
-function taskVerbs(parent: Command, verb: MakeVerb): void {
+function taskCommands(parent: Command, subcommand: MakeVerb): void {
   examples(
-    wanting(
-      verb(parent, 'create', 'request locks on hosts or nodes', async (c, o) =>
-        (await verbs()).create(c, wantedOf(o), waitOf(o)),
+    withTaskOptions(
+      subcommand(parent, 'create', 'request locks on hosts or nodes', async (c, o) =>
+        (await load()).create(c, taskRequestOf(o), waitOf(o)),
       ),
       '30m',
     )
@@ -115,24 +113,26 @@ function taskVerbs(parent: Command, verb: MakeVerb): void {
 Exit codes: 0 task created, even if still pending; 2 usage error; 3 --wait timed out; 4 refused.
 In scripts, use --wait, or check first with belay maintenance explain, which exits with 4 if a lock would be pending.`,
   );
-  verb(parent, 'list', 'list maintenance tasks', async (c, o) =>
-    (await verbs()).list(c, text(o, 'owner'), flag(o, 'all')),
+  subcommand(parent, 'list', 'list maintenance tasks', async (c, o) =>
+    (await load()).list(c, text(o, 'owner'), flag(o, 'all')),
   )
     .option('--owner <name>', 'only tasks of this owner')
     .option('--all', "include the control plane's own locks and requests");
-  verb(parent, 'get <name>', "show a task's owner, locks and pending actions", async (c, _, [name = '']) =>
-    (await verbs()).get(c, name),
+  subcommand(
+    parent,
+    'get <name>',
+    "show a task's owner, locks and pending actions",
+    async (c, _, [name = '']) => (await load()).get(c, name),
   );
-  verb(parent, 'refresh <name>', "retry a task's pending actions", async (c, _, [name = '']) =>
-    (await verbs()).refresh(c, name),
+  subcommand(parent, 'refresh <name>', "retry a task's pending actions", async (c, _, [name = '']) =>
+    (await load()).refresh(c, name),
   );
 }
 
-/** What becomes of what a task holds. */
-function heldVerbs(parent: Command, verb: MakeVerb): void {
-  which(
-    verb(parent, 'extend <name>', "extend a task's locks", async (c, o, [name = '']) =>
-      (await verbs()).extend(c, name, String(o['duration']), whichOf(o)),
+function lockCommands(parent: Command, subcommand: MakeVerb): void {
+  selection(
+    subcommand(parent, 'extend <name>', "extend a task's locks", async (c, o, [name = '']) =>
+      (await load()).extend(c, name, String(o['duration']), selectionOf(o)),
     ).requiredOption('--duration <duration>', 'new duration, counted from now; never shortens a lock'),
   ).addHelpText(
     'after',
@@ -140,29 +140,31 @@ function heldVerbs(parent: Command, verb: MakeVerb): void {
 Exit codes: 0 locked for at least that long; 1 task or lock not found; 2 usage error;
 4 refused: the task has another owner or holds no locks yet.`,
   );
-  which(
-    verb(parent, 'complete <name>', "release a task's locks before they expire", async (c, o, [name = '']) =>
-      (await verbs()).complete(c, name, whichOf(o)),
+  selection(
+    subcommand(
+      parent,
+      'complete <name>',
+      "release a task's locks before they expire",
+      async (c, o, [name = '']) => (await load()).complete(c, name, selectionOf(o)),
     ),
   ).addHelpText(
     'after',
     '\nExit codes: 0 released; 1 task or lock not found; 2 usage error; 4 the task holds no locks yet.',
   );
-  verb(parent, 'drop <name>', 'delete a task and release its locks', async (c, _, [name = '']) =>
-    (await verbs()).drop(c, name),
+  subcommand(parent, 'drop <name>', 'delete a task and release its locks', async (c, _, [name = '']) =>
+    (await load()).drop(c, name),
   );
 }
 
-/** What is about all machines rather than one task. */
-function fleetVerbs(parent: Command, verb: MakeVerb): void {
-  verb(parent, 'nodes', 'list members and nodes with their state and locks', async (c, o) =>
-    (await verbs()).nodes(c, text(o, 'cluster'), flag(o, 'byHost')),
+function fleetCommands(parent: Command, subcommand: MakeVerb): void {
+  subcommand(parent, 'nodes', 'list members and nodes with their state and locks', async (c, o) =>
+    (await load()).nodes(c, text(o, 'cluster'), flag(o, 'byHost')),
   )
     .option('--cluster <name>', 'only this topology or database (NAMESPACE/NAME)')
     .option('--by-host', 'list hosts instead, with pending tasks and warnings');
-  wanting(
-    verb(parent, 'explain', 'show which locks would be granted now, and why (dry run)', async (c, o) =>
-      (await verbs()).explain(c, wantedOf(o)),
+  withTaskOptions(
+    subcommand(parent, 'explain', 'show which locks would be granted now, and why (dry run)', async (c, o) =>
+      (await load()).explain(c, taskRequestOf(o)),
     ),
     '30m',
   )
@@ -171,20 +173,23 @@ function fleetVerbs(parent: Command, verb: MakeVerb): void {
       'after',
       '\nExit codes: 0 all locks would be granted; 2 usage error; 4 a lock would be pending or refused, or maintenance is switched off.',
     );
-  verb(parent, 'switch <on|off>', 'enable or disable the granting of new locks', async (c, _, [to = '']) =>
-    (await verbs()).switchGrants(c, to),
+  subcommand(
+    parent,
+    'switch <on|off>',
+    'enable or disable the granting of new locks',
+    async (c, _, [to = '']) => (await load()).switchGrants(c, to),
   );
 }
 
-function runVerb(parent: Command, verb: MakeVerb): void {
+function runCommand(parent: Command, subcommand: MakeVerb): void {
   examples(
-    wanting(
-      verb(
+    withTaskOptions(
+      subcommand(
         parent,
         'run [command...]',
         'lock each host in turn and run a command for it',
         async (c, o, command) =>
-          (await import('../commands/maintenanceRun.ts')).run(c, wantedOf(o), {
+          (await import('../commands/maintenanceRun.ts')).run(c, taskRequestOf(o), {
             command,
             allHosts: flag(o, 'allHosts'),
             settleMillis: o['settle'] as number,

@@ -1,19 +1,19 @@
 /**
- * The gate for the control plane's own work (C3.2): a restart, reload, hand-over, upgrade, replacement or removal of one
- * member asks here first, like a person who wants to work on a host, and waits with the same reasons.
+ * Belay's own locks. A restart, step-down, upgrade or removal of a member requests a lock like a user's task, and
+ * waits for the same reasons.
  */
 
 import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Answer } from './answers.ts';
-import type { Desk } from './desk.ts';
+import type { LockManager } from './lockManager.ts';
+import type { LockResult } from './requests.ts';
 import { resolve } from './resolve.ts';
-import { refuse } from './rules/look.ts';
-import { type Entry, HOLD, type Permission, type Refusal } from './types.ts';
+import { refuse } from './rules/context.ts';
+import { type Entry, INTERNAL_PREFIX, type Permission, type Refusal } from './types.ts';
 
 const MAKER = Symbol('maintenance service');
 
-/** Proof that a component may be taken down. Only this room makes one. */
+/** Proof that a member may be stopped. Only this module can create one. */
 export class Grant {
   readonly id: string;
   readonly node: string;
@@ -26,7 +26,7 @@ export class Grant {
     this.deadline = permission.deadline ?? Number.POSITIVE_INFINITY;
   }
 
-  /** S2: a grant ends with its deadline. */
+  /** False from the deadline on. */
   holdsAt(now: Millis): boolean {
     return now < this.deadline;
   }
@@ -34,91 +34,97 @@ export class Grant {
 
 export type Admission =
   | { readonly kind: 'granted'; readonly grant: Grant }
-  /** The wish stays known, so that less urgent requests do not overtake it; it is forgotten when nobody repeats it. */
+  /** The request stays queued ahead of lower priorities as long as it is repeated. */
   | { readonly kind: 'refused'; readonly refusal: Refusal; readonly retryAt: Millis };
 
-/** How a member of a managed database is named in the fleet. */
+/** The node key of a managed member. */
 export const memberKey = (namespace: string, member: string): string => `${namespace}/${member}`;
 
-/** Owner of everything the control plane holds for itself. */
+/** The owner of Belay's own locks. */
 export const ENGINE_OWNER = 'belay';
-const uidOf = (id: string): string => `${HOLD}${id}`;
+const uidOf = (id: string): string => `${INTERNAL_PREFIX}${id}`;
 
-/** Whether an entry is a hold of the control plane and no task of a person. */
-export const isHold = (entry: Entry): boolean => entry.uid?.startsWith(HOLD) === true;
+/** The entry is Belay's own request, not a user's task. */
+export const isInternal = (entry: Entry): boolean => entry.uid?.startsWith(INTERNAL_PREFIX) === true;
 
-/**
- * Asks for one member. A wish that is granted already gets its grant again; one that waits is tried again. `dry` only asks:
- * nothing is locked and nothing remembered.
- */
+/** Locks one member. Repeating a granted request returns its lock; a pending one is retried. `dry` changes nothing. */
 export function admitMember(
-  desk: Desk,
-  ask: LockRequest,
+  manager: LockManager,
+  request: LockRequest,
   now: Millis,
   options: { readonly dry?: boolean } = {},
 ): Admission {
-  desk.expire(now);
-  const uid = uidOf(ask.id);
-  const known = desk.task(uid);
-  const held = known?.held.find((p) => p.action.scope.kind === 'node' && p.action.scope.node === ask.node);
-  if (held !== undefined) return { kind: 'granted', grant: new Grant(MAKER, held, ask.node) };
+  manager.expire(now);
+  const uid = uidOf(request.id);
+  const known = manager.task(uid);
+  const held = known?.held.find(
+    (p) => p.action.scope.kind === 'node' && p.action.scope.node === request.node,
+  );
+  if (held !== undefined) return { kind: 'granted', grant: new Grant(MAKER, held, request.node) };
   const dry = options.dry === true;
-  // A wish with another urgency, mode or member is another wish.
-  if (known !== undefined && !sameAsk(known, ask) && !dry) desk.drop(known.id);
-  const waiting = desk.task(uid);
-  const answer =
+  // A different priority, mode or member replaces the pending request.
+  if (known !== undefined && !isSameRequest(known, request) && !dry) manager.drop(known.id);
+  const waiting = manager.task(uid);
+  const result =
     waiting === undefined
-      ? desk.request(requestOf(ask, uid, dry), now)
-      : desk.check(waiting.id, now, { dry });
-  return admissionOf(desk, ask, answer, now);
+      ? manager.request(requestOf(request, uid, dry), now)
+      : manager.check(waiting.id, now, { dry });
+  return admissionOf(manager, request, result, now);
 }
 
-/** Of a hold: for whom, and what for; null: it is a task of a person. */
+/** The database and purpose of Belay's own request; null for a user's task. */
 export function holdOf(entry: Entry): { readonly holder: string; readonly why: string } | null {
-  if (!isHold(entry)) return null;
+  if (!isInternal(entry)) return null;
   const [holder = '', ...why] = entry.description.split(': ');
   return { holder, why: why.join(': ') };
 }
 
-/** Whether a wish that is known already is this one, in all that decides on it. */
-export const sameAsk = (entry: Entry, ask: LockRequest): boolean =>
-  entry.priority === ask.priority &&
-  entry.mode === ask.mode &&
-  entry.pending.every(({ action }) => action.scope.kind === 'node' && action.scope.node === ask.node);
+/** The entry has the request's priority, mode and member. */
+export const isSameRequest = (entry: Entry, request: LockRequest): boolean =>
+  entry.priority === request.priority &&
+  entry.mode === request.mode &&
+  entry.pending.every(({ action }) => action.scope.kind === 'node' && action.scope.node === request.node);
 
-const requestOf = (ask: LockRequest, uid: string, dry: boolean): Parameters<Desk['request']>[0] => ({
+const requestOf = (
+  request: LockRequest,
+  uid: string,
+  dry: boolean,
+): Parameters<LockManager['request']>[0] => ({
   uid,
   owner: ENGINE_OWNER,
-  description: `${ask.holder}: ${ask.why}`,
-  mode: ask.mode,
-  priority: ask.priority,
+  description: `${request.holder}: ${request.why}`,
+  mode: request.mode,
+  priority: request.priority,
   partial: true,
   actions: [
-    { action: { type: 'lock', scope: { kind: 'node', node: ask.node }, duration: ask.duration }, at: [0, 0] },
+    {
+      action: { type: 'lock', scope: { kind: 'node', node: request.node }, duration: request.duration },
+      at: [0, 0],
+    },
   ],
   schedule: true,
   dry,
 });
 
-function admissionOf(desk: Desk, ask: LockRequest, answer: Answer, now: Millis): Admission {
-  const [granted] = answer.granted;
-  if (granted !== undefined) return { kind: 'granted', grant: new Grant(MAKER, granted, ask.node) };
-  const refusal = answer.refusal ?? unknownMember(desk, ask);
-  return { kind: 'refused', refusal, retryAt: answer.retryAt ?? now };
+function admissionOf(manager: LockManager, request: LockRequest, result: LockResult, now: Millis): Admission {
+  const [granted] = result.granted;
+  if (granted !== undefined) return { kind: 'granted', grant: new Grant(MAKER, granted, request.node) };
+  const refusal = result.refusal ?? unknownMember(manager, request);
+  return { kind: 'refused', refusal, retryAt: result.retryAt ?? now };
 }
 
-function unknownMember(desk: Desk, ask: LockRequest): Refusal {
-  const target = resolve(desk.fleet, {
+function unknownMember(manager: LockManager, request: LockRequest): Refusal {
+  const target = resolve(manager.fleet, {
     type: 'lock',
-    scope: { kind: 'node', node: ask.node },
+    scope: { kind: 'node', node: request.node },
     duration: null,
   });
   if (target.kind === 'none') return target.refusal;
-  return refuse('DISALLOW_TEMP', 'Locked', `${ask.node} cannot be locked now`);
+  return refuse('DISALLOW_TEMP', 'Locked', `${request.node} cannot be locked now`);
 }
 
-/** The work is done, or will not be done: lock and wish are gone. Nothing happens when there is none. */
-export function releaseMember(desk: Desk, id: string): void {
-  const entry = desk.task(uidOf(id));
-  if (entry !== undefined) desk.drop(entry.id);
+/** Releases the lock or drops the pending request, if there is one. */
+export function releaseMember(manager: LockManager, id: string): void {
+  const entry = manager.task(uidOf(id));
+  if (entry !== undefined) manager.drop(entry.id);
 }

@@ -1,21 +1,21 @@
-/** The check of one action (C5.1). It looks at counters, keeps temporary locks while it looks, and leaves none behind. */
+/** Checks one action against all rules, taking tentative locks as it goes. */
 import type { Item, LockRef } from './fleet.ts';
 import { itemsOf, type Target } from './resolve.ts';
+import { allFreeAt, blockingLock, type CheckContext, freeAt, lockedRefusal } from './rules/context.ts';
 import { checkVdisk } from './rules/groups.ts';
 import { checkLimits, checkNodeFree, checkTablets } from './rules/limits.ts';
-import { allFreeAt, blockingLock, freeAt, lockedRefusal, type Pass } from './rules/look.ts';
 import { checkPrimaries } from './rules/primaries.ts';
 import { checkRing } from './rules/rings.ts';
 import { checkMembers } from './rules/sets.ts';
 import type { Action, Refusal } from './types.ts';
 
-/** Temporary locks of a pass, to be taken back (C5.2). Costs what was touched. */
+/** The tentative locks of one evaluation, which are all rolled back at its end. */
 export class UndoLog {
   readonly #entries: (readonly [Item, LockRef])[] = [];
-  readonly #pass: Pass;
+  readonly #context: CheckContext;
 
-  constructor(pass: Pass) {
-    this.#pass = pass;
+  constructor(context: CheckContext) {
+    this.#context = context;
   }
 
   /** A point to roll back to. */
@@ -24,23 +24,23 @@ export class UndoLog {
   }
 
   lock(item: Item, ref: LockRef): void {
-    this.#pass.fleet.lock(item, ref);
+    this.#context.fleet.lock(item, ref);
     this.#entries.push([item, ref]);
-    if (ref.kind === 'pass') count(this.#pass, item, 1);
+    if (ref.kind === 'tentative') count(this.#context, item, 1);
   }
 
   rollback(mark: number): void {
     while (this.#entries.length > mark) {
       const [item, ref] = this.#entries.pop() as readonly [Item, LockRef];
-      this.#pass.fleet.unlock(item, ref);
-      if (ref.kind === 'pass') count(this.#pass, item, -1);
+      this.#context.fleet.unlock(item, ref);
+      if (ref.kind === 'tentative') count(this.#context, item, -1);
     }
   }
 }
 
-/** Keeps how many disks of each group the pass has taken. */
-function count(pass: Pass, item: Item, by: number): void {
-  const { fleet, taken } = pass;
+/** Counts the tentatively locked VDisks of each storage group. */
+function count(context: CheckContext, item: Item, by: number): void {
+  const { fleet, taken } = context;
   const add = (v: number): void => {
     taken.add(fleet.vdiskGroup[v] as number, by);
   };
@@ -48,47 +48,52 @@ function count(pass: Pass, item: Item, by: number): void {
     add(item.index);
     return;
   }
-  if (item.kind === 'device' || item.kind === 'aside' || item.kind === 'host') return;
+  if (item.kind === 'device' || item.kind === 'cordon' || item.kind === 'host') return;
   const [from, to] = item.kind === 'node' ? fleet.vdisksOf(item.index) : fleet.vdisksOfDisk(item.index);
   for (let v = from; v < to; v++) add(v);
 }
 
-/** Null: the action may be done, and its locks are in the log. A refusal: nothing of it is left, but for hand-overs. */
-export function checkAction(pass: Pass, log: UndoLog, action: Action, target: Target): Refusal | null {
+/** Null if the action may be granted; its locks are then in the log. A refusal leaves none, except for a step-down. */
+export function checkAction(
+  context: CheckContext,
+  log: UndoLog,
+  action: Action,
+  target: Target,
+): Refusal | null {
   if (target.kind === 'none') return target.refusal;
-  if (target.kind === 'emptyHost') return checkHost(pass, log, target.host);
-  pass.ownNodes.clear();
-  pass.taken.begin();
+  if (target.kind === 'emptyHost') return checkHost(context, log, target.host);
+  context.ownNodes.clear();
+  context.taken.begin();
   const mark = log.mark();
-  const ref: LockRef = { kind: 'pass', priority: pass.priority, pass: pass.number };
+  const ref: LockRef = { kind: 'tentative', priority: context.priority, evaluation: context.number };
   const refusal =
     target.kind === 'nodes'
-      ? checkNodes(pass, log, action, target.nodes, ref)
-      : checkDisks(pass, log, target, ref);
-  // What only waits for a hand-over has its place: what comes after it in the request must not take it.
+      ? checkNodes(context, log, action, target.nodes, ref)
+      : checkDisks(context, log, target, ref);
+  // Keep the tentative locks, so that later actions of the request cannot take this one's place.
   if (refusal?.reason === 'PrimaryStepsDown') return refusal;
   if (refusal !== null || target.kind === 'disks') log.rollback(mark);
   if (refusal !== null) return refusal;
-  if (target.kind === 'disks') for (const item of itemsOf(pass.fleet, target)) log.lock(item, ref);
+  if (target.kind === 'disks') for (const item of itemsOf(context.fleet, target)) log.lock(item, ref);
   return null;
 }
 
-/** A host that carries nothing can only be somebody else's. */
-function checkHost(pass: Pass, log: UndoLog, h: number): Refusal | null {
+/** A host without nodes can be blocked only by another lock. */
+function checkHost(context: CheckContext, log: UndoLog, h: number): Refusal | null {
   const item: Item = { kind: 'host', index: h };
-  const lock = blockingLock(pass, item);
+  const lock = blockingLock(context, item);
   if (lock === undefined) {
-    log.lock(item, { kind: 'pass', priority: pass.priority, pass: pass.number });
+    log.lock(item, { kind: 'tentative', priority: context.priority, evaluation: context.number });
     return null;
   }
-  const twice = !pass.partial && !pass.compat.hopelessStaysPending;
-  const at = allFreeAt(pass.fleet.refs(item)) ?? freeAt(lock);
-  return lockedRefusal(`host ${pass.fleet.hostName(h)}`, lock, undefined, twice, at);
+  const twice = !context.partial && !context.compat.impossibleStaysPending;
+  const at = allFreeAt(context.fleet.refs(item)) ?? freeAt(lock);
+  return lockedRefusal(`host ${context.fleet.hostName(h)}`, lock, undefined, twice, at);
 }
 
-/** Every node of a host in turn; each sees the temporary locks of those before it. */
+/** Checks the nodes in turn; each sees the tentative locks of the earlier ones. */
 function checkNodes(
-  pass: Pass,
+  context: CheckContext,
   log: UndoLog,
   action: Action,
   nodes: readonly number[],
@@ -96,42 +101,42 @@ function checkNodes(
 ): Refusal | null {
   const late: number[] = [];
   for (const n of nodes) {
-    const refusal = checkNode(pass, log, n, ref);
-    if (refusal !== null && !(action.reboot === true && pass.fleet.state(n) === 'down')) return refusal;
-    pass.ownNodes.add(n);
-    if (pass.compat.hostNodesUnseen) late.push(n);
+    const refusal = checkNode(context, log, n, ref);
+    if (refusal !== null && !(action.reboot === true && context.fleet.state(n) === 'down')) return refusal;
+    context.ownNodes.add(n);
+    if (context.compat.hostNodesUnseen) late.push(n);
     else log.lock({ kind: 'node', index: n }, ref);
   }
   for (const n of late) log.lock({ kind: 'node', index: n }, ref);
-  return checkPrimaries(pass, nodes);
+  return checkPrimaries(context, nodes);
 }
 
-function checkNode(pass: Pass, log: UndoLog, n: number, ref: LockRef): Refusal | null {
+function checkNode(context: CheckContext, log: UndoLog, n: number, ref: LockRef): Refusal | null {
   return (
-    checkNodeFree(pass, n) ??
-    checkLimits(pass, n) ??
-    checkVdisks(pass, log, pass.fleet.vdisksOf(n), ref) ??
-    checkMembers(pass, [n]) ??
-    checkRing(pass, n) ??
-    checkTablets(pass, n)
+    checkNodeFree(context, n) ??
+    checkLimits(context, n) ??
+    checkVdisks(context, log, context.fleet.vdisksOf(n), ref) ??
+    checkMembers(context, [n]) ??
+    checkRing(context, n) ??
+    checkTablets(context, n)
   );
 }
 
-/** Virtual disks in turn. Only where a node carries several of one group do they have to see each other. */
+/** VDisks need tentative locks only if the node has several of one storage group. */
 function checkVdisks(
-  pass: Pass,
+  context: CheckContext,
   log: UndoLog,
   [from, to]: readonly [number, number],
   ref: LockRef,
 ): Refusal | null {
   const mark = log.mark();
   for (let v = from; v < to; v++) {
-    const refusal = checkVdisk(pass, v);
+    const refusal = checkVdisk(context, v);
     if (refusal !== null) {
       log.rollback(mark);
       return refusal;
     }
-    if (pass.fleet.groupShared[pass.fleet.vdiskGroup[v] as number] === 1)
+    if (context.fleet.groupShared[context.fleet.vdiskGroup[v] as number] === 1)
       log.lock({ kind: 'vdisk', index: v }, ref);
   }
   log.rollback(mark);
@@ -139,39 +144,39 @@ function checkVdisks(
 }
 
 function checkDisks(
-  pass: Pass,
+  context: CheckContext,
   log: UndoLog,
   target: Extract<Target, { kind: 'disks' }>,
   ref: LockRef,
 ): Refusal | null {
-  const { fleet } = pass;
+  const { fleet } = context;
   for (const d of target.disks) {
-    const lock = blockingLock(pass, { kind: 'disk', index: d });
+    const lock = blockingLock(context, { kind: 'disk', index: d });
     if (lock !== undefined)
-      return lockedRefusal(diskName(pass, d), lock, lock.kind === 'pass' ? 'DISALLOW' : undefined);
-    const node = blockingLock(pass, { kind: 'node', index: fleet.diskNode[d] as number });
+      return lockedRefusal(diskName(context, d), lock, lock.kind === 'tentative' ? 'DISALLOW' : undefined);
+    const node = blockingLock(context, { kind: 'node', index: fleet.diskNode[d] as number });
     if (node !== undefined) return lockedRefusal(fleet.nodes[fleet.diskNode[d] as number]?.name ?? '', node);
     const [from, to] = fleet.vdisksOfDisk(d);
     for (let v = from; v < to; v++) {
-      const refusal = takeVdisk(pass, log, v, ref);
+      const refusal = takeVdisk(context, log, v, ref);
       if (refusal !== null) return refusal;
     }
   }
   for (const v of target.vdisks) {
-    const refusal = takeVdisk(pass, log, v, ref);
+    const refusal = takeVdisk(context, log, v, ref);
     if (refusal !== null) return refusal;
   }
   return null;
 }
 
-function takeVdisk(pass: Pass, log: UndoLog, v: number, ref: LockRef): Refusal | null {
-  const refusal = checkVdisk(pass, v);
+function takeVdisk(context: CheckContext, log: UndoLog, v: number, ref: LockRef): Refusal | null {
+  const refusal = checkVdisk(context, v);
   if (refusal === null) log.lock({ kind: 'vdisk', index: v }, ref);
   return refusal;
 }
 
-const diskName = (pass: Pass, d: number): string => {
-  const n = pass.fleet.diskNode[d] as number;
-  const at = d - (pass.fleet.diskStart[n] as number);
-  return `disk ${pass.fleet.nodes[n]?.disks[at]?.id} of ${pass.fleet.nodes[n]?.name}`;
+const diskName = (context: CheckContext, d: number): string => {
+  const n = context.fleet.diskNode[d] as number;
+  const at = d - (context.fleet.diskStart[n] as number);
+  return `disk ${context.fleet.nodes[n]?.disks[at]?.id} of ${context.fleet.nodes[n]?.name}`;
 };

@@ -1,44 +1,44 @@
 /**
- * Where YDB's own maintenance service does something that helps nobody, we do better; a client that depends on the
- * original gets it back, per installation or per gRPC endpoint (C5.5).
+ * Behaviours of YDB's cluster management system (CMS) that Belay does not share by default. A gRPC endpoint or a task
+ * can enable them for clients that depend on them.
  */
 export interface Compat {
-  /** Nodes of one host do not see each other's temporary locks, so a host may take two disks of one group. */
+  /** The nodes of one host are checked independently, so a host lock may cover two VDisks of one group. */
   readonly hostNodesUnseen: boolean;
-  /** An expired permission stays for twice its duration and then takes the pending rest of its task with it. */
+  /** An expired lock is kept for twice its duration, then deleted with the task's pending actions. */
   readonly expiryDropsTask: boolean;
-  /** An unknown host or disk beside a granted action becomes pending instead of being refused at once. */
-  readonly hopelessStaysPending: boolean;
-  /** What waits holds less urgent requests back for ever, also when nobody asks for it any more. */
-  readonly forgottenKeepsPlace: boolean;
-  /** A dry run shows only what would be granted. */
+  /** An action that can never be granted stays pending instead of being rejected. */
+  readonly impossibleStaysPending: boolean;
+  /** Pending actions block lower priorities even if their task is never refreshed. */
+  readonly neverStale: boolean;
+  /** A dry run lists only the actions that would be granted. */
   readonly dryRunHidesPending: boolean;
-  /** A task without pending actions does not tell its options. */
+  /** A task without pending actions is returned without its options. */
   readonly getForgetsOptions: boolean;
   /** Weak may be stricter than strong for State Storage with few rings to select. */
   readonly weakRingsBelowStrong: boolean;
-  /** A group of actions is called impossible as soon as two of its own disks meet, whoever else stands in the way. */
+  /** An atomic group with two VDisks of one storage group is rejected even if waiting would help. */
   readonly compositeNeverWaits: boolean;
-  /** Nodes that nobody has reported fill no place in the limits. */
+  /** Nodes in an unknown state do not count toward the limits. */
   readonly unknownNotCounted: boolean;
-  /** Drained and cordoned nodes fill no place in the limits. */
+  /** Drained and cordoned nodes do not count toward the limits. */
   readonly cordonedNotCounted: boolean;
-  /** Only a lock tells when to ask again; rings and groups always say five minutes. */
+  /** Only a lock on the component itself gives a retry time; otherwise it is five minutes. */
   readonly retryAfterDefaultOnly: boolean;
-  /** A lock of no or less than no time is granted, and over at once. */
+  /** A lock with a zero or negative duration is granted and expires at once. */
   readonly emptyDurations: boolean;
-  /** An action is completed by its own identity, whatever task it is said to be of. */
+  /** An action is completed by its id, even under another task's uid. */
   readonly completeIgnoresTask: boolean;
-  /** What waits for its own task, by the most actions in flight or as a part of a group, does not say so. */
+  /** An action blocked by its own task's in-flight limit or atomic group has no reason. */
   readonly capUnexplained: boolean;
 }
 
-/** The better behaviour everywhere. */
-export const BETTER: Compat = {
+/** Belay's default. */
+export const BELAY_BEHAVIOUR: Compat = {
   hostNodesUnseen: false,
   expiryDropsTask: false,
-  hopelessStaysPending: false,
-  forgottenKeepsPlace: false,
+  impossibleStaysPending: false,
+  neverStale: false,
   dryRunHidesPending: false,
   getForgetsOptions: false,
   weakRingsBelowStrong: false,
@@ -51,12 +51,12 @@ export const BETTER: Compat = {
   capUnexplained: false,
 };
 
-/** As the original has it. */
-export const ORIGINAL: Compat = {
+/** Matches YDB CMS. */
+export const YDB_BEHAVIOUR: Compat = {
   hostNodesUnseen: true,
   expiryDropsTask: true,
-  hopelessStaysPending: true,
-  forgottenKeepsPlace: true,
+  impossibleStaysPending: true,
+  neverStale: true,
   dryRunHidesPending: true,
   getForgetsOptions: true,
   weakRingsBelowStrong: true,
@@ -69,6 +69,6 @@ export const ORIGINAL: Compat = {
   capUnexplained: true,
 };
 
-/** How an entry is judged: as its client wants it, else as the installation does. */
+/** An entry's own `compat` flag overrides the installation's setting. */
 export const compatOf = ({ compat }: { readonly compat?: boolean }, installation: Compat): Compat =>
-  compat === true ? ORIGINAL : installation;
+  compat === true ? YDB_BEHAVIOUR : installation;

@@ -1,10 +1,10 @@
-/** Between the desk's entries and MaintenanceTask objects: an object's spec and status hold everything an entry is. */
+/** Converts between entries and MaintenanceTask objects, whose spec and status contain the whole entry. */
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { DEFAULT_NAMESPACE, type MaintenanceTask, parseDuration } from '../../model/index.ts';
 import { DEFAULT_DURATION } from './limits.ts';
-import { askByOf } from './patience.ts';
 import { isFinal, isReason } from './reasons.ts';
 import { ALSO_AFFECTED } from './rules/affected.ts';
+import { refreshDeadline } from './staleness.ts';
 import type { TaskSpec } from './tasks.ts';
 import type { Action, Blocker, DiskRef, Entry, Pending, Permission, Refusal, Scope } from './types.ts';
 
@@ -13,7 +13,7 @@ type Status = NonNullable<MaintenanceTask['status']>;
 type ActionDocument = Spec['groups'][number]['actions'][number];
 type ActionState = Status['actions'][number];
 
-/** Whose blockers are written down; the sentence names them for all. */
+/** Blockers and affected databases are stored for this many pending actions. Reading the task computes them for all. */
 const BLOCKERS_KEPT = 100;
 
 const iso = (at: Millis): string => new Date(at).toISOString();
@@ -21,19 +21,19 @@ const millis = (text: string): Millis => Date.parse(text);
 
 // ── names ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Key of a node in the fleet: of a topology by its number, of a managed database by namespace and name. */
+/** The node key for a topology's node id, or for a member name with an optional namespace. */
 export function nodeKeyOf(text: string, topology: string | undefined): string {
   if (topology !== undefined) return `${topology}/${text}`;
   return text.includes('/') ? text : `${DEFAULT_NAMESPACE}/${text}`;
 }
 
-/** A node's key as a document names it. */
+/** The inverse of `nodeKeyOf`. */
 export const nodeTextOf = (key: string, topology: string | undefined): string =>
   topology !== undefined && key.startsWith(`${topology}/`) ? key.slice(topology.length + 1) : key;
 
 // ── actions ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** An action of a document in the desk's words. */
+/** Parses an action of a document. */
 export function actionOf(document: ActionDocument, topology: string | undefined): Action {
   const duration = parseDuration(document.duration);
   return {
@@ -57,18 +57,18 @@ function scopeOf(scope: ActionDocument['scope'], topology: string | undefined): 
   return { kind: 'disks', disks: [disk] };
 }
 
-/** An action as a document has it; a duration that nobody gave is the default. */
+/** The inverse of `actionOf`. A missing duration becomes the default. */
 export function actionDocument(action: Action, topology: string | undefined): ActionDocument {
   const { type, scope, duration } = action;
   return {
     type,
     scope: scopeDocument(scope, topology),
-    duration: durationWords(duration ?? DEFAULT_DURATION),
+    duration: durationText(duration ?? DEFAULT_DURATION),
   };
 }
 
-/** As people write it: `1h30m`, `90s`. */
-function durationWords(duration: Millis): string {
+/** Formats a duration exactly, such as `1h30m`. */
+function durationText(duration: Millis): string {
   let rest = Math.max(0, duration);
   const parts = UNITS.map(([unit, name]) => {
     const count = Math.floor(rest / unit);
@@ -95,7 +95,7 @@ function scopeDocument(scope: Scope, topology: string | undefined): ActionDocume
 
 // ── tasks ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** What a document asks for. `owner` is who is signed in, unless the document names somebody. */
+/** The request of a document. `owner` applies unless the document names one. */
 export const taskSpecOf = (name: string, spec: Spec, owner: string, dryRun = false): TaskSpec => ({
   uid: spec.uid ?? name,
   owner: spec.owner ?? owner,
@@ -108,7 +108,7 @@ export const taskSpecOf = (name: string, spec: Spec, owner: string, dryRun = fal
   groups: spec.groups.map((group) => group.actions.map((action) => actionOf(action, spec.topology))),
 });
 
-/** The document of a task that came by another way; `name` of its object, when the identity is no name. */
+/** The document for a task created through REST or gRPC. `name` differs from the uid if that is not a valid name. */
 export const specDocument = (
   task: TaskSpec,
   topology: string | undefined,
@@ -127,11 +127,11 @@ export const specDocument = (
   groups: task.groups.map((group) => ({ actions: group.map((action) => actionDocument(action, topology)) })),
 });
 
-/** Status of a task: what it holds and what it waits for, with everything that cannot be found out again. */
+/** The status that persists a task's locks and pending actions. */
 export function statusDocument(entry: Entry, generation: number): Status {
   const actions = [
     ...entry.held.map((p) => heldState(p, entry.priority)),
-    // Who is to hand over is told by the blockers, so those are always kept.
+    // Step-down requests are derived from the blockers, so those are always stored.
     ...entry.pending.map((p, i) =>
       pendingState(p, i < BLOCKERS_KEPT || p.refusal?.reason === 'PrimaryStepsDown'),
     ),
@@ -152,7 +152,7 @@ export function statusDocument(entry: Entry, generation: number): Status {
     lastRefreshTime: iso(entry.refreshedAt),
     ...(entry.pending.length === 0
       ? {}
-      : { askBy: iso(askByOf(entry)), ...(entry.stale === true ? { stale: true } : {}) }),
+      : { askBy: iso(refreshDeadline(entry)), ...(entry.stale === true ? { stale: true } : {}) }),
   };
 }
 
@@ -182,7 +182,7 @@ const pendingState = ({ at, refusal }: Pending, whole: boolean): ActionState => 
   blockers: whole ? (refusal?.by.map((b) => ({ ...b })) ?? []) : [],
 });
 
-/** The entry of a stored task; null when nobody has decided on it yet, or it has ended. */
+/** The entry of a stored task; null if it has not been evaluated or has ended. */
 export function entryOf(name: string, spec: Spec, status: Status | null): Entry | null {
   if (status?.request === undefined || status.actions.length === 0) return null;
   const { topology, groups } = spec;

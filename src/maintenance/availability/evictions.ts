@@ -1,19 +1,18 @@
 import type { Fleet } from './fleet.ts';
 import { resolve } from './resolve.ts';
-import { refuse } from './rules/look.ts';
-import type { Action, Book, Refusal } from './types.ts';
+import { refuse } from './rules/context.ts';
+import type { Action, LockState, Refusal } from './types.ts';
 
-/** Hosts that are being emptied of their virtual disks, each for one request. */
+/** The hosts whose VDisks are being evicted, each by one request. */
 export class Evictions {
   readonly #byHost = new Map<string, string>();
 
-  /** In place of those there were. */
-  load(evicting: Book['evicting']): void {
+  load(evicting: LockState['evicting']): void {
     this.#byHost.clear();
     for (const { host, entry } of evicting) this.#byHost.set(host, entry);
   }
 
-  book(): Book['evicting'] {
+  lockState(): LockState['evicting'] {
     return [...this.#byHost].map(([host, entry]) => ({ host, entry }));
   }
 
@@ -25,17 +24,17 @@ export class Evictions {
     for (const [host, holder] of this.#byHost) if (holder === entry) this.#byHost.delete(host);
   }
 
-  /** A host is emptied before it is taken: null when nothing is left on it. */
+  /** Starts or continues an eviction. Null once the host has no VDisks left. */
   take(
     fleet: Fleet,
     entry: string,
-    asks: readonly { readonly action: Action }[],
+    actions: readonly { readonly action: Action }[],
     dry: boolean,
   ): Refusal | null {
-    const [ask] = asks;
-    const target = ask === undefined ? null : resolve(fleet, ask.action);
-    if (target?.kind === 'emptyHost' && asks.length === 1) return null;
-    if (target?.kind !== 'nodes' || asks.length !== 1)
+    const [requested] = actions;
+    const target = requested === undefined ? null : resolve(fleet, requested.action);
+    if (target?.kind === 'emptyHost' && actions.length === 1) return null;
+    if (target?.kind !== 'nodes' || actions.length !== 1)
       return refuse(
         'WRONG_REQUEST',
         'WrongRequest',

@@ -1,7 +1,7 @@
 /** Remembers recently expired locks, so that a client that still refreshes their task can be offered them again. */
 import type { Millis } from '../../base/units.ts';
 import { EXPIRED_LOCK_TTL, EXPIRED_LOCKS_KEPT } from './limits.ts';
-import { type Entry, type ExpiredLock, HOLD, type Permission } from './types.ts';
+import { type Entry, type ExpiredLock, INTERNAL_PREFIX, type Permission } from './types.ts';
 
 export class ExpiredLocks {
   /** Replaced on every change, so that a change can be detected by reference. */
@@ -9,7 +9,7 @@ export class ExpiredLocks {
 
   add(entry: Entry, locks: readonly Permission[], now: Millis): void {
     const { uid, owner, description, mode, priority, partial, maxInFlight, stepDown = false } = entry;
-    if (uid === null || uid.startsWith(HOLD)) return;
+    if (uid === null || uid.startsWith(INTERNAL_PREFIX)) return;
     const task = { uid, owner, description, mode, priority, partial, maxInFlight, stepDown };
     const added = locks.map(({ id, action, deadline }) => ({ id, action, expiredAt: deadline ?? now, task }));
     this.all = [...this.all, ...added].filter((lock) => isRecent(lock, now)).slice(-EXPIRED_LOCKS_KEPT);

@@ -1,7 +1,6 @@
 /**
- * A fleet with counters: every verdict costs what the action touches, not what the fleet holds (C5.4). Storage groups, rings,
- * limits and replica sets each count their unavailable parts; a lock or a change of state moves the counters of what it
- * touches and nothing else. Locks are counted references, so that taking one back needs no memory of what was there.
+ * The components that can be locked, with their health and locks. Storage groups, rings and limits keep counters of
+ * their unavailable parts, so the cost of a check depends only on the components that it touches.
  */
 import type { Millis } from '../../base/units.ts';
 import { NO_FAULTS } from '../../mongodb/plan/availability/check.ts';
@@ -18,7 +17,7 @@ import {
 import { NodeTable } from './nodeTable.ts';
 import type { Permission, Scope } from './types.ts';
 
-/** Why a component counts as locked. `pass`: temporarily, by an action granted a moment ago in the same check (C5.2). */
+/** Why a component counts as locked. `tentative`: by an earlier action of the request that is being evaluated. */
 export type LockRef =
   | {
       readonly kind: 'held';
@@ -31,7 +30,7 @@ export type LockRef =
       readonly priority: number;
       readonly task: string;
       readonly owner: string;
-      /** When it will have had it, by all deadlines that are known; null: nobody knows. */
+      /** When the queued action is expected to have finished; null if unknown. */
       readonly until: Millis | null;
     }
   | {
@@ -39,17 +38,17 @@ export type LockRef =
       readonly priority: number;
       readonly owner: string;
       readonly until: Millis;
-      /** Task that has just given it back. */
+      /** The task that has just released the component. */
       readonly after?: string;
     }
-  | { readonly kind: 'pass'; readonly priority: number; readonly pass: number };
+  | { readonly kind: 'tentative'; readonly priority: number; readonly evaluation: number };
 
 /**
- * What can be locked. `device`: a disk of the node is, which fills the node's place in the limits and nothing more; `aside`: the
- * node is drained or cordoned, which does the same and lets it be locked; `host`: a host without nodes, by `hostAt`.
+ * A lockable component. `device` (one of the node's disks is locked) and `cordon` (the node is drained or cordoned)
+ * make a node count toward its limits. `host` is used only for a host without nodes.
  */
 export interface Item {
-  readonly kind: 'node' | 'device' | 'aside' | 'disk' | 'vdisk' | 'host';
+  readonly kind: 'node' | 'device' | 'cordon' | 'disk' | 'vdisk' | 'host';
   readonly index: number;
 }
 
@@ -57,15 +56,15 @@ export const VDISK = { ok: 0, down: 1, locked: 2 } as const;
 /** The name of the part given to the constructor. */
 const BASE = '';
 
-/** What a fleet's verdicts are made from. Owned by one thread; nothing in it is durable. */
+/** In-memory only. Components are addressed by index: `n` for nodes, `d` disks, `v` VDisks and `g` storage groups. */
 export class Fleet {
   readonly nodes: readonly (NodeSpec | undefined)[];
   readonly storages: readonly StateStorage[];
   readonly groupIds: readonly number[];
-  /** For sentences: `1 of ydb`. */
+  /** For messages: `1 of ydb`. */
   readonly groupNames: readonly string[];
   readonly erasures: readonly Erasure[];
-  /** Whether a node carries several disks of the group: then disks of one node go together. */
+  /** By group: 1 if a node has several of its VDisks. */
   readonly groupShared: Uint8Array;
   readonly groupLocked: Int32Array;
   readonly groupDown: Int32Array;
@@ -87,7 +86,7 @@ export class Fleet {
   readonly #locks: Readonly<Record<Item['kind'], Map<number, LockRef[]>>> = {
     node: new Map(),
     device: new Map(),
-    aside: new Map(),
+    cordon: new Map(),
     disk: new Map(),
     vdisk: new Map(),
     host: new Map(),
@@ -169,20 +168,18 @@ export class Fleet {
     return this.#healthy;
   }
 
-  // ── looking up ─────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── lookups ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Index of a node by its key; undefined: there is none. */
   node(key: string): number | undefined {
     return this.#table.indexOf(key);
   }
-  /** Nodes of a host; undefined: there is no such host. */
   host(name: string): readonly number[] | undefined {
     return this.#table.hosts.nodesOf(name);
   }
   hosts(): Iterable<string> {
     return this.#table.hosts.names();
   }
-  /** Index of a host, for a lock on the host itself; undefined: there is no such host. */
+  /** The index for a lock on the host itself. */
   hostAt(name: string): number | undefined {
     return this.#table.hosts.indexOf(name);
   }
@@ -217,7 +214,7 @@ export class Fleet {
     const part = this.#table.part(this.#table.slot(nodes[0] ?? -1)?.part ?? BASE);
     return (part?.replicaSets ?? []).filter((set) => set.configSet === spec.key).map((set) => set.key);
   }
-  /** Virtual disks of a node lie in a row. */
+  /** A node's VDisks have consecutive indexes. */
   vdisksOf(n: number): readonly [from: number, to: number] {
     if (n + 1 >= this.diskStart.length) return [0, 0];
     return [
@@ -234,7 +231,7 @@ export class Fleet {
   vdiskOk(v: number): boolean {
     return this.#vdiskOk[v] === 1;
   }
-  /** Members of a group, by index of the group. */
+  /** The VDisks of a storage group. */
   membersOf(g: number): Int32Array {
     return this.groupMembers.subarray(this.groupStart[g] as number, this.groupStart[g + 1] as number);
   }
@@ -249,7 +246,7 @@ export class Fleet {
   lock(item: Item, ref: LockRef): void {
     const refs = this.#locks[item.kind].get(item.index) ?? [];
     this.#locks[item.kind].set(item.index, refs);
-    if (refs.push(ref) === 1) this.#moved(item);
+    if (refs.push(ref) === 1) this.#recount(item);
   }
 
   unlock(item: Item, ref: LockRef): void {
@@ -259,7 +256,7 @@ export class Fleet {
     refs.splice(at, 1);
     if (refs.length > 0) return;
     this.#locks[item.kind].delete(item.index);
-    this.#moved(item);
+    this.#recount(item);
   }
 
   isAvailable(n: number): boolean {
@@ -269,19 +266,19 @@ export class Fleet {
   nodeLocked(n: number): boolean {
     return this.#locks.node.has(n);
   }
-  /** Whether the node fills a place in the limits by a lock of its own or of one of its disks. */
+  /** The node counts as locked in its limits. */
   nodeOccupied(n: number): boolean {
-    return this.nodeLocked(n) || this.#locks.device.has(n) || this.#locks.aside.has(n);
+    return this.nodeLocked(n) || this.#locks.device.has(n) || this.#locks.cordon.has(n);
   }
 
-  /** The first lock came or the last one went. */
-  #moved(item: Item): void {
+  /** Updates the counters after a component's first lock or last release. */
+  #recount(item: Item): void {
     switch (item.kind) {
       case 'node':
-        this.#nodeMoved(item.index);
+        this.#recountNode(item.index);
         return;
       case 'device':
-      case 'aside':
+      case 'cordon':
         this.#table.recount(item.index);
         return;
       case 'disk': {
@@ -292,24 +289,24 @@ export class Fleet {
       case 'vdisk':
         this.#refreshVdisk(item.index);
         return;
-      // Nothing runs there, so no counter knows of it.
+      // A host without nodes affects no counter.
       case 'host':
     }
   }
 
-  // ── what is observed ───────────────────────────────────────────────────────────────────────────────────────────────
+  // ── health ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Replaces a node's state, role, version and start time. Its host and disks must be unchanged. */
   updateNode(n: number, node: NodeSpec): void {
     const before = this.nodes[n];
     if (before === undefined) return;
     this.#table.nodes[n] = { ...node, disks: before.disks, startedAt: node.startedAt ?? before.startedAt };
-    this.#nodeMoved(n);
+    this.#recountNode(n);
   }
 
   // ── counters ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #nodeMoved(n: number): void {
+  #recountNode(n: number): void {
     this.#table.recount(n);
     const [from, to] = this.vdisksOf(n);
     for (let v = from; v < to; v++) this.#refreshVdisk(v);

@@ -1,15 +1,15 @@
-/** A fleet as plain data: what the topology documents and the managed databases say about components and their health. */
+/** The components of YDB topologies and MongoDB databases, and their health, as plain data. */
 import type { Millis } from '../../base/units.ts';
 import type { DefaultWriteConcern, MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
 
-/** `unknown`: nobody has reported it. It counts as down and is never healthy (C5.3). */
+/** An `unknown` node counts as unavailable, but is not assumed to be stopped. */
 export type NodeState = 'up' | 'down' | 'unknown';
 
 /** One process that serves data: a YDB node, a member of a replica set, or a router (mongos). */
 export interface NodeSpec {
   /** Unique in the fleet: `ydb-prod/7`, `default/orders-0`. */
   readonly key: string;
-  /** For sentences: `node 7`, `orders-0`. */
+  /** For messages: `node 7`, `orders-0`. */
   readonly name: string;
   readonly host: string;
   /** The DNS name of a member; `host` is the name of its Host. */
@@ -23,16 +23,16 @@ export interface NodeSpec {
   readonly disks: readonly DiskSpec[];
   /** Database of a dynamic node. */
   readonly tenant?: string;
-  /** Topology or MongoDB it belongs to, for views. */
+  /** The name of its Topology or database. */
   readonly cluster: string;
-  /** Number in its topology (gRPC). */
+  /** The node id in its Topology. */
   readonly id?: number;
   readonly port?: number;
   readonly version?: string;
   readonly location?: Readonly<Record<string, string>>;
-  /** What it is right now, for views: `PRIMARY`, `SECONDARY`, … */
+  /** The member state: `PRIMARY`, `SECONDARY`, … */
   readonly role?: string;
-  /** What is said of it right now, for sentences. */
+  /** A status message, quoted in refusals. */
   readonly note?: string;
   /** The running backup of a member's database. */
   readonly backup?: string;
@@ -41,14 +41,14 @@ export interface NodeSpec {
 export interface DiskSpec {
   readonly id: number;
   readonly path?: string;
-  /** False: anything but Normal. */
+  /** The disk's state is Normal. */
   readonly ok: boolean;
 }
 
-/** How a storage group spreads data; `parity` for schemes that are not named here. */
+/** The erasure scheme of a storage group. */
 export type Erasure = 'none' | 'block-4-2' | 'mirror-3-dc' | 'mirror-3of4' | 'mirror-3';
 
-/** Copies or parts a group can lose (weak). mirror-3-dc has a rule of its own. */
+/** The VDisks that a group can lose in weak mode. mirror-3-dc has its own rule. */
 export const PARITY: Readonly<Record<Erasure, number>> = {
   none: 0,
   'block-4-2': 2,
@@ -59,7 +59,7 @@ export const PARITY: Readonly<Record<Erasure, number>> = {
 
 export interface GroupSpec {
   readonly id: number;
-  /** Topology it belongs to, for sentences: two may have groups of one number. */
+  /** The Topology, for messages. Group ids are unique only within one. */
   readonly cluster?: string;
   readonly erasure: Erasure;
   readonly vdisks: readonly VDiskSpec[];
@@ -69,20 +69,20 @@ export interface VDiskSpec {
   readonly disk: number;
   /** Fail realm (data centre). */
   readonly realm: number;
-  /** False: not OK, or not replicated. */
+  /** The VDisk is OK and fully replicated. */
   readonly ok: boolean;
 }
 
 /** State Storage of one cluster (of one pile of it). Rings are lists of node keys. */
 export interface StateStorageSpec {
-  /** Topology it belongs to, for sentences. */
+  /** The Topology, for messages. */
   readonly cluster?: string;
   readonly nToSelect: number;
   readonly rings: readonly (readonly string[])[];
   readonly disabled: readonly number[];
 }
 
-/** A limit on unavailable nodes (C4). 0 stands for no limit. */
+/** A limit on unavailable nodes. 0 means no limit. */
 export interface LimitSetSpec {
   readonly kind: 'cluster' | 'tenant' | 'tablets' | 'routers' | 'database' | 'fleet';
   readonly name: string;
@@ -111,11 +111,11 @@ export interface ReplicaSetSpec extends DefaultWriteConcern {
   readonly otherMembers?: readonly SetMember[];
   /** Nodes that belong to the replica set but are not in its configuration. */
   readonly excluded?: readonly string[];
-  /** The spec accepts an outage of a set that cannot spare a member (`spec.maintenance.interruption`). */
+  /** `spec.maintenance.interruption` accepts an outage that is unavoidable. */
   readonly interruption: boolean;
   /** For a shard: the config-server set it depends on. */
   readonly configSet?: string;
-  /** Nobody but a person does anything to it now (`spec.paused`). */
+  /** `spec.paused`: Belay will not step the primary down. */
   readonly paused?: boolean;
 }
 
@@ -125,6 +125,6 @@ export interface FleetSpec {
   readonly stateStorages?: readonly StateStorageSpec[];
   readonly limits?: readonly LimitSetSpec[];
   readonly replicaSets?: readonly ReplicaSetSpec[];
-  /** Hosts without a node, which may be asked for all the same. */
+  /** Hosts that can be locked even if they have no nodes. */
   readonly hosts?: readonly string[];
 }

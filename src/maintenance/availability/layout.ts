@@ -1,4 +1,4 @@
-/** How a fleet lies in memory: numbers for everything, and rows of what belongs together. Made once for each topology. */
+/** Builds the indexes and typed arrays for the disks, storage groups and rings of YDB topologies. */
 import type { Millis } from '../../base/units.ts';
 import type { FleetSpec, GroupSpec, LimitSetSpec, NodeSpec, ReplicaSetSpec } from './fleetSpec.ts';
 
@@ -7,9 +7,9 @@ export interface LimitSet {
   total: number;
   locked: number;
   down: number;
-  /** Nodes nobody has reported. They count as down (C5.3); the original leaves them out. */
+  /** These count as unavailable, except in YDB-compatible mode. */
   unknown: number;
-  /** Nodes that are not available, for sentences. */
+  /** The unavailable nodes. */
   readonly out: Set<number>;
 }
 
@@ -18,7 +18,7 @@ export interface Ring {
   readonly disabled: boolean;
   /** Replicas that are down or locked. */
   bad: number;
-  /** Latest start of a replica; it settles for a while after it. */
+  /** The latest start of a replica; see `RING_SETTLE`. */
   lastStart: Millis;
 }
 export interface StateStorage {
@@ -48,7 +48,7 @@ export function layoutNodes(spec: FleetSpec): NodeLayout {
 // ── disks ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface DiskLayout {
-  /** First disk of each node; one more at the end. */
+  /** The first disk of each node, followed by the total. */
   readonly diskStart: Int32Array;
   readonly diskNode: Int32Array;
   readonly diskOk: Uint8Array;
@@ -88,13 +88,13 @@ export interface GroupLayout {
   readonly vdiskNode: Int32Array;
   readonly vdiskRealm: Int32Array;
   readonly vdiskOk: Uint8Array;
-  /** First virtual disk of each disk; those of a node lie in a row. */
+  /** The first VDisk of each disk. A node's VDisks are consecutive. */
   readonly vdiskStart: Int32Array;
   readonly groupStart: Int32Array;
   readonly groupMembers: Int32Array;
-  /** Whether a node carries several disks of the group: then disks of one node go together. */
+  /** By group: 1 if a node has several of its VDisks. */
   readonly groupShared: Uint8Array;
-  /** Realms that a group has at most. */
+  /** The largest number of fail realms in a group. */
   readonly realms: number;
 }
 
@@ -154,7 +154,7 @@ function sharedGroups(
 
 type RingPlace = readonly [storage: number, ring: number];
 
-/** Rings, and by node the one it is a replica of. */
+/** The rings, and the ring of each node. */
 export function layoutRings(
   spec: FleetSpec,
   { nodes, byKey }: NodeLayout,
@@ -174,7 +174,7 @@ export function layoutRings(
   return { storages, ofNode };
 }
 
-/** Names without a node or a disk behind them become unavailable ones: what is not there cannot be relied on (MNT-14). */
+/** Adds an unavailable placeholder for each node or disk that is referenced but not defined. */
 function withPlaceholders(spec: FleetSpec): readonly NodeSpec[] {
   const disks = new Map<string, Set<number>>(
     spec.nodes.map((n) => [n.key, new Set(n.disks.map((d) => d.id))]),
@@ -197,7 +197,7 @@ function withPlaceholders(spec: FleetSpec): readonly NodeSpec[] {
   const known = spec.nodes.map((n) =>
     missing.has(n.key) ? { ...n, disks: [...n.disks, ...extra(n.key)] } : n,
   );
-  const ghosts = [...missing.keys()]
+  const placeholders = [...missing.keys()]
     .filter((key) => !disks.has(key))
     .map(
       (key): NodeSpec => ({
@@ -211,10 +211,10 @@ function withPlaceholders(spec: FleetSpec): readonly NodeSpec[] {
         disks: extra(key),
       }),
     );
-  return [...known, ...ghosts];
+  return [...known, ...placeholders];
 }
 
-/** Start of each bucket in a sorted list of bucket numbers; one more at the end. */
+/** The start of each bucket in a sorted list of bucket numbers, followed by the total. */
 function startsOf(sorted: Int32Array, buckets: number): Int32Array {
   const starts = new Int32Array(buckets + 1);
   for (const b of sorted) starts[b + 1] = (starts[b + 1] as number) + 1;
@@ -222,7 +222,7 @@ function startsOf(sorted: Int32Array, buckets: number): Int32Array {
   return starts;
 }
 
-/** Realms of each group numbered from 0, however they are numbered in the document. */
+/** Renumbers each group's fail realms from 0. */
 function realmNumbers(
   rows: readonly { readonly g: number; readonly realm: number }[],
   groups: number,

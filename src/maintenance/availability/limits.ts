@@ -1,36 +1,30 @@
-/** Numbers of this room, each with its reason. */
+/** The limits and intervals of maintenance locks. */
 import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
-/** How long a component is locked when neither action nor request says so (CMS: DefaultPermissionDuration). */
+/** The duration of a lock whose request gives none (CMS: DefaultPermissionDuration). */
 export const DEFAULT_DURATION: Millis = 5 * MINUTE;
-/**
- * When to look again where nobody knows when it will be possible (CMS: DefaultRetryTime): an interval and no promise. A member
- * is down, its health is not known, a set has no other, or what is more urgent waits for such a thing.
- */
+/** The retry interval if the obstacle has no deadline, such as a member that is down (CMS: DefaultRetryTime). */
 export const DEFAULT_RETRY: Millis = 5 * MINUTE;
-/** Whoever has not asked again so long after the time they were told to has forgotten what they wanted. */
-export const ASKS_AGAIN_WITHIN: Millis = 5 * MINUTE;
-/** A State Storage replica takes part fully only some time after its start. */
+/** A pending task becomes stale this long after its retry time. */
+export const STALE_AFTER: Millis = 5 * MINUTE;
+/** A State Storage ring counts as unavailable for this long after a replica starts. */
 export const RING_SETTLE: Millis = 2 * MINUTE;
-/**
- * What is known of a member follows its process by moments. So long after a task has given it back it is not believed to be
- * well: whoever comes next might see it as it was before it was worked on (ROL-06).
- */
+/** A released member counts as unavailable for this long, because its last report may predate the maintenance. */
 export const MEMBER_SETTLE: Millis = 5 * SECOND;
-/** So long a hand-over takes at most where nothing is in its way: when to ask again for what waits for one. */
-export const HAND_OVER_TAKES: Millis = 15 * SECOND;
-/** Unavailable nodes of a database or cluster in percent (C4.1); 10 % blocked clusters of eight nodes. */
+/** The longest normal step-down, and the retry time of an action that waits for one. */
+export const STEP_DOWN_TIME: Millis = 15 * SECOND;
+/** The default percentage of unavailable nodes. 10 % would block a cluster of eight nodes. */
 export const DEFAULT_LIMIT_PERCENT = 13;
-/** Names in one sentence; more help nobody. */
+/** The maximum number of names in a list within a message. */
 export const NAMES_SHOWN = 5;
-/** Most actions of one request: keeps answers and checks bounded. */
+/** Bounds the size and cost of one request. */
 export const MAX_ACTIONS = 100_000;
-/** Identity and description of a task (YDB's own limits). */
+/** YDB's limits for a task's uid and description. */
 export const MAX_UID_LENGTH = 128;
 export const MAX_DESCRIPTION_LENGTH = 128;
-/** Name of a host. */
+/** The maximum length of a DNS name. */
 export const MAX_HOST_LENGTH = 255;
-/** Highest priority there is: what a person has approved by hand. */
+/** The priority of manual approvals and outages, above that of any task. */
 export const APPROVED_PRIORITY = -1_000_000;
 /** Expired locks are stored with every decision, so their age and number are bounded. */
 export const EXPIRED_LOCK_TTL: Millis = DAY;

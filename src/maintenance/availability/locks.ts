@@ -1,6 +1,6 @@
 /**
- * The locks a desk keeps in its fleet: of what is held, and, for a check of one priority, of what more urgent entries wait for.
- * The second kind stays where it is between checks of the same priority, so that a check costs what changed since the last.
+ * Applies locks to the fleet: those that are held, and the pending actions of higher-priority requests. The latter
+ * stay applied between checks of the same priority, so a check pays only for changes.
  */
 import type { Millis } from '../../base/units.ts';
 import { type Compat, compatOf } from './compat.ts';
@@ -15,14 +15,14 @@ type Lock = readonly [Item, LockRef];
 export class Locks {
   readonly #fleet: Fleet;
   readonly #compat: Compat;
-  /** By permission. */
+  /** By lock id. */
   readonly #held = new Map<string, readonly Lock[]>();
-  /** Entries with something pending, by priority. */
+  /** Entries with pending actions, by priority. */
   readonly #waiting = new Map<number, Map<string, Entry>>();
-  /** Pending actions of entries more urgent than this stand in the fleet as locks. */
+  /** The pending actions of entries with a higher priority than this are applied. */
   #priority = Number.NEGATIVE_INFINITY;
-  readonly #covered = new Map<string, readonly Lock[]>();
-  /** Entries that changed since they were last laid over. */
+  readonly #applied = new Map<string, readonly Lock[]>();
+  /** Entries that have changed since they were applied. */
   readonly #stale = new Map<string, Entry>();
 
   constructor(fleet: Fleet, compat: Compat) {
@@ -30,22 +30,22 @@ export class Locks {
     this.#compat = compat;
   }
 
-  // ── what is held ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── held locks ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Locks what a permission is about, once. */
+  /** Applies a lock unless it is already applied. */
   hold(entry: Entry, permission: Permission): void {
     if (this.#held.has(permission.id)) return;
     const { priority, action } = permission;
     const ref: LockRef = { kind: 'held', priority, permission, task: entryName(entry) };
     const target = resolve(this.#fleet, action);
-    const items = action.type === 'lock' ? itemsOf(this.#fleet, target) : this.#aside(entry, target);
+    const items = action.type === 'lock' ? itemsOf(this.#fleet, target) : this.#cordonItems(entry, target);
     this.#held.set(permission.id, this.#lock(items, ref));
   }
 
-  /** Drained and cordoned nodes go on serving what they have, but nobody can rely on them: they fill a place in the limits (MNT-17). */
-  #aside(entry: Entry, target: Target): readonly Item[] {
+  /** Drained and cordoned nodes keep serving, but count toward the limits. */
+  #cordonItems(entry: Entry, target: Target): readonly Item[] {
     if (target.kind !== 'nodes' || compatOf(entry, this.#compat).cordonedNotCounted) return [];
-    return target.nodes.map((index) => ({ kind: 'aside', index }));
+    return target.nodes.map((index) => ({ kind: 'cordon', index }));
   }
 
   release(permissionId: string): void {
@@ -53,7 +53,7 @@ export class Locks {
     this.#held.delete(permissionId);
   }
 
-  /** Frees what is up, and keeps what is down locked: how the original treats a permission past its deadline. */
+  /** Frees only the components that are up, as YDB does with an expired lock. */
   releaseUp(permissionId: string): void {
     const locks = this.#held.get(permissionId) ?? [];
     const isUp = ([item]: Lock): boolean =>
@@ -70,7 +70,7 @@ export class Locks {
     return item.kind === 'vdisk' ? (this.#fleet.vdiskNode[item.index] as number) : item.index;
   }
 
-  // ── what is waited for ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── pending actions ───────────────────────────────────────────────────────────────────────────────────────────────
 
   queue(entry: Entry): void {
     const at = this.#waiting.get(entry.priority);
@@ -83,54 +83,54 @@ export class Locks {
     this.#waiting.get(priority)?.delete(id);
     if (this.#waiting.get(priority)?.size === 0) this.#waiting.delete(priority);
     this.#stale.delete(id);
-    this.#uncover(id);
+    this.#unapply(id);
   }
 
-  /** From now on pending actions of strictly more urgent entries count as locks (C3.1). */
-  lookAs(priority: number): void {
+  /** Makes the pending actions of strictly higher priorities count as locks. */
+  applyQueued(priority: number): void {
     const [low, high] = [Math.min(priority, this.#priority), Math.max(priority, this.#priority)];
     for (const [at, entries] of this.#waiting) {
       if (at < low || at >= high) continue;
       for (const entry of entries.values()) {
-        if (priority > this.#priority) this.#cover(entry);
-        else this.#uncover(entry.id);
+        if (priority > this.#priority) this.#apply(entry);
+        else this.#unapply(entry.id);
       }
     }
     this.#priority = priority;
-    for (const entry of this.#stale.values()) if (entry.priority < priority) this.#cover(entry);
+    for (const entry of this.#stale.values()) if (entry.priority < priority) this.#apply(entry);
     this.#stale.clear();
   }
 
-  #cover(entry: Entry): void {
-    if (this.#covered.has(entry.id)) return;
+  #apply(entry: Entry): void {
+    if (this.#applied.has(entry.id)) return;
     const { priority, owner } = entry;
-    // What waits in vain holds nobody back.
-    const real = compatOf(entry, this.#compat).hopelessStaysPending
+    // An action that can never be granted blocks no other request.
+    const real = compatOf(entry, this.#compat).impossibleStaysPending
       ? entry.pending
       : entry.pending.filter((p) => p.refusal === null || !isFinal(p.refusal.reason));
-    // One of a group that waits in vain has all of it wait in vain.
+    // One such action makes a whole atomic group impossible.
     if (!entry.partial && real.length < entry.pending.length) return;
-    const rest = restAt(entry);
+    const rest = unevaluatedRetryAt(entry);
     const locks = real.flatMap((p) => {
-      const until = hadAt(entry, p, rest);
+      const until = expectedEnd(entry, p, rest);
       const ref: LockRef = { kind: 'queued', priority, task: entryName(entry), owner, until };
       return this.#lock(itemsOf(this.#fleet, resolve(this.#fleet, p.action)), ref);
     });
-    this.#covered.set(entry.id, locks);
+    this.#applied.set(entry.id, locks);
   }
 
-  #uncover(id: string): void {
-    this.#unlock(this.#covered.get(id));
-    this.#covered.delete(id);
+  #unapply(id: string): void {
+    this.#unlock(this.#applied.get(id));
+    this.#applied.delete(id);
   }
 
-  // ── all of them ────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── all locks ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Leaves the fleet as it was without any of them. */
+  /** Removes all locks from the fleet. */
   clear(): void {
-    for (const locks of [...this.#held.values(), ...this.#covered.values()]) this.#unlock(locks);
+    for (const locks of [...this.#held.values(), ...this.#applied.values()]) this.#unlock(locks);
     this.#held.clear();
-    this.#covered.clear();
+    this.#applied.clear();
     this.#waiting.clear();
     this.#stale.clear();
     this.#priority = Number.NEGATIVE_INFINITY;
@@ -146,21 +146,21 @@ export class Locks {
   }
 }
 
-/** When an action that waits will have been granted and be over, by all deadlines that are known; null: nobody knows. */
-function hadAt(entry: Entry, { action, refusal }: Pending, rest: Millis | null): Millis | null {
+/** When a pending action is expected to have finished; null if unknown. */
+function expectedEnd(entry: Entry, { action, refusal }: Pending, rest: Millis | null): Millis | null {
   const from = refusal === null ? rest : refusal.retryAt;
   return from === null ? null : from + (action.duration ?? entry.duration ?? DEFAULT_DURATION);
 }
 
-/** What was not looked at waits for the rest of its group, or for the first of the task's own locks to end. */
-function restAt({ pending, held }: Entry): Millis | null {
+/** An unevaluated action waits for the rest of its group, or for the first of its task's locks to end. */
+function unevaluatedRetryAt({ pending, held }: Entry): Millis | null {
   const looked = pending.find((p) => p.refusal !== null)?.refusal;
   if (looked != null) return looked.retryAt;
   const ends = held.flatMap((p) => p.deadline ?? []);
   return ends.length === 0 ? null : ends.reduce((a, b) => Math.min(a, b));
 }
 
-/** What people call an entry: a task by its name, work of the control plane by what it does. */
+/** The name for messages: a task's uid, or the purpose of Belay's own request. */
 export const entryName = (entry: Entry): string =>
   entry.uid?.startsWith('hold:') === true && entry.description !== ''
     ? entry.description

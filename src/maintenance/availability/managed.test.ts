@@ -20,13 +20,13 @@ function votesOf(members: readonly MemberStatus[]): readonly number[] {
   return (fleet.replicaSets?.[0]?.members ?? []).map(({ votes }) => votes);
 }
 
-test('C5.3 S13 a member nobody reports keeps the vote it had: it is no member that may go for nothing', () => {
+test('C5.3 S13 an unreported member still counts as a voter', () => {
   const unknown = { health: 'unknown' } as const;
   expect(votesOf([member(0, unknown), member(1, { votes: 1 }), member(2, unknown)])).toEqual([1, 1, 1]);
   expect(votesOf([member(0, unknown), member(1, unknown), member(2, unknown)])).toEqual([1, 1, 1]);
 });
 
-test('C2.5 who joins has no vote yet, and a configuration that gives none is believed', () => {
+test('C2.5 a joining member and a non-voting member add no vote', () => {
   expect(
     votesOf([member(0, { votes: 1 }), member(1, { stage: 'syncing' }), member(2, { votes: 0 })]),
   ).toEqual([1, 0]);
@@ -47,7 +47,7 @@ const fleetOf = (
     up,
   );
 
-test('C6.3 C5.3 who holds no data yet, or sleeps, is in no fleet; behind a host that is not heard nothing is known', () => {
+test('C6.3 C5.3 planned and suspended members are not nodes; members of a disconnected host are unknown', () => {
   const { hostName: _, ...homeless } = member(9, {});
   const { nodes } = fleetOf(
     [
@@ -78,12 +78,12 @@ test('C6.3 C5.3 who holds no data yet, or sleeps, is in no fleet; behind a host 
   });
 });
 
-test('C6.2 C6.4 a member’s process was started when its status says so, and never where it says nothing', () => {
+test('C6.2 C6.4 a member’s start time comes from its status', () => {
   const { nodes } = fleetOf([member(0, { startedAt: '2026-01-01T00:00:00Z' }), member(1, {})]);
   expect(nodes.map((n) => n.startedAt)).toEqual([Date.parse('2026-01-01T00:00:00Z'), null]);
 });
 
-test('C2.5 MNT-23 a set is what its document and its configuration say: interruption, pause, priorities, arbiters', () => {
+test('C2.5 MNT-23 a replica set has the spec’s interruption and pause settings and the live priorities', () => {
   const set = (spec: object) =>
     fleetOf([member(0, { priority: 0 }), member(1, { state: 'ARBITER' })], spec).replicaSets?.[0];
   expect(set({})).toMatchObject({ key: 'default/orders', role: 'replicaSet', interruption: false });
@@ -98,7 +98,7 @@ test('C2.5 MNT-23 a set is what its document and its configuration say: interrup
   ]);
 });
 
-test('C2.5 the config servers stand behind every shard, and routers are limited by share instead', () => {
+test('C2.5 every shard depends on the config servers, and routers have a percentage limit', () => {
   const part = (name: string, role: MemberStatus['role'], replicaSet?: string): MemberStatus => {
     const { replicaSet: _, ...rest } = member(0, { name, role });
     return replicaSet === undefined ? rest : { ...rest, replicaSet };
@@ -128,7 +128,7 @@ test('C2.5 the config servers stand behind every shard, and routers are limited 
   expect(nodes.map((n) => n.kind)).toEqual(['member', 'member', 'member', 'router', 'router']);
 });
 
-test('C5.3 S13 one that is being given its vote counts as a voter and is not counted on', () => {
+test('C5.3 S13 a member that is being given a vote counts as an unavailable voter', () => {
   const members = [member(0, { votes: 1 }), member(1, { stage: 'syncing', votes: 0, voteSent: true })];
   expect(votesOf(members)).toEqual([1, 1]);
   expect(fleetOf(members).nodes.map(({ state }) => state)).toEqual(['up', 'unknown']);

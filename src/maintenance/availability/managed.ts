@@ -1,4 +1,4 @@
-/** Managed databases as a part of the fleet: what their documents want and their statuses say. */
+/** Converts the spec and status of a managed database to a part of the fleet. */
 
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
 import type { MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
@@ -7,7 +7,6 @@ import { memberKey } from './admit.ts';
 import type { FleetSpec, LimitSetSpec, NodeLimit, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
 import { DEFAULT_LIMIT_PERCENT } from './limits.ts';
 
-/** A managed database as the store has it. */
 export interface ManagedDatabase {
   readonly namespace: string;
   readonly name: string;
@@ -17,16 +16,13 @@ export interface ManagedDatabase {
 
 const DEFAULT_ROUTER_LIMIT: NodeLimit = { nodes: 0, percent: DEFAULT_LIMIT_PERCENT };
 
-/** Members that hold or will hold no data yet, and such whose runtime was removed on purpose. */
-const NOT_THERE: ReadonlySet<string> = new Set(['planned', 'suspended']);
+/** The stages in which a member has no runtime. */
+const WITHOUT_RUNTIME: ReadonlySet<string> = new Set(['planned', 'suspended']);
 
-/** Members that the set counted on; nothing else is known of those that nobody reports. */
-const SERVES: ReadonlySet<string> = new Set(['active', 'reloading', 'upgrading']);
+/** The stages of a member that has joined its replica set. */
+const JOINED: ReadonlySet<string> = new Set(['active', 'reloading', 'upgrading']);
 
-/**
- * The part of the fleet one database makes up. `hostUp` says whether a host's agent is heard; behind one that is not,
- * nothing is known, and unknown counts as down (C5.3).
- */
+/** `hostUp` says whether a host's agent is connected. The members of a disconnected host are unknown. */
 export function managedFleet(database: ManagedDatabase, hostUp: (host: string) => boolean): FleetSpec {
   const { namespace, name, status } = database;
   const members = (status?.members ?? []).filter(hasRuntime);
@@ -57,7 +53,7 @@ export function managedFleet(database: ManagedDatabase, hostUp: (host: string) =
 }
 
 const hasRuntime = ({ hostName, stage = 'active' }: MemberStatus): boolean =>
-  hostName !== undefined && !NOT_THERE.has(stage);
+  hostName !== undefined && !WITHOUT_RUNTIME.has(stage);
 
 function nodeOf(
   namespace: string,
@@ -103,7 +99,7 @@ function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly Re
       m.votes === undefined &&
       m.voteSent !== true &&
       all.some((other) => other.votes !== undefined) &&
-      (live?.configVersion !== undefined || !SERVES.has(m.stage ?? ''));
+      (live?.configVersion !== undefined || !JOINED.has(m.stage ?? ''));
     const running = all.filter(hasRuntime);
     const role = all[0]?.role === 'config' || all[0]?.role === 'shard' ? all[0].role : 'replicaSet';
     const excluded = running.filter(isExcluded).map((m) => memberKey(namespace, m.name));

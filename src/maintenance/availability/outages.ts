@@ -6,14 +6,10 @@ import type { Action, Announcement, Permission } from './types.ts';
 
 const endOf = ({ from }: Announcement, { duration }: Action): Millis => from + (duration ?? DEFAULT_DURATION);
 
-/**
- * Outages that somebody tells of, and moments after work: they count from their beginning to their end, whatever they do to
- * availability.
- */
+/** Announced outages and the settling times after maintenance. They count as locks, but are never refused. */
 export class Outages {
   #all: readonly Announcement[] = [];
 
-  /** In place of those there were. */
   load(all: readonly Announcement[]): void {
     this.#all = all;
   }
@@ -22,7 +18,7 @@ export class Outages {
     return this.#all;
   }
 
-  /** When the first of their actions is over; infinite without one. */
+  /** The end of the first outage; infinite if there is none. */
   get nextEnd(): Millis {
     return this.#all.reduce(
       (min, a) => a.actions.reduce((m, action) => Math.min(m, endOf(a, action) + 1), min),
@@ -34,12 +30,12 @@ export class Outages {
     this.#all = [...this.#all, announcement];
   }
 
-  /** Those all of whose actions are over are forgotten. */
+  /** Removes the outages that have ended. */
   expire(now: Millis): void {
     this.#all = this.#all.filter((a) => a.actions.some((action) => endOf(a, action) >= now));
   }
 
-  /** What is out at any moment of a span, as locks. */
+  /** The outages that overlap the interval, as locks. */
   during(fleet: Fleet, from: Millis, to: Millis): readonly (readonly [Item, LockRef])[] {
     return this.#all.flatMap((a) =>
       a.actions.flatMap((action) => {
@@ -58,10 +54,7 @@ export class Outages {
   }
 }
 
-/**
- * Members that were worked on count as out for a moment longer: until what is known of them is from afterwards. Null: none
- * was.
- */
+/** The outage that keeps a released lock's members unavailable for `MEMBER_SETTLE`; null if it has no members. */
 export function settling(
   fleet: Fleet,
   task: string,

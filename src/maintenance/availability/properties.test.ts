@@ -2,18 +2,18 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyFleet } from '../../../test/support/maintenance/fleets.ts';
 import { type PlainMode, plainOf, plainPass } from '../../../test/support/maintenance/recount.ts';
-import type { RequestInput } from './answers.ts';
-import { Desk } from './desk.ts';
 import { Fleet } from './fleet.ts';
 import type { FleetSpec, NodeState } from './fleetSpec.ts';
+import { LockManager } from './lockManager.ts';
 import { isFinal } from './reasons.ts';
-import type { Action, Book, Mode } from './types.ts';
+import type { RequestInput } from './requests.ts';
+import type { Action, LockState, Mode } from './types.ts';
 
-/** The same runs every time: a failure is one for everybody. */
+/** A fixed seed makes failures reproducible. */
 const RUNS = { numRuns: 400, seed: 20_261_130 };
 const MODES = ['strong', 'weak', 'force'] as const;
 
-/** What happens to a desk, with numbers that are taken modulo what there is. */
+/** An operation on the lock manager. Indexes wrap around. */
 type Event =
   | {
       readonly kind: 'ask';
@@ -62,35 +62,35 @@ const nodesOf = (spec: FleetSpec, { scope }: Action): readonly string[] => {
   if (scope.kind === 'node') return [scope.node];
   return scope.kind === 'host' ? spec.nodes.filter((n) => n.host === scope.host).map((n) => n.key) : [];
 };
-/** The order in which actions are looked at: nodes of system tablets last. */
+/** The evaluation order: nodes that run system tablets come last. */
 function inPassOrder<T extends { readonly action: Action }>(
   spec: FleetSpec,
-  asks: readonly T[],
+  requested: readonly T[],
   created: boolean,
 ): readonly T[] {
   const tablets = new Set((spec.limits ?? []).filter((l) => l.kind === 'tablets').flatMap((l) => l.nodes));
   const late = (ask: T): boolean => created && nodesOf(spec, ask.action).some((n) => tablets.has(n));
-  return [...asks.filter((a) => !late(a)), ...asks.filter(late)];
+  return [...requested.filter((a) => !late(a)), ...requested.filter(late)];
 }
 
-/** A desk with the plain truth beside it. */
+/** A lock manager together with the reference implementation. */
 class Bench {
   spec: FleetSpec;
-  desk: Desk;
+  manager: LockManager;
   now = 0;
   #fleet: Fleet;
 
-  constructor(spec: FleetSpec, book?: Book) {
+  constructor(spec: FleetSpec, lockState?: LockState) {
     this.spec = spec;
     this.#fleet = new Fleet(spec);
-    this.desk = new Desk(this.#fleet, book);
+    this.manager = new LockManager(this.#fleet, lockState);
   }
 
-  /** What counts as locked for a request of this priority. */
+  /** The nodes that count as locked at this priority. */
   locked(priority: number, except: string | null): readonly string[] {
-    // Members that settle after work on them.
-    const announced = this.desk.announcements().flatMap(({ actions }) => actions);
-    const held = [...this.desk.entries()].flatMap((entry) => [
+    // Recently released members.
+    const announced = this.manager.announcements().flatMap(({ actions }) => actions);
+    const held = [...this.manager.entries()].flatMap((entry) => [
       ...entry.held.flatMap((p) => nodesOf(this.spec, p.action)),
       ...(entry.priority < priority &&
       entry.id !== except &&
@@ -104,26 +104,26 @@ class Bench {
     return [...held, ...announced.flatMap((action) => nodesOf(this.spec, action))];
   }
 
-  /** What the plain recount grants of some actions now. */
+  /** The actions that the reference implementation grants. */
   expected(
-    asks: readonly { readonly action: Action }[],
+    requested: readonly { readonly action: Action }[],
     mode: PlainMode,
     priority: number,
     partial: boolean,
     except: string | null,
   ): readonly string[] {
     const plain = plainOf(this.spec, this.locked(priority, except), this.now);
-    const actions = asks.map((ask) => nodesOf(this.spec, ask.action));
-    return plainPass(plain, actions, mode, partial).map((i) => JSON.stringify(asks[i]?.action.scope));
+    const actions = requested.map((ask) => nodesOf(this.spec, ask.action));
+    return plainPass(plain, actions, mode, partial).map((i) => JSON.stringify(requested[i]?.action.scope));
   }
 
-  /** Does it, and gives the scopes that were granted: really, and by the plain recount. */
+  /** Applies the event and returns the actual and the expected grants. */
   play(e: Event): { readonly granted: readonly string[]; readonly wanted: readonly string[] } | null {
-    const entries = [...this.desk.entries()];
+    const entries = [...this.manager.entries()];
     switch (e.kind) {
       case 'ask': {
         const input = this.input(e);
-        this.desk.expire(this.now);
+        this.manager.expire(this.now);
         const wanted = this.expected(
           inPassOrder(this.spec, input.actions, true),
           e.mode,
@@ -131,12 +131,12 @@ class Bench {
           e.partial,
           null,
         );
-        const answer = this.desk.request(input, this.now);
-        return { wanted, granted: answer.granted.map((p) => JSON.stringify(p.action.scope)) };
+        const result = this.manager.request(input, this.now);
+        return { wanted, granted: result.granted.map((p) => JSON.stringify(p.action.scope)) };
       }
       case 'again': {
-        this.desk.expire(this.now);
-        const waiting = [...this.desk.entries()].filter((x) => x.pending.length > 0);
+        this.manager.expire(this.now);
+        const waiting = [...this.manager.entries()].filter((x) => x.pending.length > 0);
         const entry = waiting[e.at % Math.max(1, waiting.length)];
         if (entry === undefined) return null;
         const wanted = this.expected(
@@ -146,16 +146,16 @@ class Bench {
           entry.partial,
           entry.id,
         );
-        const answer = this.desk.check(entry.id, this.now);
-        return { wanted, granted: answer.granted.map((p) => JSON.stringify(p.action.scope)) };
+        const result = this.manager.check(entry.id, this.now);
+        return { wanted, granted: result.granted.map((p) => JSON.stringify(p.action.scope)) };
       }
       case 'done': {
         const held = entries.flatMap((x) => x.held);
-        this.desk.complete(held[e.at % Math.max(1, held.length)]?.id ?? '');
+        this.manager.complete(held[e.at % Math.max(1, held.length)]?.id ?? '');
         return null;
       }
       case 'drop':
-        this.desk.drop(entries[e.at % Math.max(1, entries.length)]?.id ?? '');
+        this.manager.drop(entries[e.at % Math.max(1, entries.length)]?.id ?? '');
         return null;
       case 'health': {
         const at = e.at % this.spec.nodes.length;
@@ -194,7 +194,7 @@ class Bench {
   }
 }
 
-test('C5.4 S13 counters give the verdicts of a plain recount, whatever happened before', () => {
+test('C5.4 S13 after any history, the grants equal those of the reference implementation', () => {
   fc.assert(
     fc.property(anyFleet, events, (spec, list) => {
       const bench = new Bench(spec);
@@ -207,13 +207,13 @@ test('C5.4 S13 counters give the verdicts of a plain recount, whatever happened 
   );
 });
 
-/** Verdict on one action, by itself, without changing anything. */
-const verdict = (
+/** Whether a dry run grants the action. */
+const isGranted = (
   bench: Bench,
   target: { readonly host: boolean; readonly at: number },
   mode: Mode,
 ): boolean =>
-  bench.desk.request(
+  bench.manager.request(
     {
       ...bench.input({ kind: 'ask', mode: 'strong', priority: 0, partial: true, targets: [target] }, true),
       mode,
@@ -223,15 +223,15 @@ const verdict = (
 
 const target = fc.record({ host: fc.boolean(), at: fc.nat(40) });
 
-test('C2 S13 what strong allows weak allows, and what weak allows force allows', () => {
+test('C2 S13 strong implies weak, and weak implies force', () => {
   fc.assert(
     fc.property(anyFleet, events, target, (spec, list, asked) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
-      const [strong, weak, force] = MODES.map((mode) => verdict(bench, asked, mode));
+      const [strong, weak, force] = MODES.map((mode) => isGranted(bench, asked, mode));
       expect([strong && !weak, weak && !force]).toEqual([false, false]);
-      // Smart is strong first and weak else, for one who holds nothing yet.
-      expect(verdict(bench, asked, 'smart') && !force).toBe(false);
+      // Smart mode falls back to weak, never to force.
+      expect(isGranted(bench, asked, 'smart') && !force).toBe(false);
     }),
     RUNS,
   );
@@ -248,7 +248,7 @@ test('S13 a further lock never allows more', () => {
       (spec, list, asked, other, mode) => {
         const bench = new Bench(spec);
         for (const e of list) bench.play(e);
-        const before = verdict(bench, asked, mode);
+        const before = isGranted(bench, asked, mode);
         bench.play({
           kind: 'ask',
           mode: 'force',
@@ -256,7 +256,7 @@ test('S13 a further lock never allows more', () => {
           partial: true,
           targets: [{ host: false, at: other }],
         });
-        expect(verdict(bench, asked, mode) && !before).toBe(false);
+        expect(isGranted(bench, asked, mode) && !before).toBe(false);
       },
     ),
     RUNS,
@@ -269,15 +269,15 @@ test('C1.1 S13 an atomic group is granted whole or not at all', () => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
       const ask = { kind: 'ask', mode: 'weak', priority: 0, partial: false, targets } as const;
-      const granted = bench.desk.request(bench.input(ask), bench.now).granted.length;
+      const granted = bench.manager.request(bench.input(ask), bench.now).granted.length;
       expect([0, targets.length]).toContain(granted);
     }),
     RUNS,
   );
 });
 
-/** The same fleet with nothing that only waiting makes better. */
-const allWell = (spec: FleetSpec): FleetSpec => ({
+/** The fleet without temporary faults. */
+const allHealthy = (spec: FleetSpec): FleetSpec => ({
   ...spec,
   nodes: spec.nodes.map((n) => ({
     ...n,
@@ -288,26 +288,26 @@ const allWell = (spec: FleetSpec): FleetSpec => ({
   groups: (spec.groups ?? []).map((g) => ({ ...g, vdisks: g.vdisks.map((v) => ({ ...v, ok: true })) })),
 });
 
-test('C1.1 C1.2 a group is told that it waits in vain where it does, whatever else is in its way, and nowhere else', () => {
+test('C1.1 C1.2 an atomic group is rejected exactly if it could never be granted', () => {
   const groups = fc.array(target, { minLength: 2, maxLength: 3 });
-  let told = 0;
+  let rejected = 0;
   fc.assert(
     fc.property(anyFleet, events, groups, fc.constantFrom(...MODES), (spec, list, targets, mode) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
       const input = bench.input({ kind: 'ask', mode, priority: 0, partial: false, targets }, true);
       const actions = input.actions.map(({ action }) => nodesOf(spec, action));
-      const ideal = plainOf(allWell(spec), [], 0);
+      const ideal = plainOf(allHealthy(spec), [], 0);
       const alone = actions.every((nodes) => plainPass(ideal, [nodes], mode, false).length > 0);
       const together = plainPass(ideal, actions, mode, false).length > 0;
-      const { code } = bench.desk.request(input, bench.now);
+      const { code } = bench.manager.request(input, bench.now);
       if (together) expect(['ALLOW', 'DISALLOW_TEMP']).toContain(code);
       else if (alone && code !== 'ALLOW') expect(['WRONG_REQUEST', 'DISALLOW']).toContain(code);
-      if (alone && !together && code !== 'ALLOW') told++;
+      if (alone && !together && code !== 'ALLOW') rejected++;
     }),
     RUNS,
   );
-  expect(told).toBeGreaterThan(RUNS.numRuns / 10);
+  expect(rejected).toBeGreaterThan(RUNS.numRuns / 10);
 });
 
 test('C1.5 S13 a dry run changes nothing', () => {
@@ -315,38 +315,41 @@ test('C1.5 S13 a dry run changes nothing', () => {
     fc.property(anyFleet, events, event, (spec, list, last) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
-      bench.desk.expire(bench.now);
-      const before = JSON.stringify(bench.desk.book());
-      if (last.kind === 'ask') bench.desk.request(bench.input(last, true), bench.now);
-      for (const entry of bench.desk.entries()) bench.desk.check(entry.id, bench.now, { dry: true });
-      expect(JSON.stringify(bench.desk.book())).toBe(before);
+      bench.manager.expire(bench.now);
+      const before = JSON.stringify(bench.manager.lockState());
+      if (last.kind === 'ask') bench.manager.request(bench.input(last, true), bench.now);
+      for (const entry of bench.manager.entries()) bench.manager.check(entry.id, bench.now, { dry: true });
+      expect(JSON.stringify(bench.manager.lockState())).toBe(before);
     }),
     RUNS,
   );
 });
 
-test('C1.6 a restart in the middle changes no verdict', () => {
+test('C1.6 a restart changes no decision', () => {
   fc.assert(
     fc.property(anyFleet, events, events, (spec, before, after) => {
       const straight = new Bench(spec);
       for (const e of before) straight.play(e);
-      const again = new Bench(straight.spec, JSON.parse(JSON.stringify(straight.desk.book())) as Book);
+      const again = new Bench(
+        straight.spec,
+        JSON.parse(JSON.stringify(straight.manager.lockState())) as LockState,
+      );
       again.now = straight.now;
       for (const e of after) expect(again.play(e)).toEqual(straight.play(e));
-      expect(again.desk.book()).toEqual(straight.desk.book());
+      expect(again.manager.lockState()).toEqual(straight.manager.lockState());
     }),
     RUNS,
   );
 });
 
-test('MNT-04 S13 counters return to where they were when everything is given back', () => {
+test('MNT-04 S13 the counters are restored when all locks are released', () => {
   fc.assert(
     fc.property(anyFleet, events, (spec, list) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
-      for (const entry of [...bench.desk.entries()]) bench.desk.drop(entry.id);
+      for (const entry of [...bench.manager.entries()]) bench.manager.drop(entry.id);
       const fresh = new Fleet(bench.spec);
-      const { fleet } = bench.desk;
+      const { fleet } = bench.manager;
       expect([...fleet.groupLocked]).toEqual([...fresh.groupLocked]);
       expect([...fleet.groupDown]).toEqual([...fresh.groupDown]);
       expect([...fleet.realmOut]).toEqual([...fresh.realmOut]);

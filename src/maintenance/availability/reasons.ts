@@ -1,4 +1,4 @@
-/** What only availability stands against: force does not look at it. Locks, outages and what is not known it waits for too. */
+/** The reasons that force mode ignores. It still respects locks, outages and unknown YDB nodes. */
 const AVAILABILITY = [
   'TooManyUnavailableVDisks',
   'TooManyUnavailableStateStorageRings',
@@ -18,7 +18,7 @@ const AVAILABILITY = [
   'NoParity',
 ] as const;
 
-/** Stable names of what stands in the way; the same in REST, CLI, status and (mapped) in gRPC. */
+/** The stable reason codes of REST, the CLI and the status. gRPC maps them to YDB's. */
 const REASONS = [
   ...AVAILABILITY,
   'TooManyTogether',
@@ -42,7 +42,7 @@ const REASONS = [
 ] as const;
 export type ReasonCode = (typeof REASONS)[number];
 
-/** Waiting does not help: only another mode, another request or another topology does. */
+/** The reasons that only another mode, request or topology can resolve. */
 const FINAL: ReadonlySet<string> = new Set<ReasonCode>([
   'TooManyOnOneHost',
   'TooManyTogether',
@@ -54,15 +54,14 @@ const FINAL: ReadonlySet<string> = new Set<ReasonCode>([
   'NoSuchService',
 ]);
 
-/** Whether an action that is refused with this reason waits in vain. */
+/** Waiting does not resolve this reason. */
 export const isFinal = (reason: ReasonCode): boolean => FINAL.has(reason);
 
 const OVERRIDDEN: ReadonlySet<string> = new Set(AVAILABILITY);
 
-/** Whether the mode `force` would not be refused for this reason. */
+/** Force mode ignores this reason. */
 export const forceHelps = (reason: ReasonCode): boolean => OVERRIDDEN.has(reason);
 
 const KNOWN: ReadonlySet<string> = new Set(REASONS);
 
-/** Whether a text is one of the reasons. */
 export const isReason = (text: string): text is ReasonCode => KNOWN.has(text);

@@ -1,9 +1,9 @@
-/** From an action to the components it locks. */
+/** Resolves an action to the components that it locks. */
 import type { Fleet, Item } from './fleet.ts';
-import { refuse } from './rules/look.ts';
+import { refuse } from './rules/context.ts';
 import type { Action, DiskRef, Refusal } from './types.ts';
 
-/** What an action is about: nodes looked at one by one, disks, or a host that carries nothing, by its index. */
+/** The nodes, the disks or the empty host that an action covers. */
 export type Target =
   | { readonly kind: 'nodes'; readonly nodes: readonly number[] }
   | { readonly kind: 'disks'; readonly disks: readonly number[]; readonly vdisks: readonly number[] }
@@ -12,7 +12,7 @@ export type Target =
 
 const none = (refusal: Refusal): Target => ({ kind: 'none', refusal });
 
-/** Finds what an action names. What is not there is a refusal: `NoSuchHost`, `NoSuchNode`, `NoSuchDisk`, `NoSuchService`. */
+/** A missing component gives the refusal `NoSuchHost`, `NoSuchNode`, `NoSuchDisk` or `NoSuchService`. */
 export function resolve(fleet: Fleet, action: Action): Target {
   const { scope } = action;
   switch (scope.kind) {
@@ -28,7 +28,7 @@ export function resolve(fleet: Fleet, action: Action): Target {
       const nodes = fleet.host(scope.host);
       if (nodes === undefined)
         return none(refuse('NO_SUCH_HOST', 'NoSuchHost', `host ${scope.host} does not exist`));
-      // Whoever holds it holds the host itself: what is placed there later is locked with it (S2).
+      // The host itself is locked, so the lock also covers nodes that are placed there later.
       if (nodes.length === 0 && action.service === undefined)
         return { kind: 'emptyHost', host: fleet.hostAt(scope.host) ?? -1 };
       return withService(fleet, nodes, action, scope.host);
@@ -73,7 +73,7 @@ function resolveDisks(fleet: Fleet, refs: readonly DiskRef[]): Target {
 const noDisk = (what: string): Target =>
   none(refuse('NO_SUCH_DEVICE', 'NoSuchDisk', `${what} does not exist`));
 
-/** From its node: two topologies may have groups of one number. */
+/** Searches by node, because group ids are unique only within a topology. */
 function findVdisk(fleet: Fleet, group: number, node: string): number | undefined {
   const n = fleet.node(node);
   if (n === undefined) return undefined;
@@ -82,7 +82,7 @@ function findVdisk(fleet: Fleet, group: number, node: string): number | undefine
   return undefined;
 }
 
-/** Everything a granted action locks. A disk fills its node's place in the limits, once. */
+/** The components to lock. A node with a locked disk counts once toward its limits. */
 export function itemsOf(fleet: Fleet, target: Target): readonly Item[] {
   if (target.kind === 'none') return [];
   if (target.kind === 'emptyHost') return [{ kind: 'host', index: target.host }];

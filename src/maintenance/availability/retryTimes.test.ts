@@ -1,11 +1,11 @@
-/** `retry_after` is the true time, wherever locks with an end are all that stands in the way (C1.2, C4.1). */
+/** `retry_after` is exact if only locks with deadlines block the action. */
 import { expect, test } from 'vitest';
 import { taskOf } from '../../../test/support/maintenance/tasks.ts';
-import { BETTER, type Compat, ORIGINAL } from './compat.ts';
-import { Desk } from './desk.ts';
+import { BELAY_BEHAVIOUR, type Compat, YDB_BEHAVIOUR } from './compat.ts';
 import { Fleet } from './fleet.ts';
 import type { FleetSpec, NodeSpec } from './fleetSpec.ts';
 import { DEFAULT_RETRY } from './limits.ts';
+import { LockManager } from './lockManager.ts';
 import { createTask } from './tasks.ts';
 import type { Action, Mode } from './types.ts';
 
@@ -49,10 +49,10 @@ function set(): FleetSpec {
   return { nodes, replicaSets };
 }
 
-/** Asks for the next node while others are held until the given times: when it is told to come back, and what it gets then. */
+/** Requests a node while others are locked, and returns the retry time and the result at that time. */
 function comesBack(spec: FleetSpec, until: readonly number[], mode: Mode) {
-  const ask = (desk: Desk, n: number, how: Mode, duration: number | null, now: number) =>
-    desk.request(
+  const ask = (manager: LockManager, n: number, how: Mode, duration: number | null, now: number) =>
+    manager.request(
       {
         owner: `u${n}`,
         mode: how,
@@ -62,18 +62,18 @@ function comesBack(spec: FleetSpec, until: readonly number[], mode: Mode) {
       },
       now,
     );
-  const held = (): Desk => {
-    const desk = new Desk(new Fleet(spec));
+  const held = (): LockManager => {
+    const manager = new LockManager(new Fleet(spec));
     for (const [n, end] of until.entries())
-      expect(ask(desk, n, 'force', end, 0).granted, `node ${n}`).toHaveLength(1);
-    return desk;
+      expect(ask(manager, n, 'force', end, 0).granted, `node ${n}`).toHaveLength(1);
+    return manager;
   };
   const at = ask(held(), until.length, mode, null, 0).refusal?.retryAt ?? null;
   if (at === null) return { at, before: false, after: false };
   const granted = (now: number): boolean => {
-    const desk = held();
-    desk.expire(now);
-    return ask(desk, until.length, mode, null, now).granted.length > 0;
+    const manager = held();
+    manager.expire(now);
+    return ask(manager, until.length, mode, null, now).granted.length > 0;
   };
   return { at, before: granted(at - 1), after: granted(at) };
 }
@@ -90,26 +90,33 @@ const CASES: readonly (readonly [string, FleetSpec, readonly number[], Mode, num
   ['a set in smart', set(), [3000, 1000, 2000], 'smart', 7000],
 ];
 
-test.each(CASES)('C1.2 C4.1 of %s it is told exactly when it can be had', (_, spec, until, mode, at) => {
+test.each(CASES)('C1.2 C4.1 %s: the retry time is exact', (_, spec, until, mode, at) => {
   expect(comesBack(spec, until, mode)).toEqual({ at, before: false, after: true });
 });
 
-test('C1.2 C6.2 the answer that grants a part of a request tells what the rest waits for, and until when; compat: it tells no time', () => {
+test('C1.2 C6.2 a partial grant gives the reason and retry time of the rest; compat: no retry time', () => {
   const lock = (n: number): Action[] => [
     { type: 'lock', scope: { kind: 'node', node: `${n}` }, duration: 60_000 },
   ];
   const asked = (compat: Compat) =>
-    createTask(new Desk(new Fleet(group())), taskOf('t', [lock(1), lock(2)]), 0, { compat });
-  const { groups, retryAfter } = asked(BETTER);
+    createTask(new LockManager(new Fleet(group())), taskOf('t', [lock(1), lock(2)]), 0, { compat });
+  const { groups, retryAfter } = asked(BELAY_BEHAVIOUR);
   expect(groups.map(([action]) => action?.status)).toEqual(['PERFORMED', 'PENDING']);
   expect(groups[1]?.[0]?.details).toMatch(/locked by \S+ of task t \(owner \S+\) until 1970-01-01T00:01:00Z/);
   expect(retryAfter).toBe(60_000);
-  expect(asked(ORIGINAL).retryAfter).toBeNull();
+  expect(asked(YDB_BEHAVIOUR).retryAfter).toBeNull();
 });
 
-test('C1.2 C3.1 behind a more urgent task it is told when that will have had it, and only when to look where nobody knows', () => {
-  const ask = (desk: Desk, n: number, priority: number, duration: number, mode: Mode = 'strong', now = 0) =>
-    desk.request(
+test('C1.2 C3.1 the retry time includes the duration of a higher-priority pending task', () => {
+  const ask = (
+    manager: LockManager,
+    n: number,
+    priority: number,
+    duration: number,
+    mode: Mode = 'strong',
+    now = 0,
+  ) =>
+    manager.request(
       {
         uid: `t${n}${priority}`,
         owner: `u${n}`,
@@ -121,25 +128,25 @@ test('C1.2 C3.1 behind a more urgent task it is told when that will have had it,
       },
       now,
     );
-  const desk = new Desk(new Fleet(group()));
-  ask(desk, 0, 0, 10_000);
-  const urgent = ask(desk, 1, -5, 20_000);
+  const manager = new LockManager(new Fleet(group()));
+  ask(manager, 0, 0, 10_000);
+  const urgent = ask(manager, 1, -5, 20_000);
   expect(urgent.retryAt).toBe(10_000);
-  const same = ask(desk, 1, 0, 1000);
-  const other = ask(desk, 2, 0, 1000);
+  const same = ask(manager, 1, 0, 1000);
+  const other = ask(manager, 2, 0, 1000);
   expect([same, other].map((a) => [a.refusal?.reason, a.refusal?.retryAt, a.retryAt])).toEqual([
     ['HigherPriorityPending', 30_000, 30_000],
     ['TooManyUnavailableVDisks', 30_000, 30_000],
   ]);
-  const id = (answer: typeof urgent): string => answer.entry?.id ?? '';
-  // The time has come and the urgent task has not asked: from here on nobody knows.
-  expect(desk.check(id(other), 30_001, { dry: true }).refusal?.retryAt ?? null).toBeNull();
-  expect(desk.check(id(urgent), 10_000).granted).toHaveLength(1);
-  expect(desk.check(id(other), 29_999).granted).toHaveLength(0);
-  expect(desk.check(id(other), 30_000).granted).toHaveLength(1);
+  const id = (result: typeof urgent): string => result.entry?.id ?? '';
+  // The higher-priority task has missed its retry time, so there is no estimate.
+  expect(manager.check(id(other), 30_001, { dry: true }).refusal?.retryAt ?? null).toBeNull();
+  expect(manager.check(id(urgent), 10_000).granted).toHaveLength(1);
+  expect(manager.check(id(other), 29_999).granted).toHaveLength(0);
+  expect(manager.check(id(other), 30_000).granted).toHaveLength(1);
 
   const down = group();
-  const dark = new Desk(
+  const dark = new LockManager(
     new Fleet({ ...down, nodes: down.nodes.map((n, i) => (i === 7 ? { ...n, state: 'down' } : n)) }),
   );
   ask(dark, 1, -5, 20_000);
@@ -151,11 +158,11 @@ test('C1.2 C3.1 behind a more urgent task it is told when that will have had it,
   ]);
 });
 
-test('C1.2 C2.5 the only member, and what nobody reports, have no time of which anybody knows', () => {
+test('C1.2 C2.5 a single member and an unknown node have no retry time', () => {
   const ask = (spec: FleetSpec) => {
     const action = { type: 'lock', scope: { kind: 'node', node: '0' }, duration: null } as const;
     const about = { owner: 'u', mode: 'strong', partial: true, schedule: true } as const;
-    const { refusal, retryAt } = new Desk(new Fleet(spec)).request(
+    const { refusal, retryAt } = new LockManager(new Fleet(spec)).request(
       { ...about, actions: [{ action, at: [0, 0] }] },
       0,
     );
@@ -181,12 +188,12 @@ test.each([
   ['a set', set(), 'unknown'],
   ['a group', group(), 'down'],
 ] as const)(
-  'C1.2 of %s a member that is locked and %3$s besides is named with both, and nobody knows when',
+  'C1.2 %s: a locked and unhealthy member is described as both, without a retry time',
   (_, spec, state) => {
     const nodes = spec.nodes.map((n) => (n.key === '0' ? { ...n, state } : n));
-    const desk = new Desk(new Fleet({ ...spec, nodes }));
+    const manager = new LockManager(new Fleet({ ...spec, nodes }));
     const ask = (uid: string, n: number, mode: Mode) =>
-      desk.request(
+      manager.request(
         {
           uid,
           owner: 'eve',

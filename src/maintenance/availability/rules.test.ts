@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Desk } from './desk.ts';
 import { Fleet } from './fleet.ts';
 import type { Erasure, FleetSpec, LimitSetSpec, NodeSpec, NodeState } from './fleetSpec.ts';
+import { LockManager } from './lockManager.ts';
 import type { Action, Mode } from './types.ts';
 
 const node = (n: number, state: NodeState = 'up', kind: NodeSpec['kind'] = 'storage'): NodeSpec => ({
@@ -22,14 +22,14 @@ function group(erasure: Erasure, count: number, down: readonly number[] = []): F
   return { nodes, groups: [{ id: 1, erasure, vdisks }] };
 }
 
-/** Takes nodes one after the other, each for another task; gives what became of each. */
+/** Requests each node in a separate task and returns the results. */
 function take(spec: FleetSpec, nodes: readonly number[], mode: Mode): readonly string[] {
-  const desk = new Desk(new Fleet(spec));
+  const manager = new LockManager(new Fleet(spec));
   return nodes.map((n) => {
     const scope = { kind: 'node' as const, node: `${n}` };
     const actions = [{ action: { type: 'lock' as const, scope, duration: null }, at: [0, 0] as const }];
-    const answer = desk.request({ owner: 'u', mode, partial: true, schedule: false, actions }, 0);
-    return answer.granted.length > 0 ? 'granted' : (answer.refusal?.reason ?? '');
+    const result = manager.request({ owner: 'u', mode, partial: true, schedule: false, actions }, 0);
+    return result.granted.length > 0 ? 'granted' : (result.refusal?.reason ?? '');
   });
 }
 
@@ -50,14 +50,14 @@ test('C2.2 weak: two of block-4-2; of mirror-3-dc one data centre and one disk o
   expect(take(group('mirror-3-dc', 9), [0, 1, 3, 4, 5], 'weak')).toEqual([ok, ok, ok, VDISKS, VDISKS]);
 });
 
-test('C1.2 C2.2 MNT-06 of three nodes with three disks of a group each, a refusal names the disks, once for each reason', () => {
+test('C1.2 C2.2 MNT-06 a refusal groups the VDisks by node and cause', () => {
   const nodes = [0, 1, 2].map((n) => ({ ...node(n), disks: [1, 2, 3].map((id) => ({ id, ok: true })) }));
   const vdisks = nodes.flatMap((n, realm) =>
     n.disks.map(({ id }) => ({ node: n.key, disk: id, realm, ok: n.key !== '2' || id !== 2 })),
   );
-  const desk = new Desk(new Fleet({ nodes, groups: [{ id: 1, erasure: 'mirror-3-dc', vdisks }] }));
+  const manager = new LockManager(new Fleet({ nodes, groups: [{ id: 1, erasure: 'mirror-3-dc', vdisks }] }));
   const ask = (scope: Action['scope'], mode: Mode) =>
-    desk.request(
+    manager.request(
       {
         uid: `t-${JSON.stringify(scope).replaceAll('"', '')}`,
         owner: 'u',
@@ -79,7 +79,7 @@ test('C1.2 C2.2 MNT-06 of three nodes with three disks of a group each, a refusa
   expect(disk).toContain('Cannot lock node 0');
 });
 
-test('C2.1 C2.2 rings: one in strong, (nToSelect − 1)/2 in weak; replicas of a ring that is out already cost nothing', () => {
+test('C2.1 C2.2 rings: strong allows one, weak (nToSelect − 1)/2, and an unavailable ring counts once', () => {
   const nodes = Array.from({ length: 10 }, (_, n) => node(n, 'up', 'dynamic'));
   const rings = [0, 1, 2, 3, 4].map((r) => [`${2 * r}`, `${2 * r + 1}`]);
   const spec = { nodes, stateStorages: [{ nToSelect: 5, rings, disabled: [] }] };
@@ -87,7 +87,7 @@ test('C2.1 C2.2 rings: one in strong, (nToSelect − 1)/2 in weak; replicas of a
   expect(take(spec, [0, 2, 3, 4], 'weak')).toEqual(['granted', 'granted', 'granted', RINGS]);
 });
 
-test('C2.3 force takes groups, rings and data without parity apart; a lock it respects', () => {
+test('C2.3 force ignores groups, rings and parity, but respects locks', () => {
   expect(take(group('none', 2), [0, 0], 'strong')).toEqual(['NoParity', 'NoParity']);
   expect(take(group('none', 2), [0, 0], 'force')).toEqual(['granted', 'Locked']);
   expect(take(group('block-4-2', 8), [0, 1, 2, 3, 4, 5, 6, 7], 'force').every((v) => v === 'granted')).toBe(
@@ -110,7 +110,7 @@ const limited = (count: number, ...limits: readonly LimitSetSpec[]): FleetSpec =
 const grantsOf = (spec: FleetSpec): number =>
   take(spec, [...spec.nodes.keys()], 'weak').filter((v) => v === 'granted').length;
 
-test('C4.1 limits of cluster and tenant, absolute and in percent; one node may always go when none is out', () => {
+test('C4.1 cluster and tenant limits are absolute or relative, and always allow one node', () => {
   for (const [count, most] of [
     [3, 1],
     [8, 1],
@@ -147,7 +147,7 @@ test('C4.2 of the nodes that can run system tablets strong leaves half, weak one
   expect([granted('strong'), granted('weak'), granted('force')]).toEqual([3, 5, 6]);
 });
 
-test('C5.1 a node is looked at in order: its lock, limits, disks, ring, system tablets', () => {
+test('C5.1 a node is checked in order: lock, limits, VDisks, ring, system tablets', () => {
   const base = group('block-4-2', 8, [7]);
   const nodes = base.nodes;
   const rings = { nToSelect: 5, rings: [['0'], ['7']], disabled: [] };
@@ -161,29 +161,29 @@ test('C5.1 a node is looked at in order: its lock, limits, disks, ring, system t
   expect(first({ nodes })).toBe('granted');
 });
 
-test('C1.4 what is locked counts as unavailable, and whoever has the lock may work on it', () => {
+test('C1.4 a locked node counts as unavailable', () => {
   expect(take(group('block-4-2', 8), [0, 0, 1], 'strong')).toEqual(['granted', 'Locked', VDISKS]);
 });
 
-test('C2.4 smart: strong first, weak for a request that holds nothing of the group, ring or tablets yet, never force', () => {
+test('C2.4 smart falls back to weak only where the request holds nothing, and never to force', () => {
   expect(take(group('block-4-2', 8), [0, 1, 2], 'smart')).toEqual(['granted', 'granted', VDISKS]);
   expect(take(group('block-4-2', 8, [3]), [0, 1], 'smart')).toEqual(['granted', VDISKS]);
   expect(take(group('none', 2), [0], 'smart')).toEqual(['NoParity']);
   const nodes = Array.from({ length: 5 }, (_, n) => node(n, 'up', 'dynamic'));
   const stateStorages = [{ nToSelect: 5, rings: [['0'], ['1'], ['2'], ['3'], ['4']], disabled: [] }];
   expect(take({ nodes, stateStorages }, [0, 1, 2], 'smart')).toEqual(['granted', 'granted', RINGS]);
-  // One request for all of them: what it holds already it may not have a second of.
-  const desk = new Desk(new Fleet(group('block-4-2', 8)));
+  // Requests all nodes in one task.
+  const manager = new LockManager(new Fleet(group('block-4-2', 8)));
   const actions = [0, 1, 2].map((n) => ({
     action: { type: 'lock' as const, scope: { kind: 'node' as const, node: `${n}` }, duration: null },
     at: [n, 0] as const,
   }));
-  const asked = desk.request({ owner: 'u', mode: 'smart', partial: true, schedule: true, actions }, 0);
+  const asked = manager.request({ owner: 'u', mode: 'smart', partial: true, schedule: true, actions }, 0);
   expect(asked.granted.map((p) => p.at[0])).toEqual([0]);
-  expect(desk.check(asked.entry?.id ?? '', 1).granted).toEqual([]);
+  expect(manager.check(asked.entry?.id ?? '', 1).granted).toEqual([]);
 });
 
-test('C1.2 what has no parity is refused for that for good, though a limit that is reached is looked at before', () => {
+test('C1.2 a group without parity is rejected even if a limit is reached first', () => {
   const one = group('none', 2, [1]);
   expect(take({ ...one, limits: [limit('cluster', 2, { nodesLimit: 1 })] }, [0], 'strong')).toEqual([
     'NoParity',
@@ -193,7 +193,7 @@ test('C1.2 what has no parity is refused for that for good, though a limit that 
   expect(take(full, [0], 'strong')).toEqual(['DisabledNodesLimitReached']);
 });
 
-test('C2.4 C5.2 smart takes a host with several disks of a group as weak would, and a second host for another request only as far as that goes', () => {
+test('C2.4 C5.2 smart treats a host with several VDisks of a group as weak mode does', () => {
   const nodes = [0, 1, 2].map((n) => ({ ...node(n), disks: [0, 1, 2].map((id) => ({ id, ok: true })) }));
   const vdisks = nodes.flatMap((n, realm) =>
     n.disks.map(({ id }) => ({ node: n.key, disk: id, realm, ok: true })),
@@ -204,7 +204,7 @@ test('C2.4 C5.2 smart takes a host with several disks of a group as weak would, 
   expect(take(three, [0, 1], 'smart')).toEqual(['granted', VDISKS]);
 });
 
-test('C5.1 C4.1 a disk: its lock and its virtual disks by mode, no limit; its node fills one place in the limits', () => {
+test('C5.1 C4.1 a disk lock is checked by mode, not by limits, but its node counts toward them', () => {
   const nodes = Array.from({ length: 8 }, (_, n) => ({
     ...node(n),
     disks: [
@@ -217,12 +217,14 @@ test('C5.1 C4.1 a disk: its lock and its virtual disks by mode, no limit; its no
     erasure: 'block-4-2' as const,
     vdisks: nodes.map((n) => ({ node: n.key, disk: id, realm: 0, ok: true })),
   }));
-  const desk = new Desk(new Fleet({ nodes, groups, limits: [limit('cluster', 8, { nodesLimit: 1 })] }));
+  const manager = new LockManager(
+    new Fleet({ nodes, groups, limits: [limit('cluster', 8, { nodesLimit: 1 })] }),
+  );
   const ask = (scope: Action['scope']): string => {
     const action = { type: 'lock' as const, scope, duration: null };
     const input = { owner: 'u', mode: 'strong' as const, partial: true, schedule: false };
-    const answer = desk.request({ ...input, actions: [{ action, at: [0, 0] }] }, 0);
-    return answer.granted.length > 0 ? 'granted' : (answer.refusal?.reason ?? '');
+    const result = manager.request({ ...input, actions: [{ action, at: [0, 0] }] }, 0);
+    return result.granted.length > 0 ? 'granted' : (result.refusal?.reason ?? '');
   };
   const disk = (n: number, id: number): Action['scope'] => ({
     kind: 'disks',

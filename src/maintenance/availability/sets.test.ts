@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { LockRequest } from '../../base/lock.ts';
 import { admitMember, releaseMember } from './admit.ts';
-import { Desk } from './desk.ts';
 import { Fleet } from './fleet.ts';
 import type { FleetSpec, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
 import { MEMBER_SETTLE } from './limits.ts';
+import { LockManager } from './lockManager.ts';
 import { completeActions, createTask, dropTask, refreshTask, type TaskSpec } from './tasks.ts';
 import type { Action, Mode } from './types.ts';
 
@@ -49,20 +49,25 @@ const together = (...specs: readonly FleetSpec[]): FleetSpec => ({
 const lock = (scope: Action['scope']): Action => ({ type: 'lock', scope, duration: 10 * MINUTE });
 const host = (name: string): Action => lock({ kind: 'host', host: name });
 
-/** Asks for hosts one after the other and gives what became of each: granted, or the reason. */
-function ask(desk: Desk, hosts: readonly string[], mode: Mode = 'strong', now = 0): readonly string[] {
+/** Requests the hosts in turn and returns `granted` or the reason for each. */
+function ask(
+  manager: LockManager,
+  hosts: readonly string[],
+  mode: Mode = 'strong',
+  now = 0,
+): readonly string[] {
   return hosts.map((name) => {
-    const answer = desk.request(
+    const result = manager.request(
       { owner: 'u', mode, partial: true, schedule: false, actions: [{ action: host(name), at: [0, 0] }] },
       now,
     );
-    return answer.granted.length > 0 ? 'granted' : (answer.refusal?.reason ?? '');
+    return result.granted.length > 0 ? 'granted' : (result.refusal?.reason ?? '');
   });
 }
 const asked = (spec: FleetSpec, hosts: readonly string[], mode?: Mode): readonly string[] =>
-  ask(new Desk(new Fleet(spec)), hosts, mode);
+  ask(new LockManager(new Fleet(spec)), hosts, mode);
 
-test('C2.5 strong takes one voter of five, weak as many as leave a majority', () => {
+test('C2.5 strong grants one voter of five, weak as many as leave a majority', () => {
   expect(asked(set('a', 'uuuuu'), ['h0', 'h1', 'h2'])).toEqual([
     'granted',
     'TooManyUnavailableMembers',
@@ -75,20 +80,20 @@ test('C2.5 strong takes one voter of five, weak as many as leave a majority', ()
   ]);
 });
 
-test('C2.5 MNT-25 of three members one may go, in strong and in weak', () => {
+test('C2.5 MNT-25 every mode except force grants one member of three', () => {
   for (const mode of ['strong', 'weak', 'smart'] as const)
     expect(asked(set('a', 'uuu'), ['h0', 'h1'], mode)).toEqual(['granted', 'WouldLoseMajority']);
 });
 
-test('C5.3 a member that is down or unknown counts as out, and may be worked on itself', () => {
+test('C5.3 a down or unknown member counts as unavailable and can itself be locked', () => {
   for (const letters of ['udu', 'u?u'])
     expect(asked(set('a', letters), ['h0', 'h1'])).toEqual(['WouldLoseMajority', 'granted']);
 });
 
-test('C2.4 smart takes a second voter for another task only, and never a majority', () => {
-  const desk = new Desk(new Fleet(set('a', 'uuuuu')));
-  expect(ask(desk, ['h0', 'h1', 'h2'], 'smart')).toEqual(['granted', 'granted', 'WouldLoseMajority']);
-  const own = new Desk(new Fleet(set('b', 'uuuuu'))).request(
+test('C2.4 smart grants a second voter only to another task, and keeps the majority', () => {
+  const manager = new LockManager(new Fleet(set('a', 'uuuuu')));
+  expect(ask(manager, ['h0', 'h1', 'h2'], 'smart')).toEqual(['granted', 'granted', 'WouldLoseMajority']);
+  const own = new LockManager(new Fleet(set('b', 'uuuuu'))).request(
     {
       owner: 'u',
       mode: 'smart',
@@ -118,7 +123,7 @@ test('C2.5 an electable member remains', () => {
   expect(asked(fleet, ['h0', 'h1'])).toEqual(['NoElectableMember', 'granted']);
 });
 
-test('C2.5 the last copy of the data is never released short of force', () => {
+test('C2.5 only force grants the last healthy copy of the data', () => {
   const spec = set('a', 'udd', { interruption: true });
   for (const mode of ['strong', 'weak', 'smart'] as const)
     expect(asked(spec, ['h0'], mode)).toEqual(['LastCopy']);
@@ -126,8 +131,8 @@ test('C2.5 the last copy of the data is never released short of force', () => {
 });
 
 test('C2.5 MNT-23 a single member waits with a hint, unless the spec allows interruption', () => {
-  const desk = new Desk(new Fleet(set('a', 'u')));
-  const { refusal } = desk.request(
+  const manager = new LockManager(new Fleet(set('a', 'u')));
+  const { refusal } = manager.request(
     {
       owner: 'u',
       mode: 'strong',
@@ -145,7 +150,7 @@ test('C2.5 MNT-23 a single member waits with a hint, unless the spec allows inte
   expect(asked(set('a', 'u'), ['h0'], 'force')).toEqual(['granted']);
 });
 
-test('C2.5 interruption that is allowed does not give away a set that can spare a member', () => {
+test('C2.5 an allowed interruption does not apply to a replica set that normally tolerates the loss', () => {
   expect(asked(set('a', 'udu', { interruption: true }), ['h0'])).toEqual(['WouldLoseMajority']);
 });
 
@@ -156,8 +161,10 @@ test('C2.5 config servers count for every shard behind them', () => {
   expect(asked(healthy, ['h0', 'h1', 'h10'])).toEqual(['granted', 'WouldLoseMajority', 'granted']);
   const sick = together(set('cfg', 'udd', { role: 'config' }), shard('s0'));
   expect(asked(sick, ['h10'])).toEqual(['ConfigServersUnavailable']);
-  const desk = new Desk(new Fleet(together(set('cfg', 'uud', { role: 'config' }), shard('s0'), shard('s1'))));
-  const answer = desk.request(
+  const manager = new LockManager(
+    new Fleet(together(set('cfg', 'uud', { role: 'config' }), shard('s0'), shard('s1'))),
+  );
+  const result = manager.request(
     {
       owner: 'u',
       mode: 'weak',
@@ -167,12 +174,12 @@ test('C2.5 config servers count for every shard behind them', () => {
     },
     0,
   );
-  expect(answer.refusal?.message).toBe(
+  expect(result.refusal?.message).toBe(
     'cfg would have 1 of 3 voting members available, but a majority is 2, and every shard depends on it: s0, s1; unavailable: cfg-2 (down) on h2',
   );
 });
 
-test('C2.5 C5.2 members of one host are too many for the write concern, whoever acknowledges too late is there', () => {
+test('C2.5 C5.2 a host that the write concern needs is rejected; delayed members do not count', () => {
   const one = set('a', 'uuunz', { writeConcern: 3 });
   const nodes = one.nodes.map((n, i) => (i === 3 ? { ...n, host: 'h0' } : n));
   expect(asked({ ...one, nodes }, ['h0'])).toEqual(['TooManyOnOneHost']);
@@ -183,7 +190,7 @@ test('C2.5 C5.2 members of one host are too many for the write concern, whoever 
   expect(asked({ ...more, nodes: down }, ['h0'])).toEqual(['WriteConcernUnsatisfiable']);
 });
 
-test('C5.2 C6.3 a host takes all its members: two of one set on it are too many in strong', () => {
+test('C5.2 C6.3 strong rejects a host with two voters of one replica set', () => {
   const one = set('a', 'uuuuu');
   const nodes = one.nodes.map((n, i) => (i === 1 ? { ...n, host: 'h0' } : n));
   expect(asked({ ...one, nodes }, ['h0'])).toEqual(['TooManyOnOneHost']);
@@ -193,7 +200,7 @@ test('C5.2 C6.3 a host takes all its members: two of one set on it are too many 
   expect(asked(several, ['h0', 'h2', 'h1'])).toEqual(['WouldLoseMajority', 'WouldLoseMajority', 'granted']);
 });
 
-test('C2.5 routers are limited by share; one may always go', () => {
+test('C2.5 routers are limited by percentage', () => {
   const nodes = Array.from(
     { length: 10 },
     (_, i): NodeSpec => ({
@@ -216,10 +223,10 @@ test('C2.5 routers are limited by share; one may always go', () => {
   expect(asked({ nodes, limits }, ['h0', 'h1', 'h2'])).toEqual(['granted', 'granted', 'RouterLimitReached']);
 });
 
-test('C1.2 MNT-05 a refusal names lock, holder, task, deadline and the members in the way, and the true time', () => {
-  const desk = new Desk(new Fleet(together(set('a', 'uuu'), set('b', 'uuu'))));
+test('C1.2 MNT-05 a refusal names the lock, owner, task, deadline, members and retry time', () => {
+  const manager = new LockManager(new Fleet(together(set('a', 'uuu'), set('b', 'uuu'))));
   const hosts = (uid: string, name: string) =>
-    desk.request(
+    manager.request(
       {
         uid,
         owner: 'eve',
@@ -260,15 +267,15 @@ const member = (id: string, node: string, priority = 0): LockRequest => ({
   duration: 5 * MINUTE,
 });
 
-test('C3.2 S13 the control plane asks like everybody else: a granted host makes it wait, and the reverse', () => {
-  const desk = new Desk(new Fleet(set('a', 'uuu')));
-  const first = admitMember(desk, member('a/0', 'a-0'), 0);
+test('C3.2 S13 Belay’s own locks and users’ locks block each other', () => {
+  const manager = new LockManager(new Fleet(set('a', 'uuu')));
+  const first = admitMember(manager, member('a/0', 'a-0'), 0);
   expect(first.kind).toBe('granted');
-  expect(admitMember(desk, member('a/0', 'a-0'), 0)).toEqual(first);
-  expect(ask(desk, ['h1'])).toEqual(['WouldLoseMajority']);
-  releaseMember(desk, 'a/0');
-  expect(ask(desk, ['h1'])).toEqual(['granted']);
-  const refused = admitMember(desk, member('a/2', 'a-2'), 0);
+  expect(admitMember(manager, member('a/0', 'a-0'), 0)).toEqual(first);
+  expect(ask(manager, ['h1'])).toEqual(['WouldLoseMajority']);
+  releaseMember(manager, 'a/0');
+  expect(ask(manager, ['h1'])).toEqual(['granted']);
+  const refused = admitMember(manager, member('a/2', 'a-2'), 0);
   expect(refused).toMatchObject({
     kind: 'refused',
     refusal: { reason: 'WouldLoseMajority' },
@@ -276,9 +283,9 @@ test('C3.2 S13 the control plane asks like everybody else: a granted host makes 
   });
 });
 
-test('C3.1 C3.2 a pending urgent repair holds back a routine step, and an urgent step a routine task', () => {
-  const desk = new Desk(new Fleet(set('a', 'uuu')));
-  ask(desk, ['h2']);
+test('C3.1 C3.2 priorities apply between Belay’s steps and users’ tasks', () => {
+  const manager = new LockManager(new Fleet(set('a', 'uuu')));
+  ask(manager, ['h2']);
   const urgent = {
     owner: 'eve',
     uid: 'repair',
@@ -287,31 +294,31 @@ test('C3.1 C3.2 a pending urgent repair holds back a routine step, and an urgent
     schedule: true,
     priority: -10,
   };
-  desk.request({ ...urgent, actions: [{ action: host('h1'), at: [0, 0] }] }, 0);
-  desk.complete('u-p-1');
-  expect(admitMember(desk, member('a/0', 'a-0'), 0)).toMatchObject({ kind: 'refused' });
-  expect(admitMember(desk, member('a/0', 'a-0', -20), 0)).toMatchObject({ kind: 'granted' });
-  releaseMember(desk, 'a/0');
-  desk.drop('eve-r-2');
-  ask(desk, ['h2']);
-  expect(admitMember(desk, member('a/0', 'a-0', -20), 0)).toMatchObject({ kind: 'refused' });
-  for (const entry of [...desk.entries()]) if (entry.owner === 'u') desk.drop(entry.id);
-  expect(ask(desk, ['h1'])).toEqual(['WouldLoseMajority']);
+  manager.request({ ...urgent, actions: [{ action: host('h1'), at: [0, 0] }] }, 0);
+  manager.complete('u-p-1');
+  expect(admitMember(manager, member('a/0', 'a-0'), 0)).toMatchObject({ kind: 'refused' });
+  expect(admitMember(manager, member('a/0', 'a-0', -20), 0)).toMatchObject({ kind: 'granted' });
+  releaseMember(manager, 'a/0');
+  manager.drop('eve-r-2');
+  ask(manager, ['h2']);
+  expect(admitMember(manager, member('a/0', 'a-0', -20), 0)).toMatchObject({ kind: 'refused' });
+  for (const entry of [...manager.entries()]) if (entry.owner === 'u') manager.drop(entry.id);
+  expect(ask(manager, ['h1'])).toEqual(['WouldLoseMajority']);
 });
 
-test('C1.2 a host that can never be granted is refused for that, whatever passing thing is met on it first', () => {
+test('C1.2 a permanent obstacle on a host is reported before a temporary one', () => {
   const all = together(set('a', 'udu'), set('b', 'uuuuu'));
   const nodes = all.nodes.map((n) => (n.key === 'b-1' ? { ...n, host: 'h0' } : n));
   expect(asked({ ...all, nodes }, ['h0', 'h2'])).toEqual(['TooManyOnOneHost', 'WouldLoseMajority']);
   expect(asked({ ...all, nodes }, ['h0'], 'weak')).toEqual(['WouldLoseMajority']);
 });
 
-test('C1.2 a host that can never be granted in a mode is refused at once, and holds nobody back', () => {
+test('C1.2 a host that can never be granted blocks no other request', () => {
   const spec = set('a', 'uuu');
-  const desk = new Desk(
+  const manager = new LockManager(
     new Fleet({ ...spec, nodes: spec.nodes.map((n, i) => (i < 2 ? { ...n, host: 'h0' } : n)) }),
   );
-  const reply = desk.request(
+  const reply = manager.request(
     {
       uid: 'hopeless',
       owner: 'u',
@@ -326,12 +333,12 @@ test('C1.2 a host that can never be granted in a mode is refused at once, and ho
   expect(reply.pending.map((p) => p.refusal?.message)).toEqual([
     'a-0, a-1 of a would be unavailable at the same time because they are on one host, which weak mode does not allow; move them to separate hosts, use another mode, or use force mode (causes downtime)',
   ]);
-  desk.complete('u-p-1');
-  expect(admitMember(desk, member('a/0', 'a-0', 5), 0).kind).toBe('granted');
+  manager.complete('u-p-1');
+  expect(admitMember(manager, member('a/0', 'a-0', 5), 0).kind).toBe('granted');
 });
 
-test('ROL-06 a member counts as out for some seconds after its work: what is known of it may be from before', () => {
-  const desk = new Desk(new Fleet(set('a', 'uuu')));
+test('ROL-06 a released member counts as unavailable during its settling time', () => {
+  const manager = new LockManager(new Fleet(set('a', 'uuu')));
   const task: TaskSpec = {
     uid: 'roll',
     owner: 'eve',
@@ -342,37 +349,44 @@ test('ROL-06 a member counts as out for some seconds after its work: what is kno
     maxInFlight: 1,
     groups: [[host('h0')], [host('h1')]],
   };
-  createTask(desk, task, 0);
-  completeActions(desk, ['eve-p-1'], 1_000);
-  const soon = refreshTask(desk, 'roll', 2_000);
+  createTask(manager, task, 0);
+  completeActions(manager, ['eve-p-1'], 1_000);
+  const soon = refreshTask(manager, 'roll', 2_000);
   expect(soon.groups[0]?.[0]?.details).toContain(
     'a-0 (recently released by task roll (owner eve) and treated as unavailable until 1970-01-01T00:00:06Z while its health is rechecked)',
   );
   expect(soon.retryAfter).toBe(6_000);
-  const itself = createTask(desk, { ...task, uid: 'again', groups: [[host('h0')]] }, 2_000).groups.flat()[0];
+  const itself = createTask(
+    manager,
+    { ...task, uid: 'again', groups: [[host('h0')]] },
+    2_000,
+  ).groups.flat()[0];
   expect([itself?.reason, itself?.refusal?.by]).toEqual([
     'Settling',
     [{ kind: 'settling', item: 'a-0', task: 'roll', owner: 'eve', until: 6_000 }],
   ]);
-  desk.drop(desk.task('again')?.id ?? '');
-  expect(refreshTask(desk, 'roll', 6_001).groups[0]?.[0]?.status).toBe('PERFORMED');
-  expect(desk.announcements()).toEqual([]);
+  manager.drop(manager.task('again')?.id ?? '');
+  expect(refreshTask(manager, 'roll', 6_001).groups[0]?.[0]?.status).toBe('PERFORMED');
+  expect(manager.announcements()).toEqual([]);
 });
 
-test('ROL-06 C1.3 however work ends, members settle: completed, dropped or expired, and not where nothing was done', () => {
-  const roll = (end: (desk: Desk) => void, at: number): readonly (string | undefined)[] => {
-    const desk = new Desk(new Fleet(set('a', 'uuu')));
+test('ROL-06 C1.3 members settle after a lock is completed, dropped or expired, unless it was unused', () => {
+  const roll = (end: (manager: LockManager) => void, at: number): readonly (string | undefined)[] => {
+    const manager = new LockManager(new Fleet(set('a', 'uuu')));
     const spec = { owner: 'eve', description: '', mode: 'strong' as const, priority: 0, dryRun: false };
-    createTask(desk, { ...spec, uid: 'roll', maxInFlight: 0, groups: [[host('h0')]] }, 0);
-    end(desk);
+    createTask(manager, { ...spec, uid: 'roll', maxInFlight: 0, groups: [[host('h0')]] }, 0);
+    end(manager);
     return [at, at + 6_000].map(
-      (now) => admitMember(desk, member(`a/${now}`, 'a-1'), now, { dry: true }).kind,
+      (now) => admitMember(manager, member(`a/${now}`, 'a-1'), now, { dry: true }).kind,
     );
   };
-  expect(roll((desk) => completeActions(desk, ['eve-p-1'], 1_000), 1_000)).toEqual(['refused', 'granted']);
-  expect(roll((desk) => dropTask(desk, 'roll', 1_000), 1_000)).toEqual(['refused', 'granted']);
+  expect(roll((manager) => completeActions(manager, ['eve-p-1'], 1_000), 1_000)).toEqual([
+    'refused',
+    'granted',
+  ]);
+  expect(roll((manager) => dropTask(manager, 'roll', 1_000), 1_000)).toEqual(['refused', 'granted']);
   expect(roll(() => {}, 10 * MINUTE)).toEqual(['refused', 'granted']);
-  expect(roll((desk) => desk.drop('eve-r-1'), 1_000)).toEqual(['granted', 'granted']);
+  expect(roll((manager) => manager.drop('eve-r-1'), 1_000)).toEqual(['granted', 'granted']);
 });
 
 test('a stopped member is granted whatever the health of its peers; an unhealthy or unknown one is not', () => {

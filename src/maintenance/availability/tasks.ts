@@ -1,88 +1,17 @@
-/**
- * Maintenance tasks as people and programs ask for them (C1): validation, the words of an answer, and which outcome of the
- * desk is which status. YDB's gRPC service, REST and the command line all go through here.
- */
-import { type Millis, SECOND } from '../../base/units.ts';
-import { inFlightProblem, LOCK_DURATION } from '../../model/index.ts';
-import { isHold } from './admit.ts';
-import { type Answer, numberOf, priorityProblem } from './answers.ts';
-import { BETTER, type Compat, ORIGINAL } from './compat.ts';
-import type { Desk } from './desk.ts';
-import { MAX_ACTIONS, MAX_DESCRIPTION_LENGTH, MAX_HOST_LENGTH, MAX_UID_LENGTH } from './limits.ts';
-import { resolve } from './resolve.ts';
-import { refuse } from './rules/look.ts';
-import {
-  type Action,
-  type Code,
-  type Entry,
-  HOLD,
-  type Mode,
-  type Pending,
-  type Permission,
-  type ReasonCode,
-  type Refusal,
-} from './types.ts';
+/** The task operations behind REST, gRPC and the CLI. */
+import type { Millis } from '../../base/units.ts';
+import { isInternal } from './admit.ts';
+import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from './compat.ts';
+import type { LockManager } from './lockManager.ts';
+import { type LockResult, numberOf } from './requests.ts';
+import { refuse } from './rules/context.ts';
+import type { ActionView, TaskOptions, TaskReply, TaskSpec, TaskStatus } from './taskTypes.ts';
+import { problemOf } from './taskValidation.ts';
+import type { Code, Entry, Mode, Pending, Permission, ReasonCode } from './types.ts';
 
-/** YDB's status of an operation; REST maps it to codes of errors. */
-export type TaskStatus = 'SUCCESS' | 'BAD_REQUEST' | 'UNSUPPORTED' | 'UNAVAILABLE' | 'INTERNAL_ERROR';
+export type * from './taskTypes.ts';
 
-export interface TaskSpec {
-  readonly uid: string;
-  readonly owner: string;
-  readonly description: string;
-  /** Null: the client named none, or one that does not exist. */
-  readonly mode: Mode | null;
-  readonly priority: number;
-  readonly dryRun: boolean;
-  readonly maxInFlight: number;
-  /** Primaries among what is taken hand over before it is granted. */
-  readonly stepDown?: boolean;
-  readonly groups: readonly (readonly Action[])[];
-}
-
-export interface TaskOptions {
-  readonly compat?: Compat;
-  /** Whether `smart` may be asked for. */
-  readonly smart?: boolean;
-  /** Whether one group may hold several actions. */
-  readonly composite?: boolean;
-  readonly priorities?: boolean;
-  /** A dry run tells what would be given if new grants were not switched off. */
-  readonly evenOff?: boolean;
-  /** Whether whoever drains and cordons nodes can be reached to take it back. */
-  readonly tabletsReachable?: boolean;
-}
-
-/** One action in an answer. */
-export interface ActionView {
-  readonly action: Action;
-  readonly status: 'PENDING' | 'PERFORMED' | 'IN_PROGRESS';
-  /** Null: it was not looked at. */
-  readonly reason: ReasonCode | 'OK' | null;
-  readonly details: string;
-  readonly deadline: Millis | null;
-  /** Identity of a granted action; null while it waits, and in a dry run. */
-  readonly id: string | null;
-  readonly at: readonly [group: number, action: number];
-  readonly refusal: Refusal | null;
-}
-
-export interface TaskReply {
-  readonly status: TaskStatus;
-  readonly issues: readonly string[];
-  readonly uid: string;
-  /** One list per group of the answer. */
-  readonly groups: readonly (readonly ActionView[])[];
-  readonly retryAfter: Millis | null;
-  /** This call granted an action. */
-  readonly granted?: boolean;
-  readonly createTime: Millis | null;
-  readonly lastRefreshTime: Millis | null;
-  /** Null: there is no such task. */
-  readonly entry: Entry | null;
-}
-
-/** YDB's names of reasons (`ACTION_REASON_…`); what it has no name for is GENERIC. */
+/** YDB's `ACTION_REASON_…` name, or GENERIC if it has none. */
 export const ydbReason = (reason: ReasonCode | 'OK' | null): string =>
   reason === null ? 'UNSPECIFIED' : (YDB_REASONS[reason] ?? 'GENERIC');
 
@@ -121,13 +50,18 @@ const failed = (status: TaskStatus, uid: string, issue: string): TaskReply => ({
   entry: null,
 });
 
-/** Makes a task and tries all of it at once. Nothing is left behind when it is refused for good (C1.5). */
-export function createTask(desk: Desk, spec: TaskSpec, now: Millis, options: TaskOptions = {}): TaskReply {
-  desk.expire(now);
-  const problem = problemOf(desk, spec, options);
+/** Creates and evaluates a task. A rejected task is not stored. */
+export function createTask(
+  manager: LockManager,
+  spec: TaskSpec,
+  now: Millis,
+  options: TaskOptions = {},
+): TaskReply {
+  manager.expire(now);
+  const problem = problemOf(manager, spec, options);
   if (problem !== null) return failed(problem[0], spec.uid, problem[1]);
   const composite = spec.groups.length === 1 && (spec.groups[0]?.length ?? 0) > 1;
-  const answer = desk.request(
+  const result = manager.request(
     {
       uid: spec.uid,
       owner: spec.owner,
@@ -137,175 +71,105 @@ export function createTask(desk: Desk, spec: TaskSpec, now: Millis, options: Tas
       partial: !composite,
       maxInFlight: spec.maxInFlight,
       stepDown: spec.stepDown === true,
-      compat: options.compat === ORIGINAL,
+      compat: options.compat === YDB_BEHAVIOUR,
       actions: spec.groups.flatMap((group, g) => group.map((action, a) => ({ action, at: [g, a] as const }))),
       schedule: true,
       dry: spec.dryRun,
     },
     now,
   );
-  const status = STATUS[answer.code];
-  if (status !== 'SUCCESS') return failed(status, spec.uid, answer.refusal?.message ?? answer.code);
-  if (!spec.dryRun) desk.expired.removeTask(spec.uid);
-  return spec.dryRun ? dryReply(spec, answer, composite, now, options) : replyOf(desk, spec.uid, answer, now);
+  const status = STATUS[result.code];
+  if (status !== 'SUCCESS') return failed(status, spec.uid, result.refusal?.message ?? result.code);
+  if (!spec.dryRun) manager.expired.removeTask(spec.uid);
+  return spec.dryRun
+    ? dryReply(spec, result, composite, now, options)
+    : replyOf(manager, spec.uid, result, now);
 }
 
-/** The first thing wrong with a task, in the order YDB looks. */
-function problemOf(desk: Desk, spec: TaskSpec, options: TaskOptions): readonly [TaskStatus, string] | null {
-  if (spec.mode === null) return ['BAD_REQUEST', 'Unknown availability mode'];
-  if (spec.mode === 'smart' && options.smart === false)
-    return ['BAD_REQUEST', 'Unknown availability mode: smart is disabled'];
-  if (spec.owner === '') return ['BAD_REQUEST', 'Missing user in request'];
-  if (spec.uid.startsWith(HOLD))
-    return ['BAD_REQUEST', `Names that begin with ${HOLD} are reserved for the control plane: ${spec.uid}`];
-  if (desk.task(spec.uid) !== undefined)
-    return ['BAD_REQUEST', `Maintenance task already exists: ${spec.uid}`];
-  if (spec.uid.length > MAX_UID_LENGTH)
-    return ['BAD_REQUEST', `task_uid is longer than ${MAX_UID_LENGTH} characters`];
-  if (spec.description.length > MAX_DESCRIPTION_LENGTH)
-    return ['BAD_REQUEST', `description is longer than ${MAX_DESCRIPTION_LENGTH} characters`];
-  return groupsProblem(spec, options) ?? capProblem(spec, options) ?? actionsProblem(desk, spec, options);
+/** Users cannot change Belay's own locks. */
+function userTask(manager: LockManager, uid: string): Entry | undefined {
+  const entry = manager.task(uid);
+  return entry === undefined || isInternal(entry) ? undefined : entry;
 }
 
-function groupsProblem(spec: TaskSpec, options: TaskOptions): readonly [TaskStatus, string] | null {
-  const { groups } = spec;
-  if (groups.length === 0 || groups.some((group) => group.length === 0))
-    return ['BAD_REQUEST', 'Empty actions'];
-  const many = groups.some((group) => group.length > 1);
-  if (groups.length > 1 && many)
-    return [
-      'UNSUPPORTED',
-      'A task is either a single composite action group or many groups with one action each',
-    ];
-  if (many && options.composite === false) return ['UNSUPPORTED', 'Composite action groups are disabled'];
-  const count = groups.reduce((sum, group) => sum + group.length, 0);
-  return count > MAX_ACTIONS ? ['BAD_REQUEST', `a task can have at most ${MAX_ACTIONS} actions`] : null;
-}
-
-/** More than may be held at a time is never granted together. The original does not look at it for a group. */
-function capProblem(
-  { groups, maxInFlight }: TaskSpec,
-  { compat = BETTER }: TaskOptions,
-): readonly [TaskStatus, string] | null {
-  if (compat.hopelessStaysPending) return null;
-  const sizes = groups.map((group) => group.length);
-  const problem = inFlightProblem(maxInFlight, sizes);
-  return problem === null ? null : ['BAD_REQUEST', `the limit on actions in flight ${problem}`];
-}
-
-function actionsProblem(
-  desk: Desk,
-  spec: TaskSpec,
-  options: TaskOptions,
-): readonly [TaskStatus, string] | null {
-  const { compat = BETTER } = options;
-  const wrong = priorityProblem(spec.priority, options.priorities !== false);
-  for (const action of spec.groups.flat()) {
-    const { scope, type } = action;
-    if (type !== 'lock' && scope.kind !== 'node')
-      return ['BAD_REQUEST', `Unsupported scope: ${type} applies only to a node`];
-    if (scope.kind === 'host' && scope.host.length > MAX_HOST_LENGTH)
-      return ['BAD_REQUEST', `host is longer than ${MAX_HOST_LENGTH} characters`];
-    const duration = durationProblem(action, compat);
-    if (duration !== null) return ['BAD_REQUEST', duration];
-  }
-  if (wrong !== null) return ['BAD_REQUEST', wrong];
-  if (compat.hopelessStaysPending) return null;
-  // What is not there will not be there later: better a clear word now than an action that waits for ever.
-  for (const action of spec.groups.flat()) {
-    const target = resolve(desk.fleet, action);
-    if (target.kind === 'none') return ['BAD_REQUEST', target.refusal.message];
-  }
-  return null;
-}
-
-/** A lock that is over before it begins would be told as granted, and one without a sensible end would stay for good. */
-function durationProblem({ type, duration }: Action, { emptyDurations }: Compat): string | null {
-  if (type !== 'lock' || duration === null) return null;
-  const { least, most, text } = LOCK_DURATION;
-  if ((duration >= least || emptyDurations) && duration <= most) return null;
-  return `duration ${text}, not ${duration / SECOND} s`;
-}
-
-/** What the control plane holds for itself it alone gives back. */
-function personsTask(desk: Desk, uid: string): Entry | undefined {
-  const entry = desk.task(uid);
-  return entry === undefined || isHold(entry) ? undefined : entry;
-}
-
-/** Tries the pending rest again (C1.3). */
-export function refreshTask(desk: Desk, uid: string, now: Millis): TaskReply {
-  desk.expire(now);
-  const entry = personsTask(desk, uid);
+/** Retries the task's pending actions. */
+export function refreshTask(manager: LockManager, uid: string, now: Millis): TaskReply {
+  manager.expire(now);
+  const entry = userTask(manager, uid);
   if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
-  const answer = desk.check(entry.id, now);
-  const status = STATUS[answer.code];
-  // The rest of a task waits whatever became of its components: only the switch and a fault are worth an error.
+  const result = manager.check(entry.id, now);
+  const status = STATUS[result.code];
+  // Actions stay pending even if their components have been removed, so only this status is an error.
   if (status === 'UNAVAILABLE')
-    return { ...viewOf(desk, uid), status, issues: [answer.refusal?.message ?? ''] };
-  return replyOf(desk, uid, answer, now);
+    return { ...viewOf(manager, uid), status, issues: [result.refusal?.message ?? ''] };
+  return replyOf(manager, uid, result, now);
 }
 
 /** The request for the expired, uncompleted actions of a task that has ended; null if there are none. */
-export function expiredTask(desk: Desk, uid: string, now: Millis): TaskSpec | null {
-  desk.expire(now);
-  const locks = desk.expired.ofTask(uid, now);
-  if (locks[0] === undefined || desk.task(uid) !== undefined) return null;
+export function expiredTask(manager: LockManager, uid: string, now: Millis): TaskSpec | null {
+  manager.expire(now);
+  const locks = manager.expired.ofTask(uid, now);
+  if (locks[0] === undefined || manager.task(uid) !== undefined) return null;
   const { partial, ...task } = locks[0].task;
   const actions = locks.map(({ action }) => action);
   return { ...task, uid, dryRun: false, groups: partial ? actions.map((action) => [action]) : [actions] };
 }
 
-/** How a task stands; nothing is tried. */
-export function getTask(desk: Desk, uid: string, now: Millis): TaskReply {
-  desk.expire(now);
-  return viewOf(desk, uid);
+/** The task as last evaluated. */
+export function getTask(manager: LockManager, uid: string, now: Millis): TaskReply {
+  manager.expire(now);
+  return viewOf(manager, uid);
 }
 
-/** How a task stands, with what stands in the way now and not when it was last tried; nothing is changed. */
-export function currentTask(desk: Desk, uid: string, now: Millis): TaskReply {
-  desk.expire(now);
-  const entry = desk.task(uid);
-  // The original tells what it noted when it last tried.
-  if (entry === undefined || entry.pending.length === 0 || entry.compat === true) return viewOf(desk, uid);
-  const { pending, retryAfter } = waitsNow(desk, entry, now);
+/** The task with the current reasons for its pending actions. Grants nothing. */
+export function currentTask(manager: LockManager, uid: string, now: Millis): TaskReply {
+  manager.expire(now);
+  const entry = manager.task(uid);
+  // YDB returns the reasons of the last evaluation.
+  if (entry === undefined || entry.pending.length === 0 || entry.compat === true) return viewOf(manager, uid);
+  const { pending, retryAfter } = currentPending(manager, entry, now);
   const views = [...byId(entry.held).map(performedView), ...pending];
   return { ...base(entry, grouped(views, entry.partial)), retryAfter };
 }
 
-/** What stands in the way of what waits, and when to ask again, as it is at this moment and not as it was when last tried. */
-function waitsNow(
-  desk: Desk,
+/** The current reasons and retry time of the pending actions, from a dry run. */
+function currentPending(
+  manager: LockManager,
   entry: Entry,
   now: Millis,
 ): { readonly pending: readonly ActionView[]; readonly retryAfter: Millis | null } {
-  const answer = desk.check(entry.id, now, { dry: true });
-  if (answer.code === 'ERROR_TEMP') return { pending: pendingViews(entry), retryAfter: null };
-  const refusals = new Map(answer.pending.map((p) => [`${p.at}`, p.refusal]));
+  const result = manager.check(entry.id, now, { dry: true });
+  if (result.code === 'ERROR_TEMP') return { pending: pendingViews(entry), retryAfter: null };
+  const refusals = new Map(result.pending.map((p) => [`${p.at}`, p.refusal]));
   const free = refuse('DISALLOW_TEMP', 'AskAgain', 'no longer blocked', [], now);
   const pending = entry.pending.map((p) => ({ ...p, refusal: refusals.get(`${p.at}`) ?? null }));
-  const told = pending.map((p) => (refusals.has(`${p.at}`) ? p : { ...p, refusal: free }));
+  const shown = pending.map((p) => (refusals.has(`${p.at}`) ? p : { ...p, refusal: free }));
   return {
-    pending: pendingViews({ ...entry, pending: told }),
-    retryAfter: answer.granted.length > 0 ? now : answer.retryAt,
+    pending: pendingViews({ ...entry, pending: shown }),
+    retryAfter: result.granted.length > 0 ? now : result.retryAt,
   };
 }
 
-/** Identities of all tasks, or of one owner's, in the order they were made. */
-export function listTasks(desk: Desk, owner: string, now: Millis): readonly string[] {
-  desk.expire(now);
+/** The uids of all tasks, or of one owner's, oldest first. */
+export function listTasks(manager: LockManager, owner: string, now: Millis): readonly string[] {
+  manager.expire(now);
   const uids: string[] = [];
-  for (const entry of desk.entries()) {
+  for (const entry of manager.entries()) {
     if (entry.uid !== null && (owner === '' || entry.owner === owner)) uids.push(entry.uid);
   }
   return uids;
 }
 
-/** The task goes with everything it holds and wants. */
-export function dropTask(desk: Desk, uid: string, now: Millis, options: TaskOptions = {}): TaskReply {
-  desk.expire(now);
-  desk.expired.removeTask(uid);
-  const entry = personsTask(desk, uid);
+/** Deletes the task and releases its locks. */
+export function dropTask(
+  manager: LockManager,
+  uid: string,
+  now: Millis,
+  options: TaskOptions = {},
+): TaskReply {
+  manager.expire(now);
+  manager.expired.removeTask(uid);
+  const entry = userTask(manager, uid);
   if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
   const undone = entry.held.some((p) => p.action.type !== 'lock');
   if (undone && options.tabletsReachable === false)
@@ -314,7 +178,7 @@ export function dropTask(desk: Desk, uid: string, now: Millis, options: TaskOpti
       uid,
       'the drain or cordon cannot be reverted now: the service that performs it is unreachable',
     );
-  desk.drop(entry.id, now);
+  manager.drop(entry.id, now);
   return { ...failed('SUCCESS', uid, ''), issues: [] };
 }
 
@@ -324,7 +188,7 @@ export interface CompleteReply {
   readonly actions: readonly { readonly id: string; readonly task: string; readonly status: TaskStatus }[];
 }
 
-/** A granted action, and the task it is thought to belong to where that is told. */
+/** A lock id, optionally with the task that must hold it. */
 export interface ActionRef {
   readonly id: string;
   readonly task?: string;
@@ -332,13 +196,13 @@ export interface ActionRef {
   readonly mayHaveEnded?: boolean;
 }
 
-/** Gives granted actions back before their deadline: all of them or, when one is unknown or of another task, none. */
+/** Releases all of the locks, or none if one is unknown or belongs to another task. */
 export function completeActions(
-  desk: Desk,
+  manager: LockManager,
   asked: readonly (ActionRef | string)[],
   now: Millis,
 ): CompleteReply {
-  desk.expire(now);
+  manager.expire(now);
   const refs = asked.map((ref): ActionRef => (typeof ref === 'string' ? { id: ref } : ref));
   const ids = refs.map(({ id }) => id);
   const refuse = (status: TaskStatus, issue: string): CompleteReply => ({
@@ -352,11 +216,11 @@ export function completeActions(
       'BAD_REQUEST',
       'The action is not granted yet, so it has no id; refresh the task until it is granted, or drop the task',
     );
-  const { nextPermission } = desk.book();
+  const { nextPermission } = manager.lockState();
   const wasIssued = (id: string): boolean => /-p-[1-9]\d*$/.test(id) && numberOf(id) < nextPermission;
-  const found = ids.map((id) => desk.permission(id));
+  const found = ids.map((id) => manager.permission(id));
   const missing = refs.filter(({ id, task, mayHaveEnded = false }, i) => {
-    const entry = desk.entry(found[i]?.entry ?? '');
+    const entry = manager.entry(found[i]?.entry ?? '');
     if (entry === undefined) return !(mayHaveEnded && wasIssued(id));
     return task !== undefined && task !== (entry.uid ?? entry.id);
   });
@@ -365,60 +229,67 @@ export function completeActions(
   if (new Set(found.flatMap((p) => p?.owner ?? [])).size > 1)
     return refuse('UNSUPPORTED', 'Actions of different owners cannot be completed together');
   const actions = refs.map(({ id, task = '' }) => {
-    const entry = desk.entry(desk.permission(id)?.entry ?? '');
+    const entry = manager.entry(manager.permission(id)?.entry ?? '');
     return { id, task: entry?.uid ?? entry?.id ?? task, status: 'SUCCESS' as const };
   });
-  for (const id of new Set(ids)) desk.complete(id, now);
+  for (const id of new Set(ids)) manager.complete(id, now);
   return { status: 'SUCCESS', issues: [], actions };
 }
 
-/** Granted actions are needed for so long from now on: all of them are held longer or, when one is not held any more, none. */
-export function extendActions(desk: Desk, ids: readonly string[], duration: Millis, now: Millis): TaskStatus {
-  desk.expire(now);
+/** Extends all of the locks to `duration` from now, or none if one is no longer held. */
+export function extendActions(
+  manager: LockManager,
+  ids: readonly string[],
+  duration: Millis,
+  now: Millis,
+): TaskStatus {
+  manager.expire(now);
   const isHeld = (id: string): boolean => {
-    const deadline = desk.permission(id)?.deadline;
+    const deadline = manager.permission(id)?.deadline;
     return deadline === null || (deadline !== undefined && deadline > now);
   };
   if (!ids.every(isHeld)) return 'BAD_REQUEST';
-  for (const id of ids) desk.extend(id, now + duration, now);
+  for (const id of ids) manager.extend(id, now + duration, now);
   return 'SUCCESS';
 }
 
-/** What waits is not wanted any more; what is held stays held. A task that holds nothing is over. */
-export function withdrawPending(desk: Desk, uid: string, now: Millis): TaskReply {
-  desk.expire(now);
-  const entry = personsTask(desk, uid);
+/** Drops the pending actions and keeps the locks. A task without locks ends. */
+export function withdrawPending(manager: LockManager, uid: string, now: Millis): TaskReply {
+  manager.expire(now);
+  const entry = userTask(manager, uid);
   if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
-  desk.reject(entry.id);
-  return desk.task(uid) === undefined ? { ...failed('SUCCESS', uid, ''), issues: [] } : viewOf(desk, uid);
+  manager.reject(entry.id);
+  return manager.task(uid) === undefined
+    ? { ...failed('SUCCESS', uid, ''), issues: [] }
+    : viewOf(manager, uid);
 }
 
 const refText = ({ id, task }: ActionRef): string => (task === undefined ? id : `${id} of task ${task}`);
 
-// ── the words of an answer ─────────────────────────────────────────────────────────────────────────────────────────
+// ── replies ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Newly granted first, then what is held from earlier, then what waits. */
-function replyOf(desk: Desk, uid: string, answer: Answer, now: Millis): TaskReply {
-  const entry = desk.task(uid) ?? answer.entry;
+/** Lists new locks, then earlier locks, then pending actions. */
+function replyOf(manager: LockManager, uid: string, result: LockResult, now: Millis): TaskReply {
+  const entry = manager.task(uid) ?? result.entry;
   if (entry === null || entry === undefined) return failed('SUCCESS', uid, '');
-  const fresh = new Set(answer.granted.map((p) => p.id));
-  // What was granted just now is what the rest waits for; the original tells no time then.
-  const partly = answer.granted.length > 0 && entry.pending.length > 0 && entry.compat !== true;
+  const fresh = new Set(result.granted.map((p) => p.id));
+  // The pending actions now wait for the new locks. YDB gives no retry time in this case.
+  const partly = result.granted.length > 0 && entry.pending.length > 0 && entry.compat !== true;
   const rest = {
     pending: pendingViews(entry),
-    retryAfter: answer.granted.length > 0 ? null : answer.retryAt,
+    retryAfter: result.granted.length > 0 ? null : result.retryAt,
   };
-  const { pending, retryAfter } = partly ? waitsNow(desk, entry, now) : rest;
+  const { pending, retryAfter } = partly ? currentPending(manager, entry, now) : rest;
   const views = [
-    ...answer.granted.map(performedView),
+    ...result.granted.map(performedView),
     ...byId(entry.held.filter((p) => !fresh.has(p.id))).map(performedView),
     ...pending,
   ];
   return { ...base(entry, grouped(views, entry.partial)), retryAfter, granted: fresh.size > 0 };
 }
 
-function viewOf(desk: Desk, uid: string): TaskReply {
-  const entry = desk.task(uid);
+function viewOf(manager: LockManager, uid: string): TaskReply {
+  const entry = manager.task(uid);
   if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
   const views = [...byId(entry.held).map(performedView), ...pendingViews(entry)];
   return base(entry, grouped(views, entry.partial));
@@ -426,22 +297,27 @@ function viewOf(desk: Desk, uid: string): TaskReply {
 
 function dryReply(
   spec: TaskSpec,
-  answer: Answer,
+  result: LockResult,
   composite: boolean,
   now: Millis,
   options: TaskOptions,
 ): TaskReply {
-  const { compat = BETTER } = options;
+  const { compat = BELAY_BEHAVIOUR } = options;
   const { maxInFlight } = spec;
-  const asked = { pending: answer.pending, partial: !composite, maxInFlight, compat: compat === ORIGINAL };
+  const asked = {
+    pending: result.pending,
+    partial: !composite,
+    maxInFlight,
+    compat: compat === YDB_BEHAVIOUR,
+  };
   const pending = compat.dryRunHidesPending ? [] : pendingViews(asked);
-  const views = [...answer.granted.map((p) => ({ ...performedView(p), id: null })), ...pending];
+  const views = [...result.granted.map((p) => ({ ...performedView(p), id: null })), ...pending];
   return {
     status: 'SUCCESS',
-    issues: answer.pending.flatMap((p) => p.refusal?.message ?? []),
+    issues: result.pending.flatMap((p) => p.refusal?.message ?? []),
     uid: spec.uid,
     groups: grouped(views, !composite),
-    retryAfter: answer.retryAt,
+    retryAfter: result.retryAt,
     createTime: now,
     lastRefreshTime: now,
     entry: null,
@@ -476,14 +352,14 @@ const performedView = (p: Permission): ActionView => ({
   refusal: null,
 });
 
-/** What waits. An action that was not looked at says why, too: it waits for its own task (C1.2). */
+/** An unevaluated action is reported as waiting for its own task. */
 function pendingViews({
   pending,
   partial,
   maxInFlight,
   compat,
 }: Pick<Entry, 'pending' | 'partial' | 'maxInFlight' | 'compat'>): readonly ActionView[] {
-  const silent = (compat === true ? ORIGINAL : BETTER).capUnexplained;
+  const silent = (compat === true ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR).capUnexplained;
   return pending.map((p) => {
     const view = pendingView(p);
     if (p.refusal !== null || silent) return view;

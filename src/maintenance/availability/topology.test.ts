@@ -1,4 +1,4 @@
-/** What a Topology document and pushed health make of the fleet (C6.3). */
+/** The conversion of a Topology and its health reports. */
 import { expect, test } from 'vitest';
 import type { Topology } from '../../model/index.ts';
 import { joinFleets, topologyFleet } from './topology.ts';
@@ -27,7 +27,7 @@ const health = (observedAt: number | null, more: object = {}): Status =>
     },
   }) as unknown as Status;
 
-test('C5.3 a node is what was pushed, else what its document says, else unknown; all of it is unknown once it is too old', () => {
+test('C5.3 a node’s state comes from its report, else the spec, and is unknown after expiry', () => {
   const document = spec({
     nodes: [node(1, { state: 'Up' }), node(2, { state: 'Up' }), node(3), node(4, { state: 'Down' })],
   });
@@ -48,7 +48,7 @@ test('C5.3 a node is what was pushed, else what its document says, else unknown;
   ]);
 });
 
-test('C6.3 a node has its key, host, kind, start, version and disks; what was pushed is newer than the document', () => {
+test('C6.3 reported start times, versions and disk states override the spec', () => {
   const startedAt = '2026-01-01T00:00:00Z';
   const document = spec({
     nodes: [
@@ -101,7 +101,7 @@ test('C6.3 a node has its key, host, kind, start, version and disks; what was pu
   expect(topologyFleet('y', spec(), null, 0).nodes[0]).toMatchObject({ startedAt: null });
 });
 
-test('C2.1 C5.3 a virtual disk is well when it says so, or nobody says anything; what was pushed counts for its group and node only', () => {
+test('C2.1 C5.3 a VDisk is healthy by default, and a report applies only to its group and node', () => {
   const vdisks = [
     { node: 1, disk: 1 },
     { node: 2, disk: 1, state: 'Bad', realm: 2 },
@@ -164,7 +164,7 @@ test('C2.1 C4.1 C4.2 each pile has rings and limits of its own; tenants and syst
   expect(topologyFleet('y', empty, null, 0).stateStorages).toHaveLength(1);
 });
 
-test('C6.3 parts are one fleet: nothing of any is lost', () => {
+test('C6.3 joining parts keeps all their components', () => {
   const part = (n: number) => ({
     ...topologyFleet(`y${n}`, spec(), null, 0),
     groups: [{ id: n, erasure: 'none' as const, vdisks: [] }],

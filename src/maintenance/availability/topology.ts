@@ -1,4 +1,4 @@
-/** What a Topology document and pushed health say, as a part of the fleet. */
+/** Converts a Topology and its health reports to a part of the fleet. */
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { parseDuration, type Topology } from '../../model/index.ts';
 import { nodeKeyOf } from './documents.ts';
@@ -21,13 +21,13 @@ const STATES: Readonly<Record<'Up' | 'Down' | 'Unknown', NodeState>> = {
   Unknown: 'unknown',
 };
 
-/** How far what was pushed is believed now. Each node, disk and virtual disk ages by itself (C5.3). */
+/** The expiry of health reports. Each node, disk and VDisk expires separately. */
 interface Ageing {
-  /** `observedAt` of a thing; without one it was told by the last push. */
+  /** Without `observedAt`, the time of the last report applies. */
   isOld(observedAt: string | undefined): boolean;
-  /** When it was told, in words. */
+  /** Formats the time of the report. */
   text(observedAt: string | undefined): string;
-  /** States of nodes in the document are believed no more: nodes were pushed for so long, and these never. */
+  /** The node states in the spec have expired: the first node report is older than `healthMaxAge`. */
   readonly documentIsOld: boolean;
 }
 
@@ -42,13 +42,13 @@ function ageing({ healthMaxAge }: Spec, status: Status | null, now: Millis): Age
   };
 }
 
-/** Infinite: never too old. */
+/** Infinite if reports never expire. */
 function maxAge(text: string): Millis {
   const age = parseDuration(text);
   return age.ok && age.value > 0 ? age.value : Number.POSITIVE_INFINITY;
 }
 
-/** Before it was noted by itself, everything aged with the last push. */
+/** The time of the first node report. Older statuses have only that of the last. */
 const nodesSince = (status: Status | null): string | undefined => {
   const health = status?.health;
   return (
@@ -56,14 +56,14 @@ const nodesSince = (status: Status | null): string | undefined => {
   );
 };
 
-/** When the next pushed state, or the document's, gets too old; null: nothing will. */
+/** When the next state expires; null if none will. */
 export function healthUntil(spec: Spec, status: Status | null, now: Millis): Millis | null {
   const { health } = status ?? {};
   if (health === undefined) return null;
   const age = maxAge(spec.healthMaxAge);
   const times = new Set([nodesSince(status)]);
-  for (const told of [health.nodes, health.disks, health.vdisks])
-    for (const { observedAt } of told) times.add(observedAt ?? health.observedAt);
+  for (const reports of [health.nodes, health.disks, health.vdisks])
+    for (const { observedAt } of reports) times.add(observedAt ?? health.observedAt);
   let next = Number.POSITIVE_INFINITY;
   for (const at of times) {
     const until = at === undefined ? now : Date.parse(at) + age;
@@ -72,23 +72,23 @@ export function healthUntil(spec: Spec, status: Status | null, now: Millis): Mil
   return Number.isFinite(next) ? next : null;
 }
 
-/** What was told too long ago to be believed, and since when the first of it is not. */
+/** The components whose state has expired, and the earliest expiry. */
 export interface OldHealth {
-  /** Names of nodes whose state is unknown for it. */
+  /** The names of the nodes that are now unknown. */
   readonly nodes: readonly string[];
   readonly disks: number;
   readonly since: Millis;
 }
 
-/** Null: all that was pushed is believed. */
+/** Null if no state has expired. */
 export function oldHealth(name: string, spec: Spec, status: Status | null, now: Millis): OldHealth | null {
   const { health } = status ?? {};
   if (health === undefined) return null;
   const ages = ageing(spec, status, now);
-  const told = new Map(health.nodes.map((n) => [n.id, n]));
-  const old = spec.nodes.filter((node) => stateOf(node, told.get(node.id), ages, spec).note !== undefined);
+  const reports = new Map(health.nodes.map((n) => [n.id, n]));
+  const old = spec.nodes.filter((node) => stateOf(node, reports.get(node.id), ages, spec).note !== undefined);
   const nodeTimes = old.map(({ id }) =>
-    told.get(id)?.state === undefined ? nodesSince(status) : told.get(id)?.observedAt,
+    reports.get(id)?.state === undefined ? nodesSince(status) : reports.get(id)?.observedAt,
   );
   const diskTimes = [...health.disks, ...health.vdisks]
     .map((d) => d.observedAt)
@@ -101,20 +101,20 @@ export function oldHealth(name: string, spec: Spec, status: Status | null, now: 
   return { nodes: old.map(({ id }) => `node ${id} of ${name}`), disks: diskTimes.length, since };
 }
 
-/** The part of the fleet that one Topology describes. Health that is too old is unknown, and unknown counts as down (C5.3). */
+/** An expired state is unknown, which counts as unavailable. */
 export function topologyFleet(name: string, spec: Spec, status: Status | null, now: Millis): FleetSpec {
   const ages = ageing(spec, status, now);
-  const told = new Map(status?.health?.nodes.map((n) => [n.id, n]));
+  const reports = new Map(status?.health?.nodes.map((n) => [n.id, n]));
   const disks = new Map(status?.health?.disks.map((d) => [`${d.node}/${d.disk}`, d]));
   const vdisks = new Map(status?.health?.vdisks.map((v) => [`${v.group}/${v.node}/${v.disk ?? ''}`, v]));
   const vdiskOf = (group: number, node: number, disk: number) =>
     vdisks.get(`${group}/${node}/${disk}`) ?? vdisks.get(`${group}/${node}/`);
   const key = (id: number): string => nodeKeyOf(String(id), name);
   const nodes = spec.nodes.map((node): NodeSpec => {
-    const news = told.get(node.id);
-    const { state, note } = stateOf(node, news, ages, spec);
-    const startedAt = news?.startedAt ?? node.startedAt;
-    const version = news?.version ?? node.version;
+    const report = reports.get(node.id);
+    const { state, note } = stateOf(node, report, ages, spec);
+    const startedAt = report?.startedAt ?? node.startedAt;
+    const version = report?.version ?? node.version;
     return {
       key: key(node.id),
       name: `node ${node.id} of ${name}`,
@@ -129,7 +129,7 @@ export function topologyFleet(name: string, spec: Spec, status: Status | null, n
       disks: node.disks.map((d) => ({
         id: d.id,
         ...(d.path === undefined ? {} : { path: d.path }),
-        ok: isWell(disks.get(`${node.id}/${d.id}`), d.state, 'Normal', ages),
+        ok: isHealthy(disks.get(`${node.id}/${d.id}`), d.state, 'Normal', ages),
       })),
       ...(node.tenant === undefined ? {} : { tenant: node.tenant }),
       ...(node.port === undefined ? {} : { port: node.port }),
@@ -145,43 +145,43 @@ export function topologyFleet(name: string, spec: Spec, status: Status | null, n
         node: key(v.node),
         disk: v.disk,
         realm: v.realm ?? 0,
-        ok: isWell(vdiskOf(group.id, v.node, v.disk), v.state ?? 'Ok', 'Ok', ages),
+        ok: isHealthy(vdiskOf(group.id, v.node, v.disk), v.state ?? 'Ok', 'Ok', ages),
       })),
     }),
   );
   return { nodes, groups, stateStorages: storagesOf(name, spec, key), limits: limitsOf(name, spec, key) };
 }
 
-type ToldNode = NonNullable<NonNullable<Status>['health']>['nodes'][number];
+type NodeReport = NonNullable<NonNullable<Status>['health']>['nodes'][number];
 
-/** What counts as a node's state, and why it is unknown although somebody has told it once. */
+/** The node's effective state, with a note if it has expired. */
 function stateOf(
   node: NodeDocument,
-  news: ToldNode | undefined,
+  report: NodeReport | undefined,
   ages: Ageing,
   { healthMaxAge }: Spec,
 ): { readonly state: 'Up' | 'Down' | 'Unknown'; readonly note?: string } {
-  const old = (told: string): { readonly state: 'Unknown'; readonly note: string } => ({
+  const old = (reports: string): { readonly state: 'Unknown'; readonly note: string } => ({
     state: 'Unknown',
-    note: `${told}, and healthMaxAge is ${healthMaxAge}`,
+    note: `${reports}, and healthMaxAge is ${healthMaxAge}`,
   });
-  if (news?.state !== undefined)
-    return ages.isOld(news.observedAt)
-      ? old(`it was last reported ${news.state} at ${ages.text(news.observedAt)}`)
-      : { state: news.state };
+  if (report?.state !== undefined)
+    return ages.isOld(report.observedAt)
+      ? old(`it was last reported ${report.state} at ${ages.text(report.observedAt)}`)
+      : { state: report.state };
   if (node.state !== undefined && ages.documentIsOld) return old('no health report has included its state');
   return { state: node.state ?? 'Unknown' };
 }
 
-/** A disk that nobody has pushed is as the document says; one that was, until that is too old. */
-function isWell<S extends string>(
-  news: { readonly state: S; readonly observedAt?: string | undefined } | undefined,
+/** A disk has its reported state until that expires, or the spec's state if it was never reported. */
+function isHealthy<S extends string>(
+  report: { readonly state: S; readonly observedAt?: string | undefined } | undefined,
   written: S,
-  well: S,
+  healthyState: S,
   ages: Ageing,
 ): boolean {
-  if (news === undefined) return written === well;
-  return news.state === well && !ages.isOld(news.observedAt);
+  if (report === undefined) return written === healthyState;
+  return report.state === healthyState && !ages.isOld(report.observedAt);
 }
 
 /** Each pile of a bridged cluster has rings and limits of its own. */
@@ -241,7 +241,7 @@ function limitsOf(name: string, spec: Spec, key: (id: number) => string): readon
   ];
 }
 
-/** Several parts as one fleet: a host that appears in two of them is one host (C6.3). */
+/** Combines parts. Hosts with the same name are the same host. */
 export function joinFleets(parts: readonly FleetSpec[]): FleetSpec {
   return {
     nodes: parts.flatMap((p) => p.nodes),

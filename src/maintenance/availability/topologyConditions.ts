@@ -1,10 +1,9 @@
-/** What is to be known of a Topology document at a moment (A7.4, C6.3, C5.3): computed when somebody looks, since health gets old by itself. */
+/** Computes a Topology's status when it is read, because health reports expire without a write. */
 import { formatCount, formatMoment, type Millis } from '../../base/units.ts';
 import type { Condition, Topology } from '../../model/index.ts';
-import { namesText } from './rules/look.ts';
+import { namesText } from './rules/context.ts';
 import { oldHealth, topologyFleet } from './topology.ts';
 
-/** A document with its spec; the status as the store has it. */
 interface Document {
   readonly name: string;
   readonly generation: number;
@@ -14,19 +13,19 @@ interface Document {
 }
 type Draft = Omit<Condition, 'observedGeneration'>;
 
-/** The status as it is shown: with phase, conditions and, where health is too old, how much of it. */
+/** The stored status with the current phase and conditions. */
 export function topologyStatus(document: Document, now: Millis): NonNullable<Topology['status']> {
   const { generation, status } = document;
   const stale = staleness(document, now);
   const ready = readiness(document, now, stale);
   const conditions = [accepted(document), reported(document), stale, ready];
-  const told = stale.status === 'True' ? stale : ready.status === 'False' ? ready : reported(document);
+  const shown = stale.status === 'True' ? stale : ready.status === 'False' ? ready : reported(document);
   return {
     warnings: [],
     ...status,
     observedGeneration: generation,
     phase: phaseOf(ready),
-    message: told.message,
+    message: shown.message,
     conditions: conditions.map((draft) => ({ ...draft, observedGeneration: generation })),
   };
 }
@@ -51,17 +50,17 @@ function reported({ spec, status, createdAt }: Document): Draft {
     const message = 'no health report received; using the states in spec';
     return { type, status: 'False', reason: 'NeverPushed', message, lastTransitionTime: createdAt };
   }
-  const told = health.nodes.filter((n) => n.state !== undefined).length;
+  const shown = health.nodes.filter((n) => n.state !== undefined).length;
   return {
     type,
     status: 'True',
     reason: 'Pushed',
-    message: `last health report at ${formatMoment(Date.parse(health.observedAt))}; ${told} of ${formatCount(spec.nodes.length, 'node')} reported`,
+    message: `last health report at ${formatMoment(Date.parse(health.observedAt))}; ${shown} of ${formatCount(spec.nodes.length, 'node')} reported`,
     lastTransitionTime: health.nodesSince ?? health.observedAt,
   };
 }
 
-/** C5.3: what was told too long ago, or by no push although others tell, is unknown and counts as down. */
+/** Lists the components whose state has expired. */
 function staleness({ name, spec, status, createdAt }: Document, now: Millis): Draft {
   const type = 'Stale';
   const old = oldHealth(name, spec, status, now);
@@ -81,7 +80,7 @@ function staleness({ name, spec, status, createdAt }: Document, now: Millis): Dr
   };
 }
 
-/** C5.3: whether all that is told is well; the first reason that fits, the message has all of it. */
+/** The reason is the first that applies; the message lists every problem. */
 function readiness({ name, spec, status, createdAt }: Document, now: Millis, stale: Draft): Draft {
   const { nodes, groups = [] } = topologyFleet(name, spec, status, now);
   const named = (state: string): readonly string[] =>

@@ -1,10 +1,10 @@
-/** The words of maintenance: what is asked for, what is held, and why something may not be taken now. */
+/** Actions, locks, refusals and the persisted state of the maintenance service. */
 import type { Millis } from '../../base/units.ts';
 import type { ReasonCode } from './reasons.ts';
 
 export type { ReasonCode } from './reasons.ts';
 
-/** How much unavailability a task may cause (C2). `smart`: strong, else weak for what the task does not hold yet. */
+/** How much unavailability a task may cause. `smart` falls back from strong to weak where the task holds nothing yet. */
 export type Mode = 'strong' | 'weak' | 'force' | 'smart';
 
 /** One component an action locks. Nodes and disks are named by the key of their node (`NodeSpec.key`). */
@@ -24,19 +24,19 @@ export type DiskRef =
   | { readonly kind: 'path'; readonly host: string; readonly path: string }
   | { readonly kind: 'vdisk'; readonly group: number; readonly node: string };
 
-/** What is done to a component. `restart` and `reboot` differ in which nodes of a host count (`service`, down ones). */
+/** A request to lock, drain or cordon a component. */
 export interface Action {
   readonly type: 'lock' | 'drain' | 'cordon';
   readonly scope: Scope;
-  /** How long it is needed; null: as long as the request says, by default `DEFAULT_DURATION`. */
+  /** Null: the request's duration, or `DEFAULT_DURATION`. */
   readonly duration: Millis | null;
-  /** Only nodes that run this service; null: all nodes of the scope. */
+  /** Restricts the scope to the nodes that run this service. */
   readonly service?: 'storage' | 'dynnode';
-  /** A node of the host that is down anyway does not stand in the way of the rest. */
+  /** Nodes of the host that are already down do not block the action. */
   readonly reboot?: boolean;
 }
 
-/** How final a refusal is, the softest first; the softest one gives the answer of the whole request. */
+/** Result codes, least final first. A request gets the least final code of its refusals. */
 export const CODES = [
   'NO_SUCH_SERVICE',
   'DISALLOW_TEMP',
@@ -51,10 +51,9 @@ export const CODES = [
 ] as const;
 export type Code = (typeof CODES)[number];
 
-/** The softer of two codes. */
-export const softer = (a: Code, b: Code): Code => (CODES.indexOf(a) <= CODES.indexOf(b) ? a : b);
+export const lessFinal = (a: Code, b: Code): Code => (CODES.indexOf(a) <= CODES.indexOf(b) ? a : b);
 
-/** Who or what stands in the way, for programs; `message` of the refusal says the same to people. */
+/** The machine-readable cause of a refusal. */
 export type Blocker =
   | {
       readonly kind: 'lock';
@@ -72,7 +71,7 @@ export type Blocker =
       readonly priority: number;
     }
   | { readonly kind: 'announced'; readonly item: string; readonly owner: string; readonly until: Millis }
-  /** A member that a task has given back a moment ago. */
+  /** A member that a task has just released. */
   | {
       readonly kind: 'settling';
       readonly item: string;
@@ -91,34 +90,34 @@ export type Blocker =
   | { readonly kind: 'replicaSet'; readonly set: string; readonly out: readonly string[] }
   | { readonly kind: 'limit'; readonly of: string; readonly out: readonly string[] }
   | { readonly kind: 'node'; readonly node: string; readonly state: string }
-  /** A primary that is to hand over first. */
+  /** A primary that must step down first. */
   | { readonly kind: 'primary'; readonly set: string; readonly node: string };
 
-/** Why an action may not be done now, or ever. */
+/** Why an action cannot be granted. */
 export interface Refusal {
   readonly code: Code;
   readonly reason: ReasonCode;
-  /** One sentence that names what stands in the way. */
+  /** Names the obstacle and every affected database. */
   readonly message: string;
   readonly by: readonly Blocker[];
   /** The request's own locks count toward the availability limit that refused it. */
   readonly ownLocks?: true;
-  /** When it becomes possible by all deadlines that are known; null: nobody knows, look again after `DEFAULT_RETRY`. */
+  /** When the blocking locks will have expired; null if unknown. */
   readonly retryAt: Millis | null;
 }
 
 /** A granted action: exclusive locks on its components until it is completed or its deadline has passed. */
 export interface Permission {
   readonly id: string;
-  /** Entry (request or task) it belongs to. */
+  /** The id of its entry. */
   readonly entry: string;
   readonly owner: string;
   readonly priority: number;
   readonly action: Action;
   readonly grantedAt: Millis;
-  /** After this it counts as completed; null: until it is taken back (drain, cordon). */
+  /** Null for drains and cordons, which do not expire. */
   readonly deadline: Millis | null;
-  /** How long it was asked for. */
+  /** The requested duration. */
   readonly duration: Millis;
   /** Position of the action in the task as it was created: group and action. */
   readonly at: readonly [group: number, action: number];
@@ -126,18 +125,17 @@ export interface Permission {
   readonly progress?: number;
 }
 
-/** An action that waits. */
 export interface Pending {
   readonly action: Action;
   readonly at: readonly [group: number, action: number];
-  /** Null: it was not looked at (cap reached, or another action of its group stands in the way). */
+  /** Null if it was not evaluated, because of the in-flight limit or another action of its atomic group. */
   readonly refusal: Refusal | null;
 }
 
-/** One request with what it holds and what it still waits for. A maintenance task is one; so is a hold of the engine. */
+/** A user's task or one of Belay's own requests, with its locks and pending actions. */
 export interface Entry {
   readonly id: string;
-  /** Identity the client gave a task; null for plain requests. */
+  /** The task's uid; null for an anonymous request. */
   readonly uid: string | null;
   readonly owner: string;
   readonly description: string;
@@ -145,28 +143,28 @@ export interface Entry {
   readonly priority: number;
   /** Actions are granted one by one; false: all or none. */
   readonly partial: boolean;
-  /** Most actions held at a time; 0: no limit. */
+  /** The maximum number of locks held at a time; 0 for no limit. */
   readonly maxInFlight: number;
   readonly duration: Millis | null;
-  /** Tenants' limits are not looked at (internal requests only). */
+  /** Skip the tenant limits. */
   readonly ignoreTenants: boolean;
   readonly evict: boolean;
-  /** Primaries among what is taken hand over before it is granted, where another member can lead. */
+  /** Primaries step down before their locks are granted, if another member is electable. */
   readonly stepDown?: boolean;
-  /** Judged as the original does, quirks included, whatever the installation does (C5.5). */
+  /** Match YDB CMS behaviour for this entry. */
   readonly compat?: boolean;
   readonly createdAt: Millis;
   readonly refreshedAt: Millis;
-  /** What waits keeps its place before less urgent ones until then, unless somebody asks again; see `patience.ts`. */
+  /** The refresh deadline; see `staleness.ts`. */
   readonly askBy?: Millis;
-  /** Nobody has asked again in time: what waits holds nobody back any more, until somebody does. */
+  /** The refresh deadline has passed, so the pending actions block no other request. */
   readonly stale?: boolean;
   readonly pending: readonly Pending[];
   readonly held: readonly Permission[];
 }
 
 /** The uid prefix of Belay's own lock requests. */
-export const HOLD = 'hold:';
+export const INTERNAL_PREFIX = 'hold:';
 
 /** A lock that expired before its task completed it. */
 export interface ExpiredLock {
@@ -181,29 +179,28 @@ export interface ExpiredLock {
   >;
 }
 
-/** An outage that nobody asked for: somebody has told of it, or it follows work that has just ended. */
+/** An outage without a lock: an announced one, or the settling time after maintenance. */
 export interface Announcement {
   readonly id: string;
   readonly owner: string;
-  /** Task whose work on it has just ended; left out: somebody has told of it. */
+  /** The task that has just released the component; absent for an announced outage. */
   readonly after?: string;
   readonly actions: readonly Action[];
   readonly from: Millis;
 }
 
-/** Everything that must survive: entries in order, announcements, marks of hosts being emptied, and the counter of ids. */
-export interface Book {
+/** The persisted state of the lock manager. Entries are oldest first. */
+export interface LockState {
   readonly entries: readonly Entry[];
   readonly announcements: readonly Announcement[];
   readonly expired?: readonly ExpiredLock[] | undefined;
   readonly evicting: readonly { readonly host: string; readonly entry: string }[];
-  /** Number of the next permission, and of the next request. */
+  /** The next sequence numbers for lock ids and request ids. */
   readonly nextPermission: number;
   readonly nextRequest: number;
 }
 
-/** Nothing asked for yet. */
-export const EMPTY_BOOK: Book = {
+export const EMPTY_LOCK_STATE: LockState = {
   entries: [],
   announcements: [],
   evicting: [],

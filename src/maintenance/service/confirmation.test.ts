@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { PlayedFleet, playedSet, quiet } from '../../../test/support/maintenance/played.ts';
+import { FakeFleet, fakeReplicaSet, quiet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { HOSTS, host, member, stage, states, task } from '../../../test/support/maintenance/stage.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
 import { Confirmation, Unconfirmed } from './confirmation.ts';
@@ -10,7 +10,7 @@ import { MaintenanceService } from './service.ts';
 const HEALTHY: FreshHealth = { healthy: true, primary: false };
 
 /** A replica set whose status says that all members are healthy, whatever an observation finds. */
-class ObservedFleet extends PlayedFleet {
+class ObservedFleet extends FakeFleet {
   readonly health = new Map(['a-0', 'a-1', 'a-2'].map((name) => [name, HEALTHY]));
   answered: Promise<void> = Promise.resolve();
   observations = 0;
@@ -24,7 +24,7 @@ class ObservedFleet extends PlayedFleet {
 
 async function open() {
   const { store, clock } = stage();
-  const source = new ObservedFleet({ 'mongodb/default/a': playedSet('a', HOSTS) });
+  const source = new ObservedFleet({ 'mongodb/default/a': fakeReplicaSet('a', HOSTS) });
   const maintenance = new MaintenanceService({ store, clock, log: quiet, source });
   await maintenance.open();
   onTestFinished(() => maintenance.close());

@@ -1,4 +1,4 @@
-/** What people read about a task: what was taken, given back, or ran out. */
+/** The events of granted, released and expired locks. */
 import { expect, test } from 'vitest';
 import type { Action, Entry, Permission } from '../availability/index.ts';
 import { eventsOf } from './events.ts';
@@ -24,7 +24,7 @@ const entry = (permissions: readonly Permission[], more: Partial<Entry> = {}): E
 const said = (before: Entry | null, after: Entry | null, now = 100, by?: string): readonly string[] =>
   eventsOf(place, before, after, now, by).map((e) => `${e.type} ${e.reason}: ${e.message}`);
 
-test('C1.2 S16 what is taken is told once, with who, in which mode and why; each kind of thing by its own name', () => {
+test('C1.2 S16 a grant has one event with the owner, mode, reason and components', () => {
   const all = [
     held('1', host('h0')),
     held('2', lock({ kind: 'node', node: 'default/a-0' })),
@@ -50,7 +50,7 @@ test('C1.2 S16 what is taken is told once, with who, in which mode and why; each
   expect(said(null, null)).toEqual([]);
 });
 
-test('C6.4 many things are a few names and a number', () => {
+test('C6.4 a long list of components is abbreviated', () => {
   const hosts = (count: number): readonly Permission[] =>
     Array.from({ length: count }, (_, i) => held(String(i), host(`h${i}`)));
   expect(said(null, entry(hosts(5)))[0]).toContain(
@@ -59,7 +59,7 @@ test('C6.4 many things are a few names and a number', () => {
   expect(said(null, entry(hosts(7)))[0]).toContain('host h4 and 2 more in mode');
 });
 
-test('C1.3 what was given back and what ran out are told apart, in an event of its own each', () => {
+test('C1.3 released and expired locks have separate events', () => {
   const done = held('1', host('h0'), 101);
   const expired = held('2', host('h1'), 100);
   const endless = held('3', host('h2'), null);
@@ -77,7 +77,7 @@ test('C1.3 what was given back and what ran out are told apart, in an event of i
   });
 });
 
-test('C6.4 S16 who gave back or dropped is told, and whose it was; what only waited is told as well', () => {
+test('C6.4 S16 release and drop events name the user, the owner and the pending actions', () => {
   const one = entry([held('1', host('h1'))]);
   const waits = entry([], { pending: [{ action: host('h2') }] as unknown as Entry['pending'] });
   expect(said(one, null, 100, 'jana')).toEqual([

@@ -70,7 +70,7 @@ export function eventsOf(
     message,
     at: now,
   });
-  const forgotten = after?.stale === true && before?.stale !== true;
+  const becameStale = after?.stale === true && before?.stale !== true;
   const waited = before?.pending ?? [];
   const ends = granted.length === 0 && expired.length === 0;
   const dropped = ends && (after?.pending ?? []).length === 0 ? waited : [];
@@ -102,7 +102,7 @@ export function eventsOf(
     ...(expired.length === 0
       ? []
       : [event('Warning', 'MaintenanceExpired', `locks expired: ${listText(expired)}`)]),
-    ...(forgotten
+    ...(becameStale
       ? [
           event(
             'Warning',

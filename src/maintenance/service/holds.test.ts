@@ -1,10 +1,10 @@
-/** What the control plane itself wants, holds and gives back. */
+/** Belay's own lock requests. */
 import { expect, test } from 'vitest';
-import { playedSet } from '../../../test/support/maintenance/played.ts';
+import { fakeReplicaSet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { fullDisk, member, SETTLED, stage, states, task } from '../../../test/support/maintenance/stage.ts';
 import { MINUTE } from '../../base/units.ts';
 
-test('C3.2 S2 the engine waits for a person with that reason, and a person for the engine', async () => {
+test('C3.2 S2 Belay’s own locks and users’ tasks block each other', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
@@ -21,23 +21,23 @@ test('C3.2 S2 the engine waits for a person with that reason, and a person for t
   expect(states(await maintenance.refresh('u'))).toEqual(['h0 PERFORMED']);
 });
 
-test('C6.1 S13 what was handed over is granted at once, once the control plane holds nothing there any more', async () => {
+test('C6.1 S13 a task is granted as soon as the step-down has released its lock', async () => {
   const { another, source } = stage();
   const [mine, other] = [await another(), await another()];
   source.setRole('a', 'default/a-0', 'PRIMARY');
-  let told = 0;
-  other.onChange(() => told++);
+  let shown = 0;
+  other.onChange(() => shown++);
   const reply = await mine.create(task('t', ['h0'], { stepDown: true }), undefined);
   expect(reply.groups[0]?.[0]?.reason).toBe('PrimaryStepsDown');
-  // The other control plane, whose cluster it is, hears of it and hands over.
-  await expect.poll(() => other.handOvers().map(({ node }) => node)).toEqual(['default/a-0']);
+  // The control plane that manages the database sees the request and steps the primary down.
+  await expect.poll(() => other.stepDownRequests().map(({ node }) => node)).toEqual(['default/a-0']);
   expect((await other.acquire(member('a-0'))).kind).toBe('granted');
   source.setRole('a', 'default/a-0', 'SECONDARY');
   expect(states(await mine.refresh('t'))).toEqual(['h0 PENDING']);
   expect((await mine.get('t')).groups[0]?.[0]?.reason).toBe('PrimaryStepsDown');
   await other.release('cluster/a-0');
   await expect.poll(async () => states(await mine.get('t'))).toEqual(['h0 PERFORMED']);
-  expect(other.handOvers()).toEqual([]);
+  expect(other.stepDownRequests()).toEqual([]);
 });
 
 test('C6.1 a member that is briefly unavailable after the step-down only delays the grant', async () => {
@@ -52,7 +52,7 @@ test('C6.1 a member that is briefly unavailable after the step-down only delays 
   await expect.poll(async () => states(await maintenance.get('t'))).toEqual(['h0 PERFORMED']);
 });
 
-test('C3.2 a wish of the engine that nobody repeats is given up and holds nobody back', async () => {
+test('C3.2 Belay’s pending request is dropped unless it is repeated', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
@@ -63,7 +63,7 @@ test('C3.2 a wish of the engine that nobody repeats is given up and holds nobody
   expect(states(await maintenance.refresh('u'))).toEqual(['h1 PERFORMED']);
 });
 
-test('S13 S2 what the engine holds is kept until its deadline, when a wish beside it is given up', async () => {
+test('S13 S2 dropping an abandoned request keeps Belay’s held locks', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   expect((await maintenance.acquire(member('a-0', { duration: 20 * MINUTE }))).kind).toBe('granted');
@@ -73,7 +73,7 @@ test('S13 S2 what the engine holds is kept until its deadline, when a wish besid
   expect((await maintenance.mayTake(member('a-1'))).kind).toBe('refused');
 });
 
-test('L2 a wish that waits writes next to nothing while it is repeated', async () => {
+test('L2 repeating a pending request rarely writes to the store', async () => {
   const { another, store, clock } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
@@ -86,9 +86,9 @@ test('L2 a wish that waits writes next to nothing while it is repeated', async (
   expect(store.writes).toBe(writes);
 });
 
-test('S14 S13 a hold that was given back in vain is still known, so that it is given back again', async () => {
+test('S14 S13 a lock whose release failed stays listed, so the release is repeated', async () => {
   const { another, store, source } = stage();
-  source.set('c', playedSet('c', ['h1', 'h2', 'h3']));
+  source.set('c', fakeReplicaSet('c', ['h1', 'h2', 'h3']));
   const disk = fullDisk(store);
   const maintenance = await another(disk.store);
   const ask = {
@@ -109,7 +109,7 @@ test('S14 S13 a hold that was given back in vain is still known, so that it is g
   expect(maintenance.holds('c/')).toEqual([]);
 });
 
-test('C6.4 the control plane’s own waiting work is named by what it does', async () => {
+test('C6.4 Belay’s pending request is named by its purpose', async () => {
   const { another } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
@@ -118,7 +118,7 @@ test('C6.4 the control plane’s own waiting work is named by what it does', asy
   expect(h1?.waiting).toMatchObject([{ task: 'MongoDB default/a: restart', owner: 'belay' }]);
 });
 
-test('C3.2 C1.5 what the engine holds or waits for is no task of anybody, and holds no name of a person', async () => {
+test('C3.2 C1.5 Belay’s own requests are not listed as users’ tasks', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   expect((await maintenance.acquire(member('a-0'))).kind).toBe('granted');
@@ -131,14 +131,14 @@ test('C3.2 C1.5 what the engine holds or waits for is no task of anybody, and ho
   expect(['default/a-0', 'default/nobody'].map((key) => maintenance.holderOf(key))).toEqual([null, null]);
   const held = { task: 't', owner: 'eve', until: clock.now() + 10 * MINUTE };
   expect(maintenance.holderOf('default/a-2')).toEqual(held);
-  // Only asked: nothing is held or remembered.
+  // A dry run stores nothing.
   expect((await maintenance.mayTake(member('b-2'))).kind).toBe('refused');
   expect(maintenance.holds('cluster/b')).toEqual([]);
   await maintenance.release('cluster/a-0');
   expect(maintenance.holds('cluster/')).toEqual(['cluster/a-1']);
 });
 
-test('C3.1 C3.2 a wish of another urgency or mode for the same member is another wish at once, and the old one is gone', async () => {
+test('C3.1 C3.2 a request with another priority or mode replaces the pending one', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
@@ -152,7 +152,7 @@ test('C3.1 C3.2 a wish of another urgency or mode for the same member is another
   expect(await rows()).toEqual(['h1 MongoDB default/a: restart -5']);
   await maintenance.acquire(member('a-2', { id: 'cluster/a-1', priority: -5 }));
   expect(await rows()).toEqual(['h2 MongoDB default/a: restart -5']);
-  // A mode that asks for less is judged as such, not as the wish was before.
+  // The new mode applies, not that of the earlier request.
   const weak = member('b-2', { id: 'cluster/b', mode: 'weak', priority: -5 });
   expect((await maintenance.acquire({ ...weak, mode: 'strong' })).kind).toBe('refused');
   await maintenance.drop('t');

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts';
 import type { FreshHealth } from '../../mongodb/plan/index.ts';
-import type { FleetSpec, HandOver } from '../availability/index.ts';
+import type { FleetSpec, RequestedStepDown } from '../availability/index.ts';
 
 /** Supplies the fleet as one part per topology, database or host. */
 export interface FleetSource {
@@ -25,7 +25,7 @@ export interface Holder {
 /** The cached view of users' maintenance tasks that planners need. */
 export interface TaskView {
   /** Primaries that must step down before a task is granted. */
-  handOvers(): readonly HandOver[];
+  stepDownRequests(): readonly RequestedStepDown[];
   holderOf(node: string): Holder | null;
   hostHolderOf(host: string): Holder | null;
   /** A task that a backup of one of these replica sets has delayed. */

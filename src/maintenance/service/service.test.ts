@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PlayedFleet, playedSet, quiet } from '../../../test/support/maintenance/played.ts';
+import { FakeFleet, fakeReplicaSet, quiet } from '../../../test/support/maintenance/fakeFleet.ts';
 import {
   fullDisk,
   HOSTS,
@@ -40,12 +40,12 @@ test('C1.6 S13 two maintenance services on one store never both grant', async ()
     one.create(task('v', ['h2']), undefined),
   ]);
   expect(replies.flatMap(states).filter((s) => s.endsWith('PERFORMED'))).toHaveLength(1);
-  const wishes = await Promise.all([
+  const requests = await Promise.all([
     one.acquire(member('a-0')),
     two.acquire(member('a-1')),
     two.acquire(member('a-2')),
   ]);
-  expect(wishes.filter((w) => w.kind === 'granted')).toEqual([]);
+  expect(requests.filter((w) => w.kind === 'granted')).toEqual([]);
   await Promise.all(['t', 'u', 'v'].map((uid, i) => (i === 1 ? two : one).drop(uid)));
   await clock.advance(SETTLED);
   const again = await Promise.all([
@@ -56,7 +56,7 @@ test('C1.6 S13 two maintenance services on one store never both grant', async ()
   expect(again.filter((w) => w.kind === 'granted')).toHaveLength(1);
 });
 
-test('C1.6 the same identity given to two maintenance services at once makes one task', async () => {
+test('C1.6 the same uid sent to two maintenance services at once creates one task', async () => {
   const { another } = stage();
   const [one, two] = [await another(), await another()];
   const replies = await Promise.all([
@@ -67,7 +67,7 @@ test('C1.6 the same identity given to two maintenance services at once makes one
   expect(await one.list('')).toEqual(['t']);
 });
 
-test('C1.5 a task that is refused for good leaves nothing behind, and its identity is free', async () => {
+test('C1.5 a rejected task is not stored, and its uid stays free', async () => {
   const { another, store } = stage();
   const maintenance = await another();
   const bad = await maintenance.create(task('t', ['nowhere']), undefined);
@@ -76,7 +76,7 @@ test('C1.5 a task that is refused for good leaves nothing behind, and its identi
   expect((await maintenance.create(task('t', ['h0']), undefined)).status).toBe('SUCCESS');
 });
 
-test('C1.3 a deadline that passes frees its host by itself, and the pending rest stays', async () => {
+test('C1.3 an expired lock is released automatically, and the pending actions remain', async () => {
   const { another, clock } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0', 'h1']), undefined);
@@ -87,7 +87,7 @@ test('C1.3 a deadline that passes frees its host by itself, and the pending rest
   expect(await maintenance.list('')).toEqual([]);
 });
 
-test('C5.3 what the fleet reports counts at once, up and down', async () => {
+test('C5.3 health changes affect the next decision', async () => {
   const { another, source } = stage();
   const maintenance = await another();
   source.setNode('a', 'default/a-2', 'down');
@@ -96,11 +96,11 @@ test('C5.3 what the fleet reports counts at once, up and down', async () => {
   expect(states(await maintenance.refresh('t'))).toEqual(['h0 PERFORMED']);
 });
 
-test('MNT-28 a database that comes and goes takes its members along; locks of others stay', async () => {
+test('MNT-28 adding or removing a database keeps the other locks', async () => {
   const { another, source } = stage();
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
-  source.set('c', playedSet('c', HOSTS));
+  source.set('c', fakeReplicaSet('c', HOSTS));
   expect(states(await maintenance.create(task('u', ['h1']), undefined))).toEqual(['h1 PENDING']);
   source.set('a', { nodes: [] });
   source.set('b', { nodes: [] });
@@ -108,7 +108,7 @@ test('MNT-28 a database that comes and goes takes its members along; locks of ot
   expect(states(await maintenance.refresh('u'))).toEqual(['h1 PERFORMED']);
 });
 
-test('C1 a document that was applied is decided on; deleting it gives everything back', async () => {
+test('C1 an applied document is evaluated, and deleting it releases its locks', async () => {
   const { another, store, clock } = stage();
   const maintenance = await another();
   const spec = {
@@ -139,7 +139,7 @@ test('C1 a document that was applied is decided on; deleting it gives everything
   });
 });
 
-test('C1.5 S10 a task whose maker got no answer is refreshed, or dropped, before anybody has decided on it', async () => {
+test('C1.5 S10 a task whose creation was interrupted can be refreshed or dropped', async () => {
   const { another, store } = stage();
   const maintenance = await another();
   const document = async (name: string): Promise<void> => {
@@ -157,7 +157,7 @@ test('C1.5 S10 a task whose maker got no answer is refreshed, or dropped, before
   expect((await maintenance.drop('unwanted')).status).toBe('BAD_REQUEST');
 });
 
-test('C1.3 S14 the object of a task that has ended goes, also when its removal failed, and its identity is free', async () => {
+test('C1.3 S14 an ended task’s object is deleted even if the first attempt fails', async () => {
   const { another, store, clock } = stage();
   let failing = true;
   const torn = new Proxy(store, {
@@ -175,7 +175,7 @@ test('C1.3 S14 the object of a task that has ended goes, also when its removal f
   failing = false;
   await clock.advance(10_000);
   expect(await store.get(key)).toBeNull();
-  // One that another control plane left behind is found at the next start.
+  // An object left by another control plane is found at the next start.
   await maintenance.create(task('u', ['h1']), undefined);
   failing = true;
   await maintenance.drop('u');
@@ -184,7 +184,7 @@ test('C1.3 S14 the object of a task that has ended goes, also when its removal f
   await expect.poll(() => store.get({ ...key, name: 'u' })).toBeNull();
 });
 
-test('MNT-01 S16 force is recorded with who and why', async () => {
+test('MNT-01 S16 a forced grant is recorded with its owner and reason', async () => {
   const { another, store } = stage();
   const maintenance = await another();
   await maintenance.create(
@@ -197,7 +197,7 @@ test('MNT-01 S16 force is recorded with who and why', async () => {
   ]);
 });
 
-test('S10 S13 a store that fails in the middle of a decision leaves the truth of the store', async () => {
+test('S10 S13 a decision that cannot be stored is rolled back', async () => {
   const { another, store } = stage();
   const disk = fullDisk(store);
   disk.full = true;
@@ -209,9 +209,9 @@ test('S10 S13 a store that fails in the middle of a decision leaves the truth of
   expect(new Set(granted.map((g) => g.split(' ')[1])).size).toBe(1);
 });
 
-test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful about', async () => {
+test('C6.4 hosts show their state, holders, deadlines, pending tasks and warnings', async () => {
   const { another, source, clock } = stage();
-  source.set('c', playedSet('c', ['h1', 'h1', 'h2']));
+  source.set('c', fakeReplicaSet('c', ['h1', 'h1', 'h2']));
   const maintenance = await another();
   await maintenance.create(task('t', ['h0']), undefined);
   await maintenance.create(task('u', ['h0'], { owner: 'bob', priority: 3 }), undefined);
@@ -243,32 +243,32 @@ test('C6.4 hosts show state, holder, deadline, who waits, and what to be careful
   expect(later?.waiting).toMatchObject([{ task: 'u', stale: true }]);
 });
 
-test('C3.1 C3.2 C6.4 a task whose owner has died lets the control plane go on by itself, for all maintenance services, and is told', async () => {
+test('C3.1 C3.2 C6.4 an abandoned task becomes stale on all control planes, with an event', async () => {
   const { another, clock, store } = stage();
   const [one, two] = [await another(), await another()];
   await one.create(task('other', ['h0'], { owner: 'bob' }), undefined);
   await one.create(task('dead', ['h1']), undefined);
   await one.drop('other');
   await clock.advance(MINUTE);
-  const wish = member('a-2', { priority: 100 });
-  expect(await two.acquire(wish)).toMatchObject({
+  const request = member('a-2', { priority: 100 });
+  expect(await two.acquire(request)).toMatchObject({
     kind: 'refused',
     refusal: { reason: 'WouldLoseMajority' },
   });
   for (let i = 0; i < 15; i++) {
     await clock.advance(MINUTE);
-    await two.acquire(wish);
+    await two.acquire(request);
   }
-  expect(await two.acquire(wish)).toMatchObject({ kind: 'granted' });
+  expect(await two.acquire(request)).toMatchObject({ kind: 'granted' });
   expect((await two.get('dead')).entry).toMatchObject({ stale: true });
   const events = await store.events({ limit: 100 });
   expect(events.map((e) => e.reason)).toContain('MaintenanceForgotten');
-  await two.release(wish.id);
+  await two.release(request.id);
   await clock.advance(MINUTE);
   expect(states(await one.refresh('dead'))).toEqual(['h1 PERFORMED']);
 });
 
-test('C1.5 new work can be switched off for all maintenance services; completing and dropping still work', async () => {
+test('C1.5 the switch disables new locks on all control planes; completing and dropping still work', async () => {
   const { another } = stage();
   const [one, two] = [await another(), await another()];
   await one.create(task('t', ['h0']), undefined);
@@ -284,7 +284,7 @@ test('C1.5 new work can be switched off for all maintenance services; completing
   expect((await one.create(task('u', ['h1']), undefined)).status).toBe('SUCCESS');
 });
 
-test('C1.5 S10 a document that was deleted and made anew meanwhile is not decided on by what the old one said', async () => {
+test('C1.5 S10 a recreated document is not evaluated with its predecessor’s spec', async () => {
   const { another, store } = stage();
   const maintenance = await another();
   await maintenance.setDisabled(true);
@@ -301,7 +301,7 @@ test('C1.5 S10 a document that was deleted and made anew meanwhile is not decide
   expect(states(await maintenance.get('doc'))).toEqual(['h1 PERFORMED']);
 });
 
-test('C1.6 a switch of grants that could not be written is off for nobody, and can be tried again', async () => {
+test('C1.6 a switch that cannot be stored has no effect and can be retried', async () => {
   const { another, store } = stage();
   const disk = fullDisk(store);
   const maintenance = await another(disk.store);
@@ -314,7 +314,7 @@ test('C1.6 a switch of grants that could not be written is off for nobody, and c
   expect((await (await another()).switchState()).disabled).toBe(true);
 });
 
-test('C1.3 S13 what is past its deadline is held by nobody, also while that cannot be written', async () => {
+test('C1.3 S13 an expired lock has no holder even while the store fails', async () => {
   const { another, store, clock } = stage();
   const disk = fullDisk(store);
   const maintenance = await another(disk.store);
@@ -328,7 +328,7 @@ test('C1.3 S13 what is past its deadline is held by nobody, also while that cann
   expect([holders(), maintenance.heldHosts().size]).toEqual([[null, null], 0]);
 });
 
-test('C1.5 a document that comes while grants are switched off is not refused for good: it is decided on when they are on again', async () => {
+test('C1.5 a document applied while maintenance is off is evaluated when it is switched on', async () => {
   const { another, store, clock } = stage();
   const [one, two] = [await another(), await another()];
   await one.setDisabled(true);
@@ -344,7 +344,7 @@ test('C1.5 a document that comes while grants are switched off is not refused fo
   expect((await store.get(key))?.status).toMatchObject({ phase: 'Ready' });
 });
 
-test('C1.6 S13 three maintenance services on one store, asked at random at the same time, never exceed the mode together', async () => {
+test('C1.6 S13 random concurrent requests to three maintenance services never exceed the mode', async () => {
   const { another, store, clock } = stage();
   const services = [await another(), await another(), await another()];
   const rng = makeRng(7);
@@ -353,7 +353,7 @@ test('C1.6 S13 three maintenance services on one store, asked at random at the s
       store,
       clock,
       log: quiet,
-      source: new PlayedFleet({ a: playedSet('a', HOSTS), b: playedSet('b', HOSTS) }),
+      source: new FakeFleet({ a: fakeReplicaSet('a', HOSTS), b: fakeReplicaSet('b', HOSTS) }),
     });
     await fresh.open();
     const nodes = await fresh.nodes();
@@ -364,7 +364,7 @@ test('C1.6 S13 three maintenance services on one store, asked at random at the s
   };
   let granted = 0;
   for (let round = 0; round < 40; round++) {
-    const told = await Promise.all(
+    const shown = await Promise.all(
       Array.from({ length: 5 }, async (_, i): Promise<readonly string[]> => {
         const maintenance = rng.pick(services);
         const what = rng.below(6);
@@ -384,7 +384,7 @@ test('C1.6 S13 three maintenance services on one store, asked at random at the s
         return [];
       }),
     );
-    granted += told.flat().length;
+    granted += shown.flat().length;
     const locked = [...(await held()).keys()];
     for (const set of ['default/a-', 'default/b-'])
       expect(locked.filter((key) => key.startsWith(set)).length).toBeLessThan(2);
@@ -398,7 +398,7 @@ const performed = (reply: TaskReply): readonly string[] =>
 const asked = (admission: { readonly kind: string }): readonly string[] =>
   admission.kind === 'granted' ? ['granted'] : [];
 
-test('C1.5 S10 a task without an identity is given one, a dry run leaves nothing, and a second of that identity says so', async () => {
+test('C1.5 S10 a missing uid is generated, a dry run stores nothing, and a duplicate uid is refused', async () => {
   const { another, store } = stage();
   const maintenance = await another();
   const dry = await maintenance.create(task('t', ['h0'], { dryRun: true }), undefined);
@@ -417,14 +417,14 @@ test('C1.5 S10 a task without an identity is given one, a dry run leaves nothing
     groups: [],
     entry: null,
   });
-  // What is no name of an object gets one, and is found by its own words.
+  // A uid that is not a valid object name gets a generated name.
   await maintenance.create(task('Fix the Rack!', ['h1']), undefined);
   const names = (await store.list({ kind: 'MaintenanceTask' })).items.map((o) => o.metadata.name);
   expect(names.filter((name) => name !== uid)).toEqual([expect.stringMatching(/^task-[0-9a-f-]{36}$/)]);
   expect(states(await maintenance.get('Fix the Rack!'))).toEqual(['h1 PENDING']);
 });
 
-test('C1.6 the order in which tasks were made survives, whatever they are called and however the store pages them', async () => {
+test('C1.6 the creation order of tasks survives a reload', async () => {
   const { another, store, clock } = stage();
   const paged = new Proxy(store, {
     get: (target, name) => {
@@ -434,22 +434,22 @@ test('C1.6 the order in which tasks were made survives, whatever they are called
     },
   });
   const first = await another();
-  // Two of the same moment, and one that is later though its name comes first.
+  // Two tasks with the same creation time, and a later one whose name sorts first.
   await first.create(task('z', ['h0']), undefined);
   await first.create(task('y', ['h1']), undefined);
   await clock.advance(1);
   await first.create(task('a', ['h2']), undefined);
-  const told = await first.list('');
-  expect(told).toEqual(['z', 'y', 'a']);
+  const shown = await first.list('');
+  expect(shown).toEqual(['z', 'y', 'a']);
   await first.close();
   const second = await another(paged);
-  expect(await second.list('')).toEqual(told);
+  expect(await second.list('')).toEqual(shown);
   const key = { kind: 'MaintenanceTask', namespace: 'default', name: 'y' };
   expect((await second.drop('y')).status).toBe('SUCCESS');
   expect(await store.get(key)).toBeNull();
 });
 
-test('C1.5 S10 a document nobody has decided on is found by the identity it names, and one that was refused says why for this generation', async () => {
+test('C1.5 S10 an unevaluated document is found by its uid, and a rejected one gives the reason', async () => {
   const { another, store, clock } = stage();
   const maintenance = await another();
   const groups = (host: string) => [{ actions: [{ type: 'lock', scope: { host }, duration: '5m' }] }];
@@ -469,7 +469,7 @@ test('C1.5 S10 a document nobody has decided on is found by the identity it name
     warnings: [],
     actions: [],
   });
-  // It stays, and says so after a restart too.
+  // The rejected document survives a restart.
   await maintenance.close();
   await another();
   await clock.advance(MINUTE);

@@ -1,5 +1,5 @@
 /**
- * Grants all maintenance locks, durably, for all control planes on a store. The pure `Desk` makes one decision at a
+ * Grants all maintenance locks, durably, for all control planes on a store. The pure `LockManager` makes one decision at a
  * time, which is stored with compare-and-swap and repeated after a conflict.
  */
 
@@ -14,29 +14,28 @@ import {
   type ActionRef,
   type Admission,
   admitMember,
-  BETTER,
-  type Book,
+  BELAY_BEHAVIOUR,
   type CompleteReply,
   completeActions,
   createTask,
   currentTask,
-  Desk,
-  type DeskOptions,
   dropTask,
   type Entry,
   expiredTask,
   extendActions,
   Fleet,
   getTask,
-  HAND_OVER_TAKES,
-  type HandOver,
-  isHold,
+  isInternal,
+  isSameRequest,
+  LockManager,
+  type LockManagerOptions,
+  type LockState,
   listTasks,
   type NodeLimit,
-  ORIGINAL,
+  type RequestedStepDown,
   refreshTask,
   releaseMember,
-  sameAsk,
+  STEP_DOWN_TIME,
   specDocument,
   type TaskOptions,
   type TaskReply,
@@ -44,6 +43,7 @@ import {
   type TaskStatus,
   taskSpecOf,
   withdrawPending,
+  YDB_BEHAVIOUR,
 } from '../availability/index.ts';
 import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
@@ -76,12 +76,12 @@ export interface MaintenanceServiceOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly source: FleetSource;
-  readonly desk?: DeskOptions;
+  readonly manager?: LockManagerOptions;
   /** The limit on unavailable members and routers of all databases together. */
   readonly fleetLimit?: NodeLimit | undefined;
 }
 
-type Work<T> = (desk: Desk, now: Millis) => T | Promise<T>;
+type Work<T> = (manager: LockManager, now: Millis) => T | Promise<T>;
 
 export class MaintenanceService {
   readonly #options: MaintenanceServiceOptions;
@@ -90,7 +90,7 @@ export class MaintenanceService {
   readonly #feed: TaskFeed;
   readonly #abort = new AbortController();
   readonly #listeners = new Set<() => void>();
-  #desk: Desk;
+  #manager: LockManager;
   #disabled = false;
   #switched: Switched | undefined;
   /** False if the in-memory state may differ from the store. */
@@ -107,7 +107,7 @@ export class MaintenanceService {
     this.#options = options;
     this.#taskStore = new TaskStore(options.store);
     this.#live = new LiveFleet(options.source, options.fleetLimit);
-    this.#desk = new Desk(new Fleet({ nodes: [] }), undefined, options.desk);
+    this.#manager = new LockManager(new Fleet({ nodes: [] }), undefined, options.manager);
     const { store, clock, log } = options;
     this.#feed = new TaskFeed(
       { store, clock, log, signal: this.#abort.signal },
@@ -152,28 +152,28 @@ export class MaintenanceService {
     const uid = asked.uid === '' ? `m-${crypto.randomUUID().slice(0, 8)}` : asked.uid;
     const spec = { ...asked, uid };
     if (spec.dryRun)
-      return this.#transact((desk, now) => {
-        if (options.evenOff === true) desk.configure({ disabled: false });
-        return createTask(desk, spec, now, options);
+      return this.#transact((manager, now) => {
+        if (options.ignoreSwitch === true) manager.configure({ disabled: false });
+        return createTask(manager, spec, now, options);
       });
     const name = isDnsName(uid) ? uid : `task-${crypto.randomUUID()}`;
     const release = this.#feed.claim(name);
     let place: StoredTaskRef | null = null;
     try {
-      return await this.#transact(async (desk, now) => {
+      return await this.#transact(async (manager, now) => {
         // An earlier attempt created the object, and another control plane has evaluated it.
-        const ours = desk.task(uid);
+        const ours = manager.task(uid);
         if (place !== null && ours !== undefined && this.#taskRefs.get(ours.id)?.uid === place.uid)
-          return getTask(desk, uid, now);
-        const reply = createTask(desk, spec, now, options);
+          return getTask(manager, uid, now);
+        const reply = createTask(manager, spec, now, options);
         if (reply.entry === null) return reply;
         // The object is created without a status first. The first control plane to commit evaluates it, exactly once.
         place ??= await this.#createObject(
           name,
-          specDocument(spec, topology, name, options.compat === ORIGINAL),
+          specDocument(spec, topology, name, options.compat === YDB_BEHAVIOUR),
         );
         if (place === null) {
-          desk.drop(reply.entry.id);
+          manager.drop(reply.entry.id);
           const issues = [`Maintenance task already exists: ${uid}`];
           return { ...reply, status: 'BAD_REQUEST' as const, issues, groups: [], entry: null };
         }
@@ -201,23 +201,24 @@ export class MaintenanceService {
   }
 
   refresh(uid: string): Promise<TaskReply> {
-    return this.#transact((desk, now) => {
-      const entry = desk.task(uid);
-      const keeps = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(desk, entry, now);
+    return this.#transact((manager, now) => {
+      const entry = manager.task(uid);
+      const keeps = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(manager, entry, now);
       if (keeps) {
-        desk.stillWanted(entry.id, now);
-        return { ...getTask(desk, uid, now), retryAfter: now + HAND_OVER_TAKES };
+        manager.touch(entry.id, now);
+        return { ...getTask(manager, uid, now), retryAfter: now + STEP_DOWN_TIME };
       }
-      return refreshTask(desk, uid, now);
+      return refreshTask(manager, uid, now);
     }).then((reply) => this.#orUndecided(uid, reply));
   }
 
   get(uid: string): Promise<TaskReply> {
     return this.#transact(
-      (desk, now) => {
-        const entry = desk.task(uid);
-        const handing = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(desk, entry, now);
-        return handing ? getTask(desk, uid, now) : currentTask(desk, uid, now);
+      (manager, now) => {
+        const entry = manager.task(uid);
+        const steppingDown =
+          entry !== undefined && waitsForStepDown(entry) && isSteppingDown(manager, entry, now);
+        return steppingDown ? getTask(manager, uid, now) : currentTask(manager, uid, now);
       },
       { readOnly: true },
     ).then((reply) => this.#orUndecided(uid, reply));
@@ -233,19 +234,19 @@ export class MaintenanceService {
       return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`] };
     }
     if (object === null) return reply;
-    return (await this.adopt(object)) ?? this.#transact((desk, now) => getTask(desk, uid, now));
+    return (await this.adopt(object)) ?? this.#transact((manager, now) => getTask(manager, uid, now));
   }
 
   /** An empty owner matches all tasks. `holds` includes the engine's own locks. */
   list(owner: string, { holds = false } = {}): Promise<readonly string[]> {
-    return this.#transact((desk, now) =>
-      listTasks(desk, owner, now).filter((uid) => holds || !uid.startsWith('hold:')),
+    return this.#transact((manager, now) =>
+      listTasks(manager, owner, now).filter((uid) => holds || !uid.startsWith('hold:')),
     );
   }
 
   /** `by` is the requester, for events. */
   async drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
-    const reply = await this.#transact((desk, now) => dropTask(desk, uid, now, options), { by });
+    const reply = await this.#transact((manager, now) => dropTask(manager, uid, now, options), { by });
     if (reply.status === 'SUCCESS') return reply;
     const object = (await this.#taskStore.undecided(uid)) ?? (await this.#taskStore.refused(uid));
     if (object === null) return reply;
@@ -255,34 +256,34 @@ export class MaintenanceService {
 
   /** Unlike `get`, does not evaluate an undecided document. */
   find(uid: string): Promise<Entry | null> {
-    return this.#transact((desk, now) => {
-      desk.expire(now);
-      return desk.task(uid) ?? null;
+    return this.#transact((manager, now) => {
+      manager.expire(now);
+      return manager.task(uid) ?? null;
     });
   }
 
   /** The request that repeats an ended task's expired actions; null if there are none. */
   expiredTask(uid: string): Promise<TaskSpec | null> {
-    return this.#transact((desk, now) => expiredTask(desk, uid, now));
+    return this.#transact((manager, now) => expiredTask(manager, uid, now));
   }
 
   complete(ids: readonly (ActionRef | string)[], by = ''): Promise<CompleteReply> {
-    return this.#transact((desk, now) => completeActions(desk, ids, now), { by });
+    return this.#transact((manager, now) => completeActions(manager, ids, now), { by });
   }
 
   /** Holds granted actions for `duration` from now. BAD_REQUEST if one is no longer held. */
   extend(ids: readonly string[], duration: Millis): Promise<TaskStatus> {
-    return this.#transact((desk, now) => extendActions(desk, ids, duration, now));
+    return this.#transact((manager, now) => extendActions(manager, ids, duration, now));
   }
 
   /** Drops the task's pending actions and keeps its locks. */
   withdraw(uid: string, by = ''): Promise<TaskReply> {
-    return this.#transact((desk, now) => withdrawPending(desk, uid, now), { by });
+    return this.#transact((manager, now) => withdrawPending(manager, uid, now), { by });
   }
 
   /** Sets a drain's progress; null means that it has ended. */
   progress(id: string, percent: number | null): Promise<void> {
-    return this.#transact((desk) => desk.progress(id, percent));
+    return this.#transact((manager) => manager.progress(id, percent));
   }
 
   /** Disables or enables new locks. Existing locks are kept. */
@@ -329,85 +330,89 @@ export class MaintenanceService {
    * Locks a member until release or expiry. A refused request stays queued ahead of lower priorities while it is
    * repeated within `PENDING_REQUEST_TTL`.
    */
-  async acquire(ask: LockRequest): Promise<Admission> {
-    return this.#transact((desk, now) => {
-      const known = desk.task(`hold:${ask.id}`);
+  async acquire(request: LockRequest): Promise<Admission> {
+    return this.#transact((manager, now) => {
+      const known = manager.task(`hold:${request.id}`);
       const fresh =
-        known !== undefined && sameAsk(known, ask) && known.refreshedAt + PENDING_REQUEST_REFRESH > now;
+        known !== undefined &&
+        isSameRequest(known, request) &&
+        known.refreshedAt + PENDING_REQUEST_REFRESH > now;
       if (fresh) {
-        const tried = admitMember(desk, ask, now, { dry: true });
+        const tried = admitMember(manager, request, now, { dry: true });
         if (tried.kind === 'refused') return tried;
       }
-      return admitMember(desk, ask, now);
+      return admitMember(manager, request, now);
     });
   }
 
   /** A dry run of `acquire`. */
-  mayTake(ask: LockRequest): Promise<Admission> {
-    return this.#transact((desk, now) => admitMember(desk, ask, now, { dry: true }), { readOnly: true });
+  mayTake(request: LockRequest): Promise<Admission> {
+    return this.#transact((manager, now) => admitMember(manager, request, now, { dry: true }), {
+      readOnly: true,
+    });
   }
 
   /** Releases the lock or drops the pending request. */
   release(id: string): Promise<void> {
-    return this.#transact((desk) => releaseMember(desk, id));
+    return this.#transact((manager) => releaseMember(manager, id));
   }
 
   /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
   holds(prefix: string): readonly string[] {
-    return [...this.#desk.entries()]
-      .filter((entry) => isHold(entry) && entry.uid?.startsWith(`hold:${prefix}`))
+    return [...this.#manager.entries()]
+      .filter((entry) => isInternal(entry) && entry.uid?.startsWith(`hold:${prefix}`))
       .map((entry) => String(entry.uid).slice('hold:'.length));
   }
 
   /** The primaries that must step down for a task. Cached, so possibly stale. */
-  handOvers(): readonly HandOver[] {
-    return this.#desk.handOvers();
+  stepDownRequests(): readonly RequestedStepDown[] {
+    return this.#manager.stepDownRequests();
   }
 
   // ── views ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** The nodes with their lock holders, optionally of one topology or database. */
   nodes(cluster?: string): Promise<readonly NodeView[]> {
-    return this.#transact((desk, now) => {
-      desk.expire(now);
-      return nodeViews(desk, this.#live.nodes(), cluster);
+    return this.#transact((manager, now) => {
+      manager.expire(now);
+      return nodeViews(manager, this.#live.nodes(), cluster);
     });
   }
 
   hosts(): Promise<readonly HostView[]> {
-    return this.#transact((desk, now) => {
-      desk.expire(now);
-      return hostViews(desk, this.#live.nodes(), now);
+    return this.#transact((manager, now) => {
+      manager.expire(now);
+      return hostViews(manager, this.#live.nodes(), now);
     });
   }
 
   /** One holder for each lock in the topology. */
   topologyHolders(topology: string): Promise<readonly TopologyHolder[]> {
-    return this.#transact((desk, now) => {
-      desk.expire(now);
-      return topologyHolders(desk, topology);
+    return this.#transact((manager, now) => {
+      manager.expire(now);
+      return topologyHolders(manager, topology);
     });
   }
 
   /** The user's task that has locked the node. Cached, so possibly stale. */
   holderOf(key: string): Holder | null {
-    return nodeHolder(this.#desk, key, this.#options.clock.now());
+    return nodeHolder(this.#manager, key, this.#options.clock.now());
   }
 
   waitingForBackup(sets: readonly string[]): string | null {
-    return taskWaitingForBackup(this.#desk, sets);
+    return taskWaitingForBackup(this.#manager, sets);
   }
 
   /** The user's task that has locked the whole host. Cached, so possibly stale. */
   hostHolderOf(host: string): Holder | null {
-    for (const [held, holder] of hostHolders(this.#desk, this.#options.clock.now()))
+    for (const [held, holder] of hostHolders(this.#manager, this.#options.clock.now()))
       if (held === host) return holder;
     return null;
   }
 
   /** The hosts locked by users' tasks. Cached, so possibly stale. */
   heldHosts(): ReadonlyMap<string, Holder> {
-    return new Map(hostHolders(this.#desk, this.#options.clock.now()));
+    return new Map(hostHolders(this.#manager, this.#options.clock.now()));
   }
 
   /** The part of the fleet with this name, `topology/NAME` or a database's `mongodb/NAMESPACE/NAME`. */
@@ -420,13 +425,13 @@ export class MaintenanceService {
   /** `readOnly`: the work grants nothing, so it may answer from the statuses alone. */
   async #transact<T>(work: Work<T>, { by = '', readOnly = false } = {}): Promise<T> {
     const confirmation = new Confirmation(this.#options.source, this.#options.clock);
-    const confirmed: Work<T> = async (desk, now) => {
+    const confirmed: Work<T> = async (manager, now) => {
       const revert = this.#live.override(confirmation.parts(this.#live));
-      desk.beforeGrant = (granted) => confirmation.require(desk.fleet, granted);
+      manager.beforeGrant = (granted) => confirmation.require(manager.fleet, granted);
       try {
-        return await work(desk, now);
+        return await work(manager, now);
       } finally {
-        desk.beforeGrant = null;
+        manager.beforeGrant = null;
         revert();
       }
     };
@@ -445,16 +450,16 @@ export class MaintenanceService {
   async #decide<T>(work: Work<T>, by: string): Promise<T> {
     for (let left = ATTEMPTS; ; left--) {
       await this.#catchUp();
-      const book = this.#desk.book();
+      const lockState = this.#manager.lockState();
       const disabled = this.#disabled;
       try {
-        const result = await work(this.#desk, this.#options.clock.now());
-        await this.#write(book, disabled !== this.#disabled, by);
+        const result = await work(this.#manager, this.#options.clock.now());
+        await this.#write(lockState, disabled !== this.#disabled, by);
         return result;
       } catch (failure) {
         // The decision may not have been stored. Roll back until the next load, so that a failed release is repeated.
         if (!(failure instanceof Unconfirmed)) this.#loaded = false;
-        this.#desk.replaceBook(book);
+        this.#manager.restore(lockState);
         const raced = failure instanceof BelayError && failure.code === 'StateConflict';
         if (!raced || left <= 1) throw failure;
       }
@@ -470,14 +475,14 @@ export class MaintenanceService {
       this.#disabled = loaded.disabled;
       this.#switched = loaded.switched;
       this.#taskRefs = new Map(loaded.places);
-      this.#desk.replaceBook(loaded.book);
+      this.#manager.restore(loaded.lockState);
       this.#loaded = true;
       this.#feed.found(loaded.undecided);
       for (const key of loaded.ended) this.#clear(key);
     }
-    if (this.#live.refresh(clock.now())) this.#desk.replaceFleet(this.#live.fleet);
-    this.#desk.configure({ disabled: this.#disabled });
-    this.#desk.takeChanges();
+    if (this.#live.refresh(clock.now())) this.#manager.replaceFleet(this.#live.fleet);
+    this.#manager.configure({ disabled: this.#disabled });
+    this.#manager.takeChanges();
   }
 
   /** Deletes a finished task's leftover object, retrying on failure. */
@@ -489,30 +494,37 @@ export class MaintenanceService {
     });
   }
 
-  async #write(previous: Book, switches: boolean, by: string): Promise<void> {
+  async #write(previous: LockState, switches: boolean, by: string): Promise<void> {
     const before = new Map(previous.entries.map((entry) => [entry.id, entry]));
-    const ids = this.#desk.takeChanges();
-    const real = ids.filter((id) => before.get(id) !== this.#desk.entry(id));
-    if (real.length === 0 && !switches && previous.expired === this.#desk.expired.all) return;
+    const ids = this.#manager.takeChanges();
+    const real = ids.filter((id) => before.get(id) !== this.#manager.entry(id));
+    if (real.length === 0 && !switches && previous.expired === this.#manager.expired.all) return;
     const changed: { place: StoredTaskRef; entry: Entry | null }[] = [];
     const events: NewEvent[] = [];
     const now = this.#options.clock.now();
     for (const id of real) {
-      const entry = this.#desk.entry(id) ?? null;
+      const entry = this.#manager.entry(id) ?? null;
       const place = this.#taskRefs.get(id);
       if (place === undefined) continue;
       changed.push({ place, entry });
       events.push(...eventsOf(place, before.get(id) ?? null, entry, now, by));
     }
-    const holds = [...this.#desk.entries()].filter(isHold);
+    const holds = [...this.#manager.entries()].filter(isInternal);
     if (switches) events.push(switchEvent(this.#disabled, this.#switched?.by ?? '', now));
-    await this.#taskStore.commit(this.#desk.book(), holds, changed, events, this.#disabled, this.#switched);
+    await this.#taskStore.commit(
+      this.#manager.lockState(),
+      holds,
+      changed,
+      events,
+      this.#disabled,
+      this.#switched,
+    );
     for (const { place, entry } of changed) {
       if (entry !== null) continue;
       // The commit released the locks, so a delayed deletion is harmless.
       await this.#taskStore.remove(place.key).catch(() => this.#clear(place.key));
     }
-    for (const id of real) if (this.#desk.entry(id) === undefined) this.#taskRefs.delete(id);
+    for (const id of real) if (this.#manager.entry(id) === undefined) this.#taskRefs.delete(id);
     this.#schedule();
     this.#notifyListeners();
   }
@@ -526,12 +538,13 @@ export class MaintenanceService {
 
   /** Rechecks the tasks that wait for a step-down. Concurrent changes share one check. */
   #scheduleRecheck(): void {
-    if (this.#recheckQueued || this.#abort.signal.aborted || this.#desk.handOvers().length === 0) return;
+    if (this.#recheckQueued || this.#abort.signal.aborted || this.#manager.stepDownRequests().length === 0)
+      return;
     this.#recheckQueued = true;
-    const looked = this.#transact((desk, now) => {
+    const looked = this.#transact((manager, now) => {
       this.#recheckQueued = false;
-      for (const entry of [...desk.entries()])
-        if (waitsForStepDown(entry)) recheckAfterStepDown(desk, entry, now);
+      for (const entry of [...manager.entries()])
+        if (waitsForStepDown(entry)) recheckAfterStepDown(manager, entry, now);
     });
     looked.catch((failure) => {
       this.#recheckQueued = false;
@@ -544,8 +557,11 @@ export class MaintenanceService {
   #schedule(): void {
     this.#cancelTimer?.();
     const { clock } = this.#options;
-    const wishes = [...this.#desk.entries()].filter((e) => isHold(e) && e.held.length === 0);
-    const next = Math.min(this.#desk.nextDeadline, ...wishes.map((e) => e.refreshedAt + PENDING_REQUEST_TTL));
+    const requests = [...this.#manager.entries()].filter((e) => isInternal(e) && e.held.length === 0);
+    const next = Math.min(
+      this.#manager.nextDeadline,
+      ...requests.map((e) => e.refreshedAt + PENDING_REQUEST_TTL),
+    );
     if (!Number.isFinite(next)) return;
     this.#cancelTimer = clock.at(Math.max(next, clock.now()), () => this.#sweep());
   }
@@ -553,12 +569,12 @@ export class MaintenanceService {
   /** Removes expired locks and abandoned requests. */
   #sweep(): void {
     if (this.#abort.signal.aborted) return;
-    const swept = this.#transact((desk, now) => {
-      desk.expire(now);
-      for (const entry of [...desk.entries()]) {
+    const swept = this.#transact((manager, now) => {
+      manager.expire(now);
+      for (const entry of [...manager.entries()]) {
         const idle =
-          isHold(entry) && entry.held.length === 0 && entry.refreshedAt + PENDING_REQUEST_TTL <= now;
-        if (idle) desk.drop(entry.id);
+          isInternal(entry) && entry.held.length === 0 && entry.refreshedAt + PENDING_REQUEST_TTL <= now;
+        if (idle) manager.drop(entry.id);
       }
     });
     swept.then(
@@ -582,7 +598,7 @@ export class MaintenanceService {
   async #gone(object: StoredObject): Promise<void> {
     const id = [...this.#taskRefs].find(([, place]) => place.uid === object.metadata.uid)?.[0];
     if (id === undefined) return;
-    await this.#transact((desk) => desk.drop(id)).catch((failure) => {
+    await this.#transact((manager) => manager.drop(id)).catch((failure) => {
       this.#loaded = false;
       this.#options.log.warn('failed to remove dropped task', { failure: String(failure) });
     });
@@ -595,12 +611,12 @@ export class MaintenanceService {
   async adopt(object: StoredObject): Promise<TaskReply | null> {
     const spec = object.spec as TaskDocument;
     const name = object.metadata.name;
-    return this.#transact(async (desk, now) => {
+    return this.#transact(async (manager, now) => {
       const current = await this.#options.store.get(taskKey(name));
       if (current === null || current.status !== null || current.metadata.uid !== object.metadata.uid)
         return null;
-      const reply = createTask(desk, taskSpecOf(name, spec, 'unknown'), now, {
-        compat: spec.compat === true ? ORIGINAL : BETTER,
+      const reply = createTask(manager, taskSpecOf(name, spec, 'unknown'), now, {
+        compat: spec.compat === true ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR,
       });
       if (reply.entry === null && reply.status === 'UNAVAILABLE' && this.#disabled) return reply;
       if (reply.entry === null) await this.#taskStore.refuse(object, reply.issues.join('; '));

@@ -1,4 +1,4 @@
-/** The fleet as it follows documents, hosts and the age of pushed health. */
+/** The fleet source follows objects, agent connections and the expiry of health reports. */
 import { expect, test } from 'vitest';
 import type { AgentChange } from '../../channel/agents.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
@@ -67,8 +67,8 @@ function stage(...first: readonly StoredObject[]) {
       onChange: on(agentChanges),
     },
   );
-  let told = 0;
-  const stop = fleet.onChange(() => told++);
+  let shown = 0;
+  const stop = fleet.onChange(() => shown++);
   const put = (after: StoredObject): void => {
     const before = objects.get(after.metadata.uid) ?? null;
     objects.set(after.metadata.uid, after);
@@ -85,13 +85,13 @@ function stage(...first: readonly StoredObject[]) {
   const say = (change: AgentChange): void => {
     for (const listener of agentChanges) listener(change);
   };
-  const toldNow = (): number => told;
+  const toldNow = (): number => shown;
   const listeners = () => [changes.size, agentChanges.size];
   return { fleet, put, drop, connect, say, stop, toldNow, listeners };
 }
 const stateOf = (fleet: InformerFleet, part: string, now = 0) => fleet.parts(now).get(part)?.nodes[0]?.state;
 
-test('C6.3 the fleet is made of topologies, databases by their namespace, and hosts; a part that stays is the same object', () => {
+test('C6.3 each topology, database and host is a part, and unchanged parts keep their identity', () => {
   const { fleet, put, drop, toldNow } = stage(topology('y'), database('a', ['h0']), object('Host', 'h0', {}));
   const first = new Map(fleet.parts(0));
   expect([...first.keys()].sort()).toEqual(['host/h0', 'mongodb/default/a', 'topology/y']);
@@ -109,7 +109,7 @@ test('C6.3 the fleet is made of topologies, databases by their namespace, and ho
   expect([...fleet.parts(0).keys()].sort()).toEqual(['host/h0', 'host/h1', 'mongodb/other/b']);
 });
 
-test('C5.3 behind a host that is not heard nothing is known, and again when it is; of one nobody here has heard of the status is believed', () => {
+test('C5.3 members of a disconnected host are unknown; for a host never seen here the status applies', () => {
   const { fleet, connect, say, toldNow } = stage(
     database('a', ['h0']),
     database('b', ['h0', 'h1']),
@@ -133,7 +133,7 @@ test('C5.3 behind a host that is not heard nothing is known, and again when it i
   expect(toldNow()).toBe(before);
 });
 
-test('C5.3 C6.3 pushed health is believed until it is too old, from then on nothing is known, until it is pushed again', () => {
+test('C5.3 C6.3 reported health is unknown from its expiry until the next report', () => {
   const { fleet, put, drop } = stage(topology('y', 0), topology('z', 0, '0s'));
   expect(stateOf(fleet, 'topology/y', 59_999)).toBe('down');
   const fresh = fleet.parts(59_999).get('topology/y');
@@ -150,7 +150,7 @@ test('C5.3 C6.3 pushed health is believed until it is too old, from then on noth
   expect(stateOf(fleet, 'topology/w', 200_000), 'nothing was pushed: the document is believed').toBe('up');
 });
 
-test('C6.3 closed, it hears nothing any more', () => {
+test('C6.3 close unsubscribes from all changes', () => {
   const { fleet, put, stop, toldNow, listeners } = stage();
   fleet.parts(0);
   expect(listeners()).toEqual([1, 1]);

@@ -1,6 +1,12 @@
 /** Tasks that wait for a primary to step down. */
 import type { Millis } from '../../base/units.ts';
-import { type Desk, ENGINE_OWNER, type Entry, HAND_OVER_TAKES, type Refusal } from '../availability/index.ts';
+import {
+  ENGINE_OWNER,
+  type Entry,
+  type LockManager,
+  type Refusal,
+  STEP_DOWN_TIME,
+} from '../availability/index.ts';
 
 export const waitsForStepDown = (entry: Entry): boolean =>
   entry.stepDown === true &&
@@ -11,19 +17,19 @@ export const waitsForStepDown = (entry: Entry): boolean =>
  * Grants the task right after the step-down, before the member can be re-elected. Until then its stored reasons stay
  * unchanged.
  */
-export function recheckAfterStepDown(desk: Desk, entry: Entry, now: Millis): void {
-  const tried = desk.check(entry.id, now, { dry: true });
+export function recheckAfterStepDown(manager: LockManager, entry: Entry, now: Millis): void {
+  const tried = manager.check(entry.id, now, { dry: true });
   const waits = tried.pending.some(
     ({ refusal }) => refusal?.reason === 'PrimaryStepsDown' || isEngineLock(refusal),
   );
   // Members disagree for a moment after the election, and count as unavailable meanwhile.
-  const electing = now < entry.refreshedAt + HAND_OVER_TAKES;
-  if (tried.granted.length > 0 || !(waits || electing)) desk.check(entry.id, now);
+  const electing = now < entry.refreshedAt + STEP_DOWN_TIME;
+  if (tried.granted.length > 0 || !(waits || electing)) manager.check(entry.id, now);
 }
 
 /** The task is blocked by Belay's own lock, as is expected during the step-down that it requested. */
-export const isSteppingDown = (desk: Desk, entry: Entry, now: Millis): boolean => {
-  const tried = desk.check(entry.id, now, { dry: true });
+export const isSteppingDown = (manager: LockManager, entry: Entry, now: Millis): boolean => {
+  const tried = manager.check(entry.id, now, { dry: true });
   return tried.granted.length === 0 && tried.pending.some(({ refusal }) => isEngineLock(refusal));
 };
 

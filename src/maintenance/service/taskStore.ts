@@ -9,10 +9,10 @@ import type { Batch, NewEvent, ObjectKey, Store, StoredObject } from '../../engi
 import { DEFAULT_NAMESPACE, type MaintenanceTask } from '../../model/index.ts';
 import {
   type Announcement,
-  type Book,
-  EMPTY_BOOK,
+  EMPTY_LOCK_STATE,
   type Entry,
   entryOf,
+  type LockState,
   numberOf,
   statusDocument,
 } from '../availability/index.ts';
@@ -33,8 +33,8 @@ interface Head {
   /** The control plane's own locks and pending requests. */
   readonly holds: readonly Entry[];
   readonly announcements: readonly Announcement[];
-  readonly expired?: Book['expired'];
-  readonly evicting: Book['evicting'];
+  readonly expired?: LockState['expired'];
+  readonly evicting: LockState['evicting'];
   readonly disabled: boolean;
   readonly switched?: Switched;
 }
@@ -45,7 +45,7 @@ export interface Switched {
   readonly at: Millis;
 }
 
-const EMPTY_HEAD: Head = { schema: 1, decisions: 0, holds: [], disabled: false, ...EMPTY_BOOK };
+const EMPTY_HEAD: Head = { schema: 1, decisions: 0, holds: [], disabled: false, ...EMPTY_LOCK_STATE };
 
 /** Identifies a task's stored object. */
 export interface StoredTaskRef {
@@ -55,7 +55,7 @@ export interface StoredTaskRef {
 }
 
 export interface Loaded {
-  readonly book: Book;
+  readonly lockState: LockState;
   readonly disabled: boolean;
   readonly switched: Switched | undefined;
   readonly version: number;
@@ -107,8 +107,8 @@ export class TaskStore {
     entries.push(...this.#head.holds);
     entries.sort((a, b) => a.createdAt - b.createdAt || numberOf(a.id) - numberOf(b.id));
     const { nextPermission, nextRequest, announcements, evicting, expired, disabled, switched } = this.#head;
-    const book = { entries, announcements, evicting, expired, nextPermission, nextRequest };
-    return { book, disabled, switched, version: this.#version, places, undecided, ended };
+    const lockState = { entries, announcements, evicting, expired, nextPermission, nextRequest };
+    return { lockState, disabled, switched, version: this.#version, places, undecided, ended };
   }
 
   async #tasks(): Promise<readonly StoredObject[]> {
@@ -139,14 +139,14 @@ export class TaskStore {
 
   /** Stores a decision. Throws `StateConflict`, writing nothing, if another decision came first. */
   async commit(
-    book: Book,
+    lockState: LockState,
     holds: readonly Entry[],
     changed: readonly { readonly place: StoredTaskRef; readonly entry: Entry | null }[],
     events: readonly NewEvent[],
     disabled: boolean,
     switched: Switched | undefined,
   ): Promise<void> {
-    const { nextPermission, nextRequest, announcements, evicting, expired = [] } = book;
+    const { nextPermission, nextRequest, announcements, evicting, expired = [] } = lockState;
     const decisions = this.#head.decisions + 1;
     const head: Head = {
       schema: 1,

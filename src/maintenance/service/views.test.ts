@@ -1,13 +1,13 @@
-/** Hosts and nodes as people see them (C6.4). */
+/** The views of hosts and nodes. */
 import { expect, test } from 'vitest';
-import { playedSet } from '../../../test/support/maintenance/played.ts';
+import { fakeReplicaSet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { DAY } from '../../base/units.ts';
 import {
   type Action,
   createTask,
-  Desk,
   Fleet,
   joinFleets,
+  LockManager,
   type NodeSpec,
   type NodeState,
 } from '../availability/index.ts';
@@ -16,14 +16,16 @@ import { hostViews, nodeViews } from './views.ts';
 /** Hosts with members in these states, one set each. */
 function fleet(states: Readonly<Record<string, readonly NodeState[]>>) {
   const parts = Object.entries(states).map(([host, of]) => {
-    const set = playedSet(
+    const set = fakeReplicaSet(
       `of-${host}`,
       of.map(() => host),
     );
     return { ...set, nodes: set.nodes.map((n, i): NodeSpec => ({ ...n, state: of[i] as NodeState })) };
   });
-  const desk = new Desk(new Fleet(joinFleets([...parts, { nodes: [], hosts: Object.keys(states) }])));
-  return { desk, nodes: parts.flatMap((p) => p.nodes) };
+  const manager = new LockManager(
+    new Fleet(joinFleets([...parts, { nodes: [], hosts: Object.keys(states) }])),
+  );
+  return { manager, nodes: parts.flatMap((p) => p.nodes) };
 }
 const force = (uid: string, actions: readonly Action[], more: object = {}) => ({
   uid,
@@ -42,8 +44,8 @@ const node = (key: string): Action => ({
   duration: 60_000,
 });
 
-test('C6.4 C5.3 a host is up when all on it is, down when nothing is, empty without anything, in maintenance when all of it is held', () => {
-  const { desk, nodes } = fleet({
+test('C6.4 C5.3 a host’s state follows from the states and locks of its nodes', () => {
+  const { manager, nodes } = fleet({
     b: ['up', 'up'],
     a: ['up', 'down'],
     d: ['down', 'unknown'],
@@ -52,8 +54,8 @@ test('C6.4 C5.3 a host is up when all on it is, down when nothing is, empty with
     f: ['down', 'up'],
   });
   for (const key of ['default/of-e-0', 'default/of-e-1', 'default/of-f-0'])
-    expect(createTask(desk, force(key.replace('/', '-'), [node(key)]), 0).status).toBe('SUCCESS');
-  const views = hostViews(desk, nodes, 0);
+    expect(createTask(manager, force(key.replace('/', '-'), [node(key)]), 0).status).toBe('SUCCESS');
+  const views = hostViews(manager, nodes, 0);
   expect(views.map((h) => `${h.host} ${h.state}`)).toEqual([
     'a Partly',
     'b Up',
@@ -62,7 +64,7 @@ test('C6.4 C5.3 a host is up when all on it is, down when nothing is, empty with
     'e Maintenance',
     'f Partly',
   ]);
-  // One that is held and up is up: nobody has taken it down yet.
+  // A locked node that is still running is Up.
   expect(views[4]?.nodes.map((n) => n.state)).toEqual(['Maintenance', 'Up']);
   expect(views[3]?.nodes.map((n) => n.state)).toEqual(['Down', 'Unknown']);
   const [held, free] = views[5]?.nodes ?? [];
@@ -71,37 +73,37 @@ test('C6.4 C5.3 a host is up when all on it is, down when nothing is, empty with
   expect(free?.holders).toEqual([]);
 });
 
-test('C6.4 a host without anything on it that a task holds is in maintenance, and shows the holder', () => {
-  const { desk, nodes } = fleet({ a: [], b: [] });
+test('C6.4 a locked empty host is in maintenance and shows its holder', () => {
+  const { manager, nodes } = fleet({ a: [], b: [] });
   const lock: Action = { type: 'lock', scope: { kind: 'host', host: 'a' }, duration: 60_000 };
-  createTask(desk, force('e1', [lock]), 0);
-  createTask(desk, force('e2', [lock], { owner: 'adam' }), 0);
-  const [held, free] = hostViews(desk, nodes, 0);
+  createTask(manager, force('e1', [lock]), 0);
+  createTask(manager, force('e2', [lock], { owner: 'adam' }), 0);
+  const [held, free] = hostViews(manager, nodes, 0);
   expect([held?.state, free?.state, free?.holders]).toEqual(['Maintenance', 'Empty', []]);
   expect(held?.holders).toEqual([{ task: 'e1', owner: 'eve', permission: 'eve-p-1', until: 60_000 }]);
   expect(held?.waiting.map((w) => w.task)).toEqual(['e2']);
 });
 
-test('C1.5 nodes of one database or topology, or all; one without a host is nowhere', () => {
-  const { desk, nodes } = fleet({ a: ['up'], b: ['up'] });
+test('C1.5 nodes can be filtered by cluster, and those without a host are omitted', () => {
+  const { manager, nodes } = fleet({ a: ['up'], b: ['up'] });
   const homeless = { ...(nodes[0] as NodeSpec), key: 'x', host: '' };
   const names = (cluster?: string): readonly string[] =>
-    nodeViews(desk, [...nodes, homeless], cluster).map((v) => v.node.key);
+    nodeViews(manager, [...nodes, homeless], cluster).map((v) => v.node.key);
   expect(names()).toEqual(['default/of-a-0', 'default/of-b-0']);
   expect(names('default/of-b')).toEqual(['default/of-b-0']);
   expect(names('default/none')).toEqual([]);
 });
 
-test('C6.4 C1.2 who waits is shown at each host it waits for, once, whatever it asked for; who was not refreshed for a day is doubted', () => {
-  const { desk, nodes } = fleet({ a: ['up', 'up'], b: ['up'] });
+test('C6.4 C1.2 a pending task is listed once per host, with a warning after a day without a refresh', () => {
+  const { manager, nodes } = fleet({ a: ['up', 'up'], b: ['up'] });
   createTask(
-    desk,
+    manager,
     force('first', [{ type: 'lock', scope: { kind: 'host', host: 'a' }, duration: 9 * DAY }]),
     0,
   );
   const both = [node('default/of-a-0'), node('default/of-a-1')];
-  createTask(desk, force('second', both, { mode: 'strong', owner: 'bob', priority: 3 }), 5);
-  const at = (now: number) => hostViews(desk, nodes, now);
+  createTask(manager, force('second', both, { mode: 'strong', owner: 'bob', priority: 3 }), 5);
+  const at = (now: number) => hostViews(manager, nodes, now);
   const [a, b] = at(DAY - 1);
   expect(a?.waiting).toEqual([{ task: 'second', owner: 'bob', priority: 3, stale: false }]);
   expect(b?.waiting).toEqual([]);

@@ -1,11 +1,11 @@
 /** Views of nodes and hosts for display: state, lock holders, waiting tasks and warnings. */
 import { DAY, formatDuration, type Millis } from '../../base/units.ts';
 import {
-  canHandOver,
-  type Desk,
+  canStepDown,
   type Entry,
   entryName,
   itemsOf,
+  type LockManager,
   type NodeSpec,
   resolve,
 } from '../availability/index.ts';
@@ -26,7 +26,7 @@ export interface NodeView {
   readonly state: 'Up' | 'Down' | 'Unknown' | 'Maintenance';
   readonly holders: readonly Holder[];
   /** The node is primary, and another member is electable. */
-  readonly canHandOver: boolean;
+  readonly canStepDown: boolean;
 }
 
 export interface TopologyHolder extends Holder {
@@ -52,24 +52,31 @@ export interface HostView {
 
 const STATES = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const;
 
-export function nodeViews(desk: Desk, nodes: Iterable<NodeSpec>, cluster?: string): readonly NodeView[] {
+export function nodeViews(
+  manager: LockManager,
+  nodes: Iterable<NodeSpec>,
+  cluster?: string,
+): readonly NodeView[] {
   const views: NodeView[] = [];
   for (const node of nodes) {
     if (node.host === '' || (cluster !== undefined && node.cluster !== cluster)) continue;
-    views.push(nodeView(desk, node));
+    views.push(nodeView(manager, node));
   }
   return views;
 }
 
-function nodeView(desk: Desk, node: NodeSpec): NodeView {
-  const n = desk.fleet.node(node.key);
-  const holders = n === undefined ? [] : holdersOf(desk, { kind: 'node', index: n });
+function nodeView(manager: LockManager, node: NodeSpec): NodeView {
+  const n = manager.fleet.node(node.key);
+  const holders = n === undefined ? [] : holdersOf(manager, { kind: 'node', index: n });
   const state = holders.length > 0 && node.state !== 'up' ? 'Maintenance' : STATES[node.state];
-  return { node, state, holders, canHandOver: n !== undefined && canHandOver(desk.fleet, n) };
+  return { node, state, holders, canStepDown: n !== undefined && canStepDown(manager.fleet, n) };
 }
 
-function holdersOf(desk: Desk, item: Parameters<Desk['fleet']['refs']>[0]): readonly Holder[] {
-  return desk.fleet.refs(item).flatMap((ref): readonly Holder[] => {
+function holdersOf(
+  manager: LockManager,
+  item: Parameters<LockManager['fleet']['refs']>[0],
+): readonly Holder[] {
+  return manager.fleet.refs(item).flatMap((ref): readonly Holder[] => {
     if (ref.kind !== 'held') return [];
     const { owner, id, deadline } = ref.permission;
     return [{ task: ref.task, owner, permission: id, until: deadline }];
@@ -77,13 +84,13 @@ function holdersOf(desk: Desk, item: Parameters<Desk['fleet']['refs']>[0]): read
 }
 
 /** One holder for each node or disk lock in the topology, with the affected nodes. */
-export function topologyHolders(desk: Desk, topology: string): readonly TopologyHolder[] {
-  const { fleet } = desk;
-  return [...desk.entries()].flatMap((entry) =>
+export function topologyHolders(manager: LockManager, topology: string): readonly TopologyHolder[] {
+  const { fleet } = manager;
+  return [...manager.entries()].flatMap((entry) =>
     entry.held.flatMap(({ id, owner, action, deadline }): readonly TopologyHolder[] => {
       const nodes = itemsOf(fleet, resolve(fleet, action)).flatMap(({ kind, index }) => {
         const node = fleet.nodes[index];
-        // An `aside` lock takes no node down. A disk lock includes its node as a `device`.
+        // An `cordon` lock takes no node down. A disk lock includes its node as a `device`.
         const isHeld = (kind === 'node' || kind === 'device') && node?.cluster === topology;
         return isHeld ? [node] : [];
       });
@@ -94,28 +101,32 @@ export function topologyHolders(desk: Desk, topology: string): readonly Topology
   );
 }
 
-export function hostViews(desk: Desk, nodes: readonly NodeSpec[], now: Millis): readonly HostView[] {
-  const byHost = new Map<string, NodeSpec[]>([...desk.fleet.hosts()].map((host) => [host, []]));
+export function hostViews(
+  manager: LockManager,
+  nodes: readonly NodeSpec[],
+  now: Millis,
+): readonly HostView[] {
+  const byHost = new Map<string, NodeSpec[]>([...manager.fleet.hosts()].map((host) => [host, []]));
   for (const node of nodes) byHost.get(node.host)?.push(node);
-  const waiting = waitingByHost(desk);
-  const byName = new Map([...desk.entries()].map((entry) => [entryName(entry), entry]));
+  const waiting = waitingByHost(manager);
+  const byName = new Map([...manager.entries()].map((entry) => [entryName(entry), entry]));
   return [...byHost]
-    .map(([host, there]) => hostView(desk, host, there, waiting.get(host) ?? [], byName, now))
+    .map(([host, there]) => hostView(manager, host, there, waiting.get(host) ?? [], byName, now))
     .sort((a, b) => (a.host < b.host ? -1 : 1));
 }
 
 function hostView(
-  desk: Desk,
+  manager: LockManager,
   host: string,
   nodes: readonly NodeSpec[],
   waiting: HostView['waiting'],
   byName: ReadonlyMap<string, Entry>,
   now: Millis,
 ): HostView {
-  const views = nodes.map((node) => nodeView(desk, node));
-  const h = desk.fleet.hostAt(host);
+  const views = nodes.map((node) => nodeView(manager, node));
+  const h = manager.fleet.hostAt(host);
   // A host without nodes is locked directly.
-  const itself = h === undefined ? [] : holdersOf(desk, { kind: 'host', index: h });
+  const itself = h === undefined ? [] : holdersOf(manager, { kind: 'host', index: h });
   const holders = new Map([...itself, ...views.flatMap((v) => v.holders)].map((p) => [p.permission, p]));
   const up = views.filter((v) => v.node.state === 'up').length;
   const maintenance = views.length === 0 ? itself.length > 0 : views.every((v) => v.holders.length > 0);
@@ -128,16 +139,16 @@ function hostView(
         : up === 0
           ? 'Down'
           : 'Partly';
-  const warnings = [...coLocation(desk, nodes), ...stale([...holders.values()], waiting, byName, now)];
+  const warnings = [...coLocation(manager, nodes), ...stale([...holders.values()], waiting, byName, now)];
   return { host, nodes: views, state, holders: [...holders.values()], waiting, warnings };
 }
 
 /** Warns about members of one replica set that share this host. */
-function coLocation(desk: Desk, nodes: readonly NodeSpec[]): readonly string[] {
+function coLocation(manager: LockManager, nodes: readonly NodeSpec[]): readonly string[] {
   const bySet = new Map<string, string[]>();
   for (const node of nodes) {
-    const n = desk.fleet.node(node.key);
-    const set = n === undefined ? undefined : desk.fleet.setOf(n)?.spec.key;
+    const n = manager.fleet.node(node.key);
+    const set = n === undefined ? undefined : manager.fleet.setOf(n)?.spec.key;
     if (set === undefined) continue;
     const names = bySet.get(set);
     if (names === undefined) bySet.set(set, [node.name]);
@@ -173,18 +184,20 @@ function stale(
   });
 }
 
-function waitingByHost(desk: Desk): ReadonlyMap<string, HostView['waiting'][number][]> {
+function waitingByHost(manager: LockManager): ReadonlyMap<string, HostView['waiting'][number][]> {
   const found = new Map<string, HostView['waiting'][number][]>();
-  for (const entry of desk.entries()) {
+  for (const entry of manager.entries()) {
     const { owner, priority } = entry;
     const row = { task: entryName(entry), owner, priority, stale: entry.stale === true };
     const hosts = new Set<string>();
     for (const { action } of entry.pending) {
-      const target = resolve(desk.fleet, action);
+      const target = resolve(manager.fleet, action);
       if (action.scope.kind === 'host') hosts.add(action.scope.host);
-      if (target.kind === 'nodes') for (const n of target.nodes) hosts.add(desk.fleet.nodes[n]?.host ?? '');
+      if (target.kind === 'nodes')
+        for (const n of target.nodes) hosts.add(manager.fleet.nodes[n]?.host ?? '');
       if (target.kind === 'disks')
-        for (const d of target.disks) hosts.add(desk.fleet.nodes[desk.fleet.diskNode[d] ?? 0]?.host ?? '');
+        for (const d of target.disks)
+          hosts.add(manager.fleet.nodes[manager.fleet.diskNode[d] ?? 0]?.host ?? '');
     }
     for (const host of hosts) {
       const rows = found.get(host);

@@ -139,7 +139,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
 
 /** The members that must step down for a maintenance task. */
 function stepDownsOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly StepDownRequest[] {
-  const all = gate?.handOvers() ?? [];
+  const all = gate?.stepDownRequests() ?? [];
   if (all.length === 0) return [];
   const names = new Map(state.members.map(({ name }) => [memberKey(desired.namespace, name), name]));
   return all.flatMap(({ node, ...asked }) => {

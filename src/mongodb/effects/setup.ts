@@ -107,7 +107,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   engine.add(executor);
   const backups = addBackupReconcilers(engine, deps);
   const stopGate = gate?.onChange(() => {
-    const wanted = new Set(gate.handOvers().map(({ node }) => node));
+    const wanted = new Set(gate.stepDownRequests().map(({ node }) => node));
     const moved = places.moved((name) => wanted.has(name) || gate.holderOf(name) !== null);
     for (const uid of new Set([...executor.waitingForLocks(), ...moved])) engine.wake('MongoDB', uid);
   });

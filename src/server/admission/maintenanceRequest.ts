@@ -2,7 +2,12 @@
 
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
-import { BETTER, ORIGINAL, type TaskSpec, taskSpecOf } from '../../maintenance/availability/index.ts';
+import {
+  BELAY_BEHAVIOUR,
+  type TaskSpec,
+  taskSpecOf,
+  YDB_BEHAVIOUR,
+} from '../../maintenance/availability/index.ts';
 import type { MaintenanceService, NodeView } from '../../maintenance/service/index.ts';
 import { inFlightProblem, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import { allows } from '../../security/grants.ts';
@@ -106,7 +111,7 @@ export async function ungrantableWarnings(
   spec: MaintenanceTask['spec'],
 ): Promise<readonly Warning[]> {
   const task = taskSpecOf(name, spec, 'whoever applies it', true);
-  const compat = spec.compat === true ? ORIGINAL : BETTER;
+  const compat = spec.compat === true ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR;
   const { status, issues } = await maintenance.create(task, spec.topology, { compat });
   if (status === 'SUCCESS' || status === 'UNAVAILABLE') return [];
   return [

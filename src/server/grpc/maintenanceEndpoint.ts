@@ -1,7 +1,7 @@
 /** Opens the gRPC maintenance endpoint. TLS is required off loopback. */
 
 import { Secret } from '../../base/secret.ts';
-import { BETTER, ORIGINAL } from '../../maintenance/availability/index.ts';
+import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
 import type { Host } from '../../model/index.ts';
 import { listenerCertificate } from '../auth/listenerCertificate.ts';
 import { type CertificateFiles, suppliedCertificate } from '../auth/suppliedCertificate.ts';
@@ -61,7 +61,7 @@ export async function openMaintenanceEndpoint(
       new Map(
         engine.informer.all('Host').map((o) => [o.metadata.name, (o.spec as Host['spec']).failureDomains]),
       ),
-    compat: options.compat ? ORIGINAL : BETTER,
+    compat: options.compat ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR,
     ...(topology === undefined ? {} : { topology }),
     ...(own === null ? {} : { tls: { pem: new Secret(own.pem) } }),
   });

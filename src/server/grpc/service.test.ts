@@ -7,9 +7,9 @@ import { World } from '../../../test/cases/runner/scenario.ts';
 import { grpcDriver } from '../../../test/support/grpc/driver.ts';
 import { openStage, type Stage } from '../../../test/support/grpc/stage.ts';
 import { replayYdbops, ydbopsWorld } from '../../../test/support/grpc/ydbops.ts';
-import { playedSet } from '../../../test/support/maintenance/played.ts';
+import { fakeReplicaSet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { taskOf } from '../../../test/support/maintenance/tasks.ts';
-import { BETTER, ORIGINAL } from '../../maintenance/availability/index.ts';
+import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
 import { file_auth as auth } from './gen/auth_pb.js';
 import { file_cms as cms } from './gen/cms_pb.js';
 import { file_discovery as discovery } from './gen/discovery_pb.js';
@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 async function stageOf(
   world: World,
-  compat = BETTER,
+  compat = BELAY_BEHAVIOUR,
   others: Parameters<typeof openStage>[2] = {},
 ): Promise<Stage> {
   const stage = await openStage(world, compat, others);
@@ -38,7 +38,7 @@ async function stageOf(
 
 describe('C6.2 scenarios of the public layer pass through a client and a socket', () => {
   for (const scenario of cases.filter((c) => c.layer === 'maintenance')) {
-    const compat = scenario.status === 'quirk' ? ORIGINAL : BETTER;
+    const compat = scenario.status === 'quirk' ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR;
     test(scenario.id, async () => {
       const world = new World(scenario.cluster);
       const problems = await playPublic(scenario, world, grpcDriver(world, await stageOf(world, compat)));
@@ -130,7 +130,7 @@ test('C6.2 a host made of digits is a number of a node; drain takes nodes only',
 
 test('C6.2 get tells all options while something is held; compat: only while something waits', async () => {
   const told = await Promise.all(
-    [BETTER, ORIGINAL].map(async (compat) => {
+    [BELAY_BEHAVIOUR, YDB_BEHAVIOUR].map(async (compat) => {
       const client = (await stageOf(new World({ nodes: 8 }), compat)).client('eve');
       await client.create(request('t', 1));
       return (await client.get('t')).result.taskOptions?.description;
@@ -144,7 +144,7 @@ const OTHERS = (): Parameters<typeof openStage>[2] => ({
   co: [
     {
       nodes: [1, 2, 3].map((id) => ({
-        ...playedSet('co', ['c1', 'c2', 'c3']).nodes[id - 1]!,
+        ...fakeReplicaSet('co', ['c1', 'c2', 'c3']).nodes[id - 1]!,
         key: `co/${id}`,
         name: `node ${id} of co`,
         id,
@@ -155,11 +155,11 @@ const OTHERS = (): Parameters<typeof openStage>[2] => ({
     },
     true,
   ],
-  orders: [playedSet('orders', ['db1', 'db2', 'db3']), false],
+  orders: [fakeReplicaSet('orders', ['db1', 'db2', 'db3']), false],
 });
 
 test('C6.2 C6.3 which topology a call is about is never guessed: by its name, by a database of it, or refused', async () => {
-  const client = (await stageOf(new World({ nodes: 8 }), BETTER, OTHERS())).client('eve');
+  const client = (await stageOf(new World({ nodes: 8 }), BELAY_BEHAVIOUR, OTHERS())).client('eve');
   const told = async (database: string) => {
     client.database = database;
     const { status, issues, result } = await client.nodes();
@@ -180,7 +180,7 @@ test('C6.2 C6.3 which topology a call is about is never guessed: by its name, by
 });
 
 test('C6.2 tasks about another topology or a managed set are neither listed nor told nor touched', async () => {
-  const stage = await stageOf(new World({ nodes: 8 }), BETTER, OTHERS());
+  const stage = await stageOf(new World({ nodes: 8 }), BELAY_BEHAVIOUR, OTHERS());
   const [here, there] = [stage.client('eve'), stage.client('eve')];
   here.database = 'played';
   there.database = 'co';
@@ -214,13 +214,13 @@ test('C6.2 tasks about another topology or a managed set are neither listed nor 
 });
 
 test('C6.2 S13 C5.5 an action is completed only under the task it is of; compat: by its own identity', async () => {
-  for (const compat of [BETTER, ORIGINAL]) {
+  for (const compat of [BELAY_BEHAVIOUR, YDB_BEHAVIOUR]) {
     const stage = await stageOf(new World({ nodes: 8 }), compat);
     const client = stage.client('eve');
     await client.create(request('t', 1));
     const uid = { taskUid: 'zzz', actionId: 'eve-p-1' };
     const { status, issues, result } = await client.complete([uid]);
-    if (compat === ORIGINAL) {
+    if (compat === YDB_BEHAVIOUR) {
       expect([status, await stage.maintenance.list('')]).toEqual(['SUCCESS', []]);
       continue;
     }
@@ -251,22 +251,28 @@ test('C1.3 C1.5 C5.5 a lock of no time is refused, except in compat mode; a very
       },
     ],
   });
-  const told = async (compat: typeof BETTER, seconds: bigint) => {
+  const told = async (compat: typeof BELAY_BEHAVIOUR, seconds: bigint) => {
     const client = (await stageOf(new World({ nodes: 8 }), compat)).client('eve');
     const { status, issues, result } = await client.create(lockFor(seconds));
     expect(result.taskUid).toBe('t');
     return [status, ...issues];
   };
-  expect(await told(BETTER, -5n)).toEqual(['BAD_REQUEST', 'duration must be from 1s to 30d, not -5 s']);
-  expect(await told(BETTER, 0n)).toEqual(['BAD_REQUEST', 'duration must be from 1s to 30d, not 0 s']);
-  expect((await told(BETTER, 1_000_000_000_000n))[0]).toBe('SUCCESS');
-  expect(await told(BETTER, 2_592_000n)).toEqual(['SUCCESS']);
-  expect(await told(ORIGINAL, 0n)).toEqual(['SUCCESS']);
-  expect((await told(ORIGINAL, 1_000_000_000_000n))[0]).toBe('SUCCESS');
+  expect(await told(BELAY_BEHAVIOUR, -5n)).toEqual([
+    'BAD_REQUEST',
+    'duration must be from 1s to 30d, not -5 s',
+  ]);
+  expect(await told(BELAY_BEHAVIOUR, 0n)).toEqual([
+    'BAD_REQUEST',
+    'duration must be from 1s to 30d, not 0 s',
+  ]);
+  expect((await told(BELAY_BEHAVIOUR, 1_000_000_000_000n))[0]).toBe('SUCCESS');
+  expect(await told(BELAY_BEHAVIOUR, 2_592_000n)).toEqual(['SUCCESS']);
+  expect(await told(YDB_BEHAVIOUR, 0n)).toEqual(['SUCCESS']);
+  expect((await told(YDB_BEHAVIOUR, 1_000_000_000_000n))[0]).toBe('SUCCESS');
 });
 
 test('C6.2 C1.2 C5.5 an action over max_inflight says what it waits for; compat: it says nothing', async () => {
-  const told = async (compat: typeof BETTER) => {
+  const told = async (compat: typeof BELAY_BEHAVIOUR) => {
     const client = (await stageOf(new World({ nodes: 8 }), compat)).client('eve');
     const { taskOptions, actionGroups } = request('t', 1, 2);
     const options = { ...taskOptions, availabilityMode: AvailabilityMode.FORCE, maxInflightActions: 1 };
@@ -274,8 +280,11 @@ test('C6.2 C1.2 C5.5 an action over max_inflight says what it waits for; compat:
     const [state] = result.actionGroupStates[1]?.actionStates ?? [];
     return [ActionState_ActionReason[state?.reason ?? 0], state?.details];
   };
-  expect(await told(BETTER)).toEqual(['GENERIC', "queued: the task's limit on concurrent locks is 1"]);
-  expect(await told(ORIGINAL)).toEqual(['UNSPECIFIED', '']);
+  expect(await told(BELAY_BEHAVIOUR)).toEqual([
+    'GENERIC',
+    "queued: the task's limit on concurrent locks is 1",
+  ]);
+  expect(await told(YDB_BEHAVIOUR)).toEqual(['UNSPECIFIED', '']);
 });
 
 test('C6.2 whoAmI tells who may manage and who may only look', async () => {
@@ -359,10 +368,10 @@ test('C6.2 C6.3 a database that is not known is refused also where there is one 
 
 test('C6.2 C6.3 a call that names a managed database is about its members, and those keep their numbers', async () => {
   const sets = {
-    orders: [playedSet('orders', ['db1', 'db2', 'db3']), false],
-    audit: [playedSet('audit', ['db1', 'db4', 'db5']), false],
+    orders: [fakeReplicaSet('orders', ['db1', 'db2', 'db3']), false],
+    audit: [fakeReplicaSet('audit', ['db1', 'db4', 'db5']), false],
   } as const;
-  const stage = await stageOf(new World({ nodes: 0 }), BETTER, sets);
+  const stage = await stageOf(new World({ nodes: 0 }), BELAY_BEHAVIOUR, sets);
   const client = stage.client('eve');
   const told = async (database: string) => {
     client.database = database;

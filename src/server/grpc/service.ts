@@ -7,7 +7,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import {
   type Action,
-  BETTER,
+  BELAY_BEHAVIOUR,
   type Compat,
   type Entry,
   type TaskOptions,
@@ -97,7 +97,7 @@ const outcome = (status: TaskStatus, issues: readonly string[], result: Any | nu
 
 /** All calls of the maintenance service. */
 export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementation {
-  const { compat = BETTER } = deps;
+  const { compat = BELAY_BEHAVIOUR } = deps;
   const options = (): TaskOptions => ({ ...deps.tasks, compat });
   const answer = (reply: TaskReply, numbers: NodeIds): Outcome =>
     outcome(

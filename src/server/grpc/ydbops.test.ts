@@ -4,14 +4,14 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { World } from '../../../test/cases/runner/scenario.ts';
 import type { MaintenanceClient } from '../../../test/support/grpc/client.ts';
 import { openStage, type Stage } from '../../../test/support/grpc/stage.ts';
-import { playedSet, quiet } from '../../../test/support/maintenance/played.ts';
+import { fakeReplicaSet, quiet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { DAY, MINUTE, SECOND } from '../../base/units.ts';
-import { BETTER, type FleetSpec } from '../../maintenance/availability/index.ts';
+import { BELAY_BEHAVIOUR, type FleetSpec } from '../../maintenance/availability/index.ts';
 import { type ActionGroupStates, type ActionState, AvailabilityMode } from './gen/maintenance_pb.js';
 import type { ServiceDeps } from './service.ts';
 
 function database(name: string, hosts: readonly string[], address?: string): FleetSpec {
-  const set = playedSet(name, hosts);
+  const set = fakeReplicaSet(name, hosts);
   const nodes = set.nodes.map((node, i) => ({
     ...node,
     address: address ?? `${node.host}.example.com`,
@@ -27,7 +27,7 @@ async function open(options: Partial<ServiceDeps> = {}): Promise<Stage> {
     audit: [database('audit', ['db4', 'db5', 'db6'], 'localhost'), false],
   } as const;
   const scopes = [{ token: 'orders', managed: 'default/orders' }, ...(options.scopes ?? [])];
-  const stage = await openStage(new World({ nodes: 8 }), BETTER, databases, { ...options, scopes });
+  const stage = await openStage(new World({ nodes: 8 }), BELAY_BEHAVIOUR, databases, { ...options, scopes });
   onTestFinished(() => stage.close());
   return stage;
 }
@@ -149,7 +149,7 @@ test.each(['nodeId', 'host'] as const)('secondaries are granted before the prima
 test('with step-down, the lock on a primary waits for it to step down', async () => {
   const stage = await open({ stepDown: true });
   expect(targets(await lock(stage.client('orders'), ['db1']))).toEqual([]);
-  expect(stage.maintenance.handOvers()).toMatchObject([{ node: 'default/orders-0' }]);
+  expect(stage.maintenance.stepDownRequests()).toMatchObject([{ node: 'default/orders-0' }]);
 });
 
 test('a member has the address and location of its host', async () => {

@@ -15,7 +15,7 @@ export function affectedMembers(hosts: readonly HostView[]): (scope: Scope) => A
   const byKey = new Map(hosts.flatMap(({ nodes }) => nodes.map((view) => [view.node.key, view] as const)));
   return (scope) => {
     const views = scope.kind === 'host' ? (byHost.get(scope.host) ?? []) : nodeOf(scope, byKey);
-    const primaries = views.flatMap(({ node, canHandOver }) => (canHandOver ? [node.name] : []));
+    const primaries = views.flatMap(({ node, canStepDown }) => (canStepDown ? [node.name] : []));
     return { members: views.map(memberText), primaries };
   };
 }

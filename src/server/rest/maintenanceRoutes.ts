@@ -2,7 +2,7 @@
 
 import type { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import { memberIds, ORIGINAL, type TaskReply } from '../../maintenance/availability/index.ts';
+import { memberIds, type TaskReply, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
 import { parseDuration, type TopologyHealth, topologyHealthSchema } from '../../model/index.ts';
 import { allows } from '../../security/grants.ts';
@@ -54,7 +54,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
     const request = call.body as TaskRequest;
     const spec = taskFrom(request, nameOf(call), dryRun);
     await validateTaskRequest(deps.maintenance, request, spec, call.identity);
-    const options = { evenOff: dryRun, ...(request.compat === true ? { compat: ORIGINAL } : {}) };
+    const options = { ignoreSwitch: dryRun, ...(request.compat === true ? { compat: YDB_BEHAVIOUR } : {}) };
     const reply = await deps.maintenance.create(spec, request.topology, options);
     throwUnlessDone(reply.status, reply.issues);
     noteAudit(call.request, { target: `MaintenanceTask/${reply.uid}` });

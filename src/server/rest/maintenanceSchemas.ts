@@ -5,10 +5,10 @@ import type { Millis } from '../../base/units.ts';
 import {
   type ActionView,
   actionDocument,
-  askByOf,
   DEFAULT_DURATION,
   forceHelps,
   holdOf,
+  refreshDeadline,
   type Scope,
   type TaskReply,
   type TaskSpec,
@@ -120,7 +120,7 @@ export function taskJson(
     createTime: iso(reply.createTime),
     lastRefreshTime: iso(reply.lastRefreshTime),
     retryAfter: iso(reply.retryAfter),
-    askBy: entry === null || entry.pending.length === 0 ? null : iso(askByOf(entry)),
+    askBy: entry === null || entry.pending.length === 0 ? null : iso(refreshDeadline(entry)),
     stale: entry?.stale === true,
     groups: reply.groups.map((group) => group.map((view) => actionJson(view, topology, carried))),
   };

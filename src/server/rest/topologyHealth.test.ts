@@ -21,15 +21,15 @@ function stage() {
   const disk = memoryDisk();
   const open = (): Store => openMemoryStore({ clock, disk });
   const store = open();
-  const told = async (): Promise<readonly string[]> => {
+  const reports = async (): Promise<readonly string[]> => {
     const status = (await store.get(KEY))?.status as Topology['status'];
     return (status?.health?.nodes ?? []).map(({ id, state }) => `${id} ${state}`).sort();
   };
-  return { clock, open, store, told };
+  return { clock, open, store, reports };
 }
 
 test('C6.3 C1.6 two control planes that note health at the same time both keep what the other one was told', async () => {
-  const { clock, open, store, told } = stage();
+  const { clock, open, store, reports } = stage();
   await store.create({ ...KEY, spec: SPEC });
   const other = open();
   let between = 0;
@@ -45,12 +45,12 @@ test('C6.3 C1.6 two control planes that note health at the same time both keep w
     },
   });
   await recordHealth({ store: late, clock }, 'ydb', push(1, 'Down'));
-  expect(await told()).toEqual(['1 Down', '2 Down']);
+  expect(await reports()).toEqual(['1 Down', '2 Down']);
   const many = Array.from({ length: 12 }, (_, i) =>
     recordHealth({ store: i % 2 === 0 ? store : other, clock }, 'ydb', push(10 + i, 'Up')),
   );
   await Promise.all(many);
-  expect(await told()).toHaveLength(14);
+  expect(await reports()).toHaveLength(14);
 });
 
 test('C6.3 health of a topology that is not there is refused, and nothing is noted', async () => {

@@ -1,11 +1,17 @@
-/** Plays scenarios of the internal layer (`cms`): permission requests straight at the desk. */
+/** Plays scenarios of the internal layer (`cms`): permission requests sent to the lock manager. */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { Answer } from '../../../src/maintenance/availability/answers.ts';
 import type { Compat } from '../../../src/maintenance/availability/compat.ts';
-import { Desk } from '../../../src/maintenance/availability/desk.ts';
 import { Fleet } from '../../../src/maintenance/availability/fleet.ts';
+import { LockManager } from '../../../src/maintenance/availability/lockManager.ts';
+import type { LockResult } from '../../../src/maintenance/availability/requests.ts';
 import { ydbReason } from '../../../src/maintenance/availability/tasks.ts';
-import type { Action, Book, DiskRef, Mode, Permission } from '../../../src/maintenance/availability/types.ts';
+import type {
+  Action,
+  DiskRef,
+  LockState,
+  Mode,
+  Permission,
+} from '../../../src/maintenance/availability/types.ts';
 import { rejectUnknownKeys } from './keys.ts';
 import { type Json, type Scenario, World } from './scenario.ts';
 
@@ -37,17 +43,17 @@ class Player {
   readonly #world: World;
   readonly #compat: Compat;
   readonly #names = new Map<string, Named>();
-  #desk: Desk;
+  #manager: LockManager;
 
   constructor(scenario: Scenario, compat: Compat) {
     this.#world = new World(scenario.cluster);
     this.#compat = compat;
-    this.#desk = this.#open();
+    this.#manager = this.#open();
   }
 
-  #open(book?: Book): Desk {
+  #open(lockState?: LockState): LockManager {
     const { flags } = this.#world;
-    return new Desk(new Fleet(this.#world.spec()), book, {
+    return new LockManager(new Fleet(this.#world.spec()), lockState, {
       compat: this.#compat,
       locksPriority: flags['locks_priority'] === true,
       priorities: flags['request_priorities'] !== false,
@@ -72,7 +78,7 @@ class Player {
         return same(
           'code',
           expect['code'] ?? 'OK',
-          this.#desk.reject(this.#entry(step, 'reject_request')) ? 'OK' : 'WRONG_REQUEST',
+          this.#manager.reject(this.#entry(step, 'reject_request')) ? 'OK' : 'WRONG_REQUEST',
         );
       case 'get_request':
         return this.#getRequest(step, expect);
@@ -84,16 +90,16 @@ class Player {
         return this.#notify(step['notify'] as Json, expect);
       case 'list_notifications': {
         const owner = String(step['list_notifications']);
-        const own = this.#desk.announcements().filter((a) => a.owner === owner);
+        const own = this.#manager.announcements().filter((a) => a.owner === owner);
         return same('count', expect['count'], own.length);
       }
       case 'restart_cms':
-        this.#desk = this.#open(JSON.parse(JSON.stringify(this.#desk.book())) as Book);
+        this.#manager = this.#open(JSON.parse(JSON.stringify(this.#manager.lockState())) as LockState);
         return [];
       case 'set':
         this.#world.set(step['set'] as Json);
-        this.#desk.replaceFleet(new Fleet(this.#world.spec()));
-        this.#desk.configure({ disabled: this.#world.disabled });
+        this.#manager.replaceFleet(new Fleet(this.#world.spec()));
+        this.#manager.configure({ disabled: this.#world.disabled });
         return [];
       case 'advance':
         this.#world.now += Number(step['advance']) * SECOND;
@@ -106,7 +112,7 @@ class Player {
   }
 
   #request(step: Json, request: Json, expect: Json): readonly string[] {
-    const answer = this.#desk.request(
+    const answer = this.#manager.request(
       {
         owner: String(request['user'] ?? 'user'),
         mode: modeOf(request['mode']),
@@ -142,13 +148,13 @@ class Player {
 
   #check(step: Json, expect: Json): readonly string[] {
     const id = this.#entry(step, 'check');
-    if (step['mode'] !== undefined && modeOf(step['mode']) !== this.#desk.entry(id)?.mode)
+    if (step['mode'] !== undefined && modeOf(step['mode']) !== this.#manager.entry(id)?.mode)
       return ['a check cannot change the mode of its request'];
-    const answer = this.#desk.check(id, this.#world.now, { dry: step['dry'] === true });
+    const answer = this.#manager.check(id, this.#world.now, { dry: step['dry'] === true });
     return this.#answered({ ...step, as: step['as'] ?? `${step['check']}` }, answer, id, expect);
   }
 
-  #answered(step: Json, answer: Answer, entry: string | null, expect: Json): readonly string[] {
+  #answered(step: Json, answer: LockResult, entry: string | null, expect: Json): readonly string[] {
     const permissions = answer.granted.map((p) => p.id);
     if (typeof step['as'] === 'string') {
       const known = this.#names.get(step['as']);
@@ -168,7 +174,7 @@ class Player {
   }
 
   #approve(step: Json, expect: Json): readonly string[] {
-    const answer = this.#desk.approve(this.#entry(step, 'approve'), this.#world.now);
+    const answer = this.#manager.approve(this.#entry(step, 'approve'), this.#world.now);
     const problems = [
       ...same('code', expect['code'], answer.code === 'ALLOW' ? 'OK' : answer.code),
       ...same('count', expect['count'], answer.granted.length),
@@ -182,7 +188,7 @@ class Player {
   }
 
   #getRequest(step: Json, expect: Json): readonly string[] {
-    const entry = this.#desk.entry(this.#entry(step, 'get_request'));
+    const entry = this.#manager.entry(this.#entry(step, 'get_request'));
     const user = step['user'] ?? entry?.owner;
     const visible = entry !== undefined && entry.pending.length > 0 && user === entry.owner;
     const issues = entry?.pending.map((p) => (p.refusal === null ? null : ydbReason(p.refusal.reason)));
@@ -196,25 +202,25 @@ class Player {
   #done(refs: readonly string[], user: unknown, expect: Json): readonly string[] {
     const ids = refs.flatMap((ref) => this.#permissions(ref));
     // Only YDB's internal API checks the owner. Its public API, like Belay, lets any operator complete an action.
-    if (user !== undefined && ids.some((id) => this.#desk.permission(id)?.owner !== user))
+    if (user !== undefined && ids.some((id) => this.#manager.permission(id)?.owner !== user))
       return same('code', expect['code'] ?? 'OK', 'WRONG_REQUEST');
-    const unknown = ids.filter((id) => this.#desk.permission(id) === undefined);
-    for (const id of ids) this.#desk.complete(id);
+    const unknown = ids.filter((id) => this.#manager.permission(id) === undefined);
+    for (const id of ids) this.#manager.complete(id);
     return same('code', expect['code'], unknown.length === 0 ? 'OK' : 'WRONG_REQUEST');
   }
 
   #notify(notify: Json, expect: Json): readonly string[] {
     const from: Millis = this.#world.now + Number(notify['in_seconds'] ?? 0) * SECOND;
     const actions = (notify['actions'] as readonly Json[]).map(actionOf);
-    const id = `n-${this.#desk.announcements().length + 1}-${from}`;
-    this.#desk.announce({ id, owner: String(notify['user'] ?? 'user'), actions, from });
+    const id = `n-${this.#manager.announcements().length + 1}-${from}`;
+    this.#manager.announce({ id, owner: String(notify['user'] ?? 'user'), actions, from });
     if (typeof notify['as'] === 'string') this.#names.set(notify['as'], { entry: id, permissions: [] });
     return same('code', expect['code'], 'OK');
   }
 
   #entry(step: Json, verb: string): string {
     const entry = this.#names.get(String(step[verb]))?.entry ?? '';
-    const owner = this.#desk.entry(entry)?.owner;
+    const owner = this.#manager.entry(entry)?.owner;
     // Checks of somebody else's request: the scenario says as whom.
     if (verb === 'check' && step['user'] !== undefined && owner !== undefined && owner !== step['user'])
       return '';
@@ -228,12 +234,12 @@ class Player {
   }
 
   #waiting(owner: string): number {
-    return [...this.#desk.entries()].filter((e) => e.owner === owner && e.pending.length > 0).length;
+    return [...this.#manager.entries()].filter((e) => e.owner === owner && e.pending.length > 0).length;
   }
 
   #held(owner: string): number {
-    this.#desk.expire(this.#world.now);
-    return [...this.#desk.entries()]
+    this.#manager.expire(this.#world.now);
+    return [...this.#manager.entries()]
       .filter((e) => e.owner === owner)
       .reduce((sum, e) => sum + e.held.length, 0);
   }

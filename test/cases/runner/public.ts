@@ -39,7 +39,7 @@ export interface SeenReply {
   readonly lastRefreshTime: number | null;
 }
 
-/** What a scenario drives: the desk itself, or a server through a client. */
+/** What a scenario drives: the lock manager, or a server through a client. */
 export interface TaskDriver {
   create(task: WantedTask, user: string): Promise<SeenReply>;
   refresh(uid: string): Promise<SeenReply>;
@@ -186,7 +186,7 @@ class Player {
     ].map((problem) => (reply.issues.length === 0 ? problem : `${problem}; ${reply.issues.join('; ')}`));
   }
 
-  /** Seconds from now; null: nobody has to ask again. */
+  /** Seconds from now; null if no retry is needed. */
   #retryIn({ retryAfter }: SeenReply): number | null {
     return retryAfter === null ? null : Math.round((retryAfter - this.#world.now) / SECOND);
   }

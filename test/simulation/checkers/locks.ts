@@ -8,7 +8,7 @@
 
 import type { Batch } from '../../../src/engine/store.ts';
 import type { Entry } from '../../../src/maintenance/availability/index.ts';
-import { entryOf, isHold } from '../../../src/maintenance/availability/index.ts';
+import { entryOf, isInternal } from '../../../src/maintenance/availability/index.ts';
 import type { MaintenanceTask } from '../../../src/model/index.ts';
 import { type Checker, type Stage, stopIsAskedFor } from '../stage.ts';
 import {
@@ -113,7 +113,7 @@ function judge(stage: Stage, known: Known, plane: string, lock: Lock, all: reado
   const { world } = stage;
   const { entry } = lock;
   // The engine forces only what a person asked to be down.
-  if (entry.mode === 'force' && !isHold(entry)) return;
+  if (entry.mode === 'force' && !isInternal(entry)) return;
   // Who took a vote a moment ago took it from a set that had one more as far as anybody could know.
   if (votesJustChanged(stage)) return;
   const others = all.filter(({ id }) => id !== lock.id);
@@ -181,7 +181,7 @@ const nameOf = (entry: Entry): string => entry.uid ?? entry.id;
 
 /** What a person forces goes wrong like a fault. */
 function forced(stage: Stage, { entry, services }: Lock): void {
-  if (isHold(entry)) return;
+  if (isInternal(entry)) return;
   const longest = Math.max(0, ...entry.held.map(({ duration }) => duration));
   for (const service of services)
     stage.troubled.set(service.split('/')[0] ?? '', stage.world.timeline.now + longest);
@@ -272,7 +272,7 @@ function lockedPlace(world: World, uid: string, member: string): string | undefi
     return type === 'Replace' || type === 'Move';
   });
   if (moved) return undefined;
-  const held = locksNow(world).filter(({ entry }) => !isHold(entry));
+  const held = locksNow(world).filter(({ entry }) => !isInternal(entry));
   return places.find(({ machine, record }) =>
     held.some(({ services }) => services.has(`${machine.name}/${record.id}`)),
   )?.machine.name;

@@ -1,15 +1,15 @@
 /** A played YDB cluster behind a real endpoint on a socket: maintenance, store in memory, a clock that moves when told. */
 
 import { BelayError } from '../../../src/base/error.ts';
-import { BETTER, type Compat, type FleetSpec } from '../../../src/maintenance/availability/index.ts';
+import { BELAY_BEHAVIOUR, type Compat, type FleetSpec } from '../../../src/maintenance/availability/index.ts';
 import { MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { serveMaintenance } from '../../../src/server/grpc/index.ts';
 import type { ServiceDeps } from '../../../src/server/grpc/service.ts';
 import { openMemoryStore } from '../../../src/store/memory.ts';
-import { flagsOf } from '../../cases/runner/deskDriver.ts';
+import { flagsOf } from '../../cases/runner/managerDriver.ts';
 import { START, type World } from '../../cases/runner/scenario.ts';
 import { ManualClock } from '../engine/clock.ts';
-import { PlayedFleet, quiet } from '../maintenance/played.ts';
+import { FakeFleet, quiet } from '../maintenance/fakeFleet.ts';
 import { MaintenanceClient } from './client.ts';
 
 /** Name of the topology the played cluster is. */
@@ -45,19 +45,19 @@ export function asTopology(spec: FleetSpec): FleetSpec {
 /** `others`: further parts of the fleet, topologies where `true` stands beside them. */
 export async function openStage(
   world: World,
-  compat: Compat = BETTER,
+  compat: Compat = BELAY_BEHAVIOUR,
   others: Readonly<Record<string, readonly [part: FleetSpec, isTopology: boolean]>> = {},
   overrides: Partial<ServiceDeps> = {},
 ): Promise<Stage> {
   const clock = new ManualClock(START);
   const store = openMemoryStore({ clock });
-  const source = new PlayedFleet({
+  const source = new FakeFleet({
     [TOPOLOGY]: asTopology(world.spec()),
     ...Object.fromEntries(Object.entries(others).map(([name, [part]]) => [name, part])),
   });
   const locksPriority = world.flags['locks_priority'] === true;
   const newMaintenanceService = (): MaintenanceService =>
-    new MaintenanceService({ store, clock, log: quiet, source, desk: { compat, locksPriority } });
+    new MaintenanceService({ store, clock, log: quiet, source, manager: { compat, locksPriority } });
   let maintenance = newMaintenanceService();
   await maintenance.open();
   const tasks = { ...flagsOf(world), tabletsReachable: true };

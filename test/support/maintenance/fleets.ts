@@ -1,4 +1,4 @@
-/** Random fleets of both worlds for property tests. */
+/** Random YDB and MongoDB fleets for property tests. */
 import fc from 'fast-check';
 import type {
   Erasure,

@@ -1,6 +1,6 @@
 /**
- * The availability rules once more, as plainly as possible: before every action everything that is out is counted again, over
- * the whole fleet. Slow and easy to believe; the real thing is compared with it, and benchmarked against it.
+ * A slow, simple reference implementation of the availability rules, which recounts the whole fleet before each
+ * action. Property tests and benchmarks compare the product with it.
  */
 import type { Millis } from '../../../src/base/units.ts';
 import type {
@@ -15,7 +15,7 @@ import { RING_SETTLE } from '../../../src/maintenance/availability/limits.ts';
 
 export type PlainMode = 'strong' | 'weak' | 'force';
 
-/** Who is where, who is up, who is locked. */
+/** The fleet and its locked nodes. */
 export interface Plain {
   readonly spec: FleetSpec;
   readonly nodes: ReadonlyMap<string, NodeSpec>;
@@ -68,7 +68,7 @@ function mayGo(
   return true;
 }
 
-/** Everything that is out, of everything there is. */
+/** The unavailable components of the whole fleet. */
 interface Counted {
   readonly groups: ReadonlyMap<GroupSpec, readonly { readonly node: string; readonly realm: number }[]>;
   readonly limits: ReadonlyMap<LimitSetSpec, readonly string[]>;
@@ -77,7 +77,6 @@ interface Counted {
 }
 type RingState = 'disabled' | 'restart' | 'settling' | 'ok';
 
-/** Counts all of it again. */
 export function countAll(plain: Plain): Counted {
   const { spec } = plain;
   const out = (key: string): boolean => isOut(plain, key);

@@ -8,16 +8,16 @@ import { MaintenanceService } from '../../../src/maintenance/service/service.ts'
 import { openMemoryStore } from '../../../src/store/memory.ts';
 import { memoryDisk } from '../../../src/store/memory-tables.ts';
 import { ManualClock } from '../engine/clock.ts';
-import { PlayedFleet, playedSet, quiet } from './played.ts';
+import { FakeFleet, fakeReplicaSet, quiet } from './fakeFleet.ts';
 import { taskOf } from './tasks.ts';
 
-/** Members that were worked on count as out a moment longer. */
+/** Longer than the settling time of a released member. */
 export const SETTLED = 6_000;
 export const HOSTS = ['h0', 'h1', 'h2'];
 
 export interface Stage {
   readonly clock: ManualClock;
-  readonly source: PlayedFleet;
+  readonly source: FakeFleet;
   readonly store: Store;
   another(store?: Store): Promise<MaintenanceService>;
 }
@@ -26,7 +26,7 @@ export function stage(): Stage {
   const clock = new ManualClock(0);
   const disk = memoryDisk();
   const store = openMemoryStore({ clock, disk });
-  const source = new PlayedFleet({ a: playedSet('a', HOSTS), b: playedSet('b', HOSTS) });
+  const source = new FakeFleet({ a: fakeReplicaSet('a', HOSTS), b: fakeReplicaSet('b', HOSTS) });
   const another = async (of: Store = store): Promise<MaintenanceService> => {
     const maintenance = new MaintenanceService({ store: of, clock, log: quiet, source });
     await maintenance.open();
@@ -60,7 +60,7 @@ export const member = (node: string, more: Partial<LockRequest> = {}): LockReque
   ...more,
 });
 
-/** The store, whose disk is full whenever the test says so. */
+/** Wraps a store so that commits fail while `full` is set. */
 export function fullDisk(store: Store): { full: boolean; readonly store: Store } {
   const disk = { full: false, store };
   disk.store = new Proxy(store, {

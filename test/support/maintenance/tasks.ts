@@ -1,7 +1,7 @@
 /** Tasks for tests. */
 import type { TaskSpec } from '../../../src/maintenance/availability/tasks.ts';
 
-/** Of eve, strong, of usual urgency, without a limit of what is in flight. */
+/** A strong task owned by eve, with the default priority and no in-flight limit. */
 export const taskOf = (uid: string, groups: TaskSpec['groups'], more: Partial<TaskSpec> = {}): TaskSpec => ({
   uid,
   owner: 'eve',

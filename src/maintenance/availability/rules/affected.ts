@@ -3,8 +3,8 @@ import { checkAvailability } from '../../../mongodb/plan/availability/check.ts';
 import type { ReplicaSet } from '../layout.ts';
 import { forceHelps, isFinal } from '../reasons.ts';
 import type { Blocker, ReasonCode, Refusal } from '../types.ts';
+import type { CheckContext } from './context.ts';
 import { checkLimits } from './limits.ts';
-import type { Pass } from './look.ts';
 import { checkMembers, contributes, keysOf, modelOf } from './sets.ts';
 
 export const ALSO_AFFECTED = '; also affected: ';
@@ -25,18 +25,22 @@ interface Affected {
   readonly refusal: Refusal | null;
 }
 
-export function withAffectedDatabases(pass: Pass, refusal: Refusal, nodes: readonly number[]): Refusal {
+export function withAffectedDatabases(
+  context: CheckContext,
+  refusal: Refusal,
+  nodes: readonly number[],
+): Refusal {
   if (nodes.length < 2 || !(forceHelps(refusal.reason) || refusal.reason === 'TooManyTogether'))
     return refusal;
-  const { fleet } = pass;
-  pass.ownNodes.clear();
+  const { fleet } = context;
+  context.ownNodes.clear();
   const bySet = Map.groupBy(
     nodes.filter((n) => contributes(fleet, n)),
     (n) => fleet.setOf(n) as ReplicaSet,
   );
   const all = [
-    ...[...bySet].flatMap(([set, members]) => effectOnSet(pass, set, members) ?? []),
-    ...nodes.flatMap((n) => effectOnLimits(pass, n, nodes) ?? []),
+    ...[...bySet].flatMap(([set, members]) => effectOnSet(context, set, members) ?? []),
+    ...nodes.flatMap((n) => effectOnLimits(context, n, nodes) ?? []),
   ];
   const subject = subjectOf(refusal.by);
   const bySubject = new Map(all.map((affected) => [subjectOf(affected.by), affected]));
@@ -56,9 +60,9 @@ export function withAffectedDatabases(pass: Pass, refusal: Refusal, nodes: reado
 const subjectOf = ([blocker]: readonly Blocker[]): string =>
   blocker?.kind === 'replicaSet' ? blocker.set : blocker?.kind === 'limit' ? blocker.of : '';
 
-function effectOnSet(pass: Pass, set: ReplicaSet, members: readonly number[]): Affected | null {
-  const refusal = checkMembers(pass, members);
-  const { problem, copies } = checkAvailability(modelOf(pass.fleet, set), keysOf(pass.fleet, members));
+function effectOnSet(context: CheckContext, set: ReplicaSet, members: readonly number[]): Affected | null {
+  const refusal = checkMembers(context, members);
+  const { problem, copies } = checkAvailability(modelOf(context.fleet, set), keysOf(context.fleet, members));
   const reason = problem ?? refusal?.reason;
   if (reason === undefined) return null;
   const name = set.spec.key;
@@ -70,10 +74,10 @@ function effectOnSet(pass: Pass, set: ReplicaSet, members: readonly number[]): A
   return { name, effect, by, refusal };
 }
 
-function effectOnLimits(pass: Pass, n: number, nodes: readonly number[]): Affected | null {
-  const { fleet } = pass;
+function effectOnLimits(context: CheckContext, n: number, nodes: readonly number[]): Affected | null {
+  const { fleet } = context;
   const name = fleet.nodes[n]?.cluster ?? '';
-  const refusal = checkLimits(pass, n, ['database', 'routers']);
+  const refusal = checkLimits(context, n, ['database', 'routers']);
   if (refusal !== null)
     return { name, effect: 'exceeds its limit on unavailable nodes', by: refusal.by, refusal };
   const routers = fleet.limitSetsOf(n).find(({ spec }) => spec.kind === 'routers')?.spec.nodes;

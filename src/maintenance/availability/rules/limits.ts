@@ -1,4 +1,4 @@
-/** Limits on unavailable nodes (C4): per database, per cluster, on nodes of system tablets, on routers. */
+/** Limits on unavailable nodes: per cluster, tenant, database and fleet, and for routers and system tablets. */
 
 import type { Millis } from '../../../base/units.ts';
 import type { LimitSetSpec } from '../fleetSpec.ts';
@@ -7,16 +7,16 @@ import type { Mode, ReasonCode, Refusal } from '../types.ts';
 import {
   allFreeAt,
   blockingLock,
+  type CheckContext,
   freeAt,
-  goesAlong,
   lockedRefusal,
   namesText,
   nodeLocks,
-  outText,
-  type Pass,
   refuse,
+  stopsTogether,
+  unavailableText,
   withOwnLocks,
-} from './look.ts';
+} from './context.ts';
 
 const NODE_LIMITS: readonly LimitSetSpec['kind'][] = ['cluster', 'tenant', 'routers', 'database', 'fleet'];
 
@@ -29,15 +29,15 @@ const REASON: Readonly<Record<LimitSetSpec['kind'], ReasonCode>> = {
   routers: 'RouterLimitReached',
 };
 
-/** Whether the node itself may be locked at all: not locked already, not of unknown state. */
-export function checkNodeFree(pass: Pass, n: number): Refusal | null {
-  const { fleet } = pass;
+/** Refuses a node that is already locked, and a YDB node in an unknown state. */
+export function checkNodeFree(context: CheckContext, n: number): Refusal | null {
+  const { fleet } = context;
   const name = fleet.nodes[n]?.name ?? '';
   const items = [{ kind: 'node', index: n } as const, { kind: 'device', index: n } as const];
-  const lock = items.map((item) => blockingLock(pass, item)).find((ref) => ref !== undefined);
+  const lock = items.map((item) => blockingLock(context, item)).find((ref) => ref !== undefined);
   if (lock !== undefined) {
-    const twice = !pass.partial && !pass.compat.hopelessStaysPending;
-    // Whoever wants it more urgently has it first.
+    const twice = !context.partial && !context.compat.impossibleStaysPending;
+    // Higher-priority requests are served first.
     const at = allFreeAt(items.flatMap((item) => fleet.refs(item))) ?? freeAt(lock);
     return lockedRefusal(name, lock, undefined, twice, at);
   }
@@ -50,126 +50,130 @@ export function checkNodeFree(pass: Pass, n: number): Refusal | null {
   ]);
 }
 
-/** Cluster, tenant and router limits of one node. A node that is down already makes nothing worse. */
-export function checkLimits(pass: Pass, n: number, kinds = NODE_LIMITS): Refusal | null {
-  const { fleet } = pass;
-  if (pass.mode === 'force' || fleet.state(n) === 'down') return null;
+/** Checks the node's limits. Locking a node that is already down changes no count. */
+export function checkLimits(context: CheckContext, n: number, kinds = NODE_LIMITS): Refusal | null {
+  const { fleet } = context;
+  if (context.mode === 'force' || fleet.state(n) === 'down') return null;
   for (const kind of kinds) {
-    if (kind === 'tenant' && pass.ignoreTenants) continue;
+    if (kind === 'tenant' && context.ignoreTenants) continue;
     for (const set of fleet.limitSetsOf(n)) {
       if (set.spec.kind !== kind) continue;
-      const refusal = checkLimit(pass, set, n);
+      const refusal = checkLimit(context, set, n);
       if (refusal !== null) return refusal;
     }
   }
   return null;
 }
 
-function checkLimit(pass: Pass, set: LimitSet, n: number): Refusal | null {
+function checkLimit(context: CheckContext, set: LimitSet, n: number): Refusal | null {
   const { nodesLimit, percentLimit, kind, name } = set.spec;
-  // It fills a place already: taking it makes nothing worse.
-  if (counts(pass, set, n)) return null;
-  const disabled = disabledWith(pass, set, n);
-  // One node, or one host with all its nodes, may always go when nothing else is out (C4.1).
-  if (othersOut(pass, set, n) === 0) return null;
-  const alone = disabled - othersOut(pass, set, n);
+  // The node is already counted.
+  if (counts(context, set, n)) return null;
+  const disabled = disabledWith(context, set, n);
+  // One node, or one host with all its nodes, is always allowed while all others are available.
+  if (othersOut(context, set, n) === 0) return null;
+  const alone = disabled - othersOut(context, set, n);
   if (nodesLimit > 0 && disabled > nodesLimit) {
-    const sentence = `${disabled} nodes of ${kind} ${name} would be unavailable, the limit is ${nodesLimit}`;
+    const problem = `${disabled} nodes of ${kind} ${name} would be unavailable, the limit is ${nodesLimit}`;
     const most = Math.max(nodesLimit, alone);
-    return tooManyTogether(pass, set, n, most) ?? tooMany(pass, set, sentence, disabled - most);
+    return tooManyTogether(context, set, n, most) ?? tooMany(context, set, problem, disabled - most);
   }
   if (percentLimit > 0 && disabled * 100 > set.total * percentLimit) {
-    const sentence = `${disabled} of ${set.total} nodes of ${kind} ${name} would be unavailable, the limit is ${percentLimit} %`;
+    const problem = `${disabled} of ${set.total} nodes of ${kind} ${name} would be unavailable, the limit is ${percentLimit} %`;
     const most = Math.max(Math.floor((set.total * percentLimit) / 100), alone);
-    return tooManyTogether(pass, set, n, most) ?? tooMany(pass, set, sentence, disabled - most);
+    return tooManyTogether(context, set, n, most) ?? tooMany(context, set, problem, disabled - most);
   }
   return null;
 }
 
-/** Unavailable nodes: each counts once, locked or down or both (MNT-04). */
-const outNow = (pass: Pass, set: LimitSet): number =>
-  set.locked + set.down + (pass.compat.unknownNotCounted ? 0 : set.unknown);
+/** A node that is both locked and down counts once. */
+const outNow = (context: CheckContext, set: LimitSet): number =>
+  set.locked + set.down + (context.compat.unknownNotCounted ? 0 : set.unknown);
 
-const counts = (pass: Pass, set: LimitSet, n: number): boolean =>
+const counts = (context: CheckContext, set: LimitSet, n: number): boolean =>
   set.out.has(n) &&
-  !(pass.compat.unknownNotCounted && pass.fleet.state(n) === 'unknown' && !pass.fleet.nodeOccupied(n));
+  !(
+    context.compat.unknownNotCounted &&
+    context.fleet.state(n) === 'unknown' &&
+    !context.fleet.nodeOccupied(n)
+  );
 
-/** Unavailable nodes once this one is taken too. */
-const disabledWith = (pass: Pass, set: LimitSet, n: number): number =>
-  outNow(pass, set) + (counts(pass, set, n) ? 0 : 1);
+/** The number of unavailable nodes, including this one. */
+const disabledWith = (context: CheckContext, set: LimitSet, n: number): number =>
+  outNow(context, set) + (counts(context, set, n) ? 0 : 1);
 
-function othersOut(pass: Pass, set: LimitSet, n: number): number {
-  let others = outNow(pass, set) - (counts(pass, set, n) ? 1 : 0);
-  for (const own of pass.ownNodes) if (own !== n && counts(pass, set, own)) others--;
+function othersOut(context: CheckContext, set: LimitSet, n: number): number {
+  let others = outNow(context, set) - (counts(context, set, n) ? 1 : 0);
+  for (const own of context.ownNodes) if (own !== n && counts(context, set, own)) others--;
   return others;
 }
 
-/** Nodes that can run a system tablet: strong leaves half of them, weak one. Dynamic nodes run none. */
-export function checkTablets(pass: Pass, n: number): Refusal | null {
-  const { fleet, mode } = pass;
+/** Of the storage nodes that can run a system tablet, strong mode keeps half available and weak mode one. */
+export function checkTablets(context: CheckContext, n: number): Refusal | null {
+  const { fleet, mode } = context;
   if (mode === 'force' || fleet.state(n) === 'down' || fleet.nodes[n]?.kind === 'dynamic') return null;
   for (const set of fleet.limitSetsOf(n)) {
     if (set.spec.kind !== 'tablets') continue;
-    const disabled = disabledWith(pass, set, n);
+    const disabled = disabledWith(context, set, n);
     const fits = (how: Mode): boolean =>
       how === 'strong' ? disabled * 2 <= set.total : disabled < set.total;
-    const ok = mode === 'smart' ? fits('strong') || (!holdsOf(pass, set) && fits('weak')) : fits(mode);
+    const ok = mode === 'smart' ? fits('strong') || (!holdsOf(context, set) && fits('weak')) : fits(mode);
     if (ok) continue;
     const rule =
       mode === 'weak' ? 'at least one must remain available' : 'at least half must remain available';
     const most = mode === 'weak' ? set.total - 1 : Math.floor(set.total / 2);
-    const sentence = `${disabled} of ${set.total} nodes that can run system tablet ${set.spec.name} would be unavailable, ${rule}`;
-    return tooManyTogether(pass, set, n, most) ?? tooMany(pass, set, sentence, disabled - most);
+    const problem = `${disabled} of ${set.total} nodes that can run system tablet ${set.spec.name} would be unavailable, ${rule}`;
+    return tooManyTogether(context, set, n, most) ?? tooMany(context, set, problem, disabled - most);
   }
   return null;
 }
 
-/** Whether this request holds a node of the set already, from this pass or an earlier one. */
-function holdsOf(pass: Pass, set: LimitSet): boolean {
+/** The request has already locked a node of this limit. */
+function holdsOf(context: CheckContext, set: LimitSet): boolean {
   for (const n of set.out) {
-    for (const ref of pass.fleet.refs({ kind: 'node', index: n })) {
-      if (ref.kind === 'pass' && ref.pass === pass.number) return true;
-      if (ref.kind === 'held' && ref.permission.entry === pass.entry) return true;
+    for (const ref of context.fleet.refs({ kind: 'node', index: n })) {
+      if (ref.kind === 'tentative' && ref.evaluation === context.number) return true;
+      if (ref.kind === 'held' && ref.permission.entry === context.entry) return true;
     }
   }
   return false;
 }
 
-/** A group that is more than the limit by itself, with everything else up: then waiting does not help. */
-function tooManyTogether(pass: Pass, set: LimitSet, n: number, most: number): Refusal | null {
-  if (pass.partial || pass.compat.hopelessStaysPending) return null;
-  const own = [...new Set([...set.out, n])].filter((m) => m === n || goesAlong(pass, m));
-  // What is down already is out without the group.
+/** A final refusal if the atomic group exceeds the limit by itself. */
+function tooManyTogether(context: CheckContext, set: LimitSet, n: number, most: number): Refusal | null {
+  if (context.partial || context.compat.impossibleStaysPending) return null;
+  const own = [...new Set([...set.out, n])].filter((m) => m === n || stopsTogether(context, m));
+  // Nodes that are unavailable for other reasons may still return.
   if (own.length <= most) return null;
-  const message = `${own.length} of ${set.total} nodes of ${set.spec.kind} ${set.spec.name} are requested together, but at most ${most} may be unavailable; ${cureOf(pass, set, own)}, or use force mode`;
+  const message = `${own.length} of ${set.total} nodes of ${set.spec.kind} ${set.spec.name} are requested together, but at most ${most} may be unavailable; ${fixOf(context, set, own)}, or use force mode`;
   return refuse('DISALLOW', 'TooManyTogether', message);
 }
 
-/** A host as a whole is one, whatever is on it; nodes of system tablets are counted also then. */
-function cureOf(pass: Pass, set: LimitSet, own: readonly number[]): string {
-  const hosts = new Set(own.map((m) => pass.fleet.nodes[m]?.host));
+/** A whole host is exempt from the limits, except that of system tablets. */
+function fixOf(context: CheckContext, set: LimitSet, own: readonly number[]): string {
+  const hosts = new Set(own.map((m) => context.fleet.nodes[m]?.host));
   if (hosts.size > 1) return 'request them separately';
   return set.spec.kind === 'tablets' ? 'use another mode' : `request the whole host ${[...hosts].join()}`;
 }
 
-/** `excess`: so many have to be back before this one may go. */
-function tooMany(pass: Pass, set: LimitSet, sentence: string, excess: number): Refusal {
+/** `excess` nodes must return before this one can be locked. */
+function tooMany(context: CheckContext, set: LimitSet, problem: string, excess: number): Refusal {
   const out = [...set.out].sort((a, b) => a - b);
-  const keys = out.map((n) => pass.fleet.nodes[n]?.key ?? '');
-  const message = `${kindText(set)} limit reached: ${sentence}; unavailable: ${namesText(out.slice(0, 6).map((n) => outText(pass.fleet, n)))}`;
+  const keys = out.map((n) => context.fleet.nodes[n]?.key ?? '');
+  const message = `${kindText(set)} limit reached: ${problem}; unavailable: ${namesText(out.slice(0, 6).map((n) => unavailableText(context.fleet, n)))}`;
   const by = [{ kind: 'limit' as const, of: `${set.spec.kind} ${set.spec.name}`, out: keys.slice(0, 20) }];
-  const refusal = refuse('DISALLOW_TEMP', REASON[set.spec.kind], message, by, backAt(pass, out, excess));
-  return withOwnLocks(pass, nodeLocks(pass, out), refusal);
+  const refusal = refuse('DISALLOW_TEMP', REASON[set.spec.kind], message, by, backAt(context, out, excess));
+  return withOwnLocks(context, nodeLocks(context, out), refusal);
 }
 
-/** When so many of them are back, as far as locks alone keep them out; null: nobody knows. */
-function backAt({ fleet }: Pass, out: readonly number[], count: number): Millis | null {
+/** When `count` of the nodes will have been released; null if unknown. */
+function backAt({ fleet }: CheckContext, out: readonly number[], count: number): Millis | null {
   const times = out.flatMap((n) => {
     if (fleet.state(n) !== 'up') return [];
-    const [node, device, aside] = (['node', 'device', 'aside'] as const).map((kind) =>
+    const [node, device, cordon] = (['node', 'device', 'cordon'] as const).map((kind) =>
       fleet.refs({ kind, index: n }),
     );
-    return allFreeAt([...(node ?? []), ...(device ?? []), ...(aside ?? [])]) ?? [];
+    return allFreeAt([...(node ?? []), ...(device ?? []), ...(cordon ?? [])]) ?? [];
   });
   return times.sort((a, b) => a - b)[count - 1] ?? null;
 }

@@ -1,14 +1,14 @@
 /** Delays a lock until the primaries that it covers have stepped down. */
 import { checkAvailability } from '../../../mongodb/plan/availability/check.ts';
 import type { Fleet } from '../fleet.ts';
-import { HAND_OVER_TAKES } from '../limits.ts';
+import { STEP_DOWN_TIME } from '../limits.ts';
 import type { Refusal } from '../types.ts';
-import { type Pass, refuse } from './look.ts';
+import { type CheckContext, refuse } from './context.ts';
 import { contributes, modelOf } from './sets.ts';
 
 /** Runs last, with `nodes` tentatively locked. If no other member can be elected, the outage has already been accepted. */
 export function checkPrimaries(
-  { fleet, stepDown, mode, now }: Pass,
+  { fleet, stepDown, mode, now }: CheckContext,
   nodes: readonly number[],
 ): Refusal | null {
   if (!stepDown) return null;
@@ -27,7 +27,7 @@ export function checkPrimaries(
     node: fleet.nodes[n]?.key ?? '',
   }));
   const message = primaries.map((n) => stepDownText(fleet, n)).join('; ');
-  return refuse('DISALLOW_TEMP', 'PrimaryStepsDown', message, by, now + HAND_OVER_TAKES);
+  return refuse('DISALLOW_TEMP', 'PrimaryStepsDown', message, by, now + STEP_DOWN_TIME);
 }
 
 const isPrimary = (fleet: Fleet, n: number): boolean => fleet.nodes[n]?.role === 'PRIMARY';

@@ -14,14 +14,14 @@ import { MEMBER_SETTLE } from '../limits.ts';
 import type { ReasonCode, Refusal } from '../types.ts';
 import {
   allFreeAt,
-  goesAlong,
+  type CheckContext,
   namesText,
   nodeLocks,
-  outText,
-  type Pass,
   refuse,
+  stopsTogether,
+  unavailableText,
   withOwnLocks,
-} from './look.ts';
+} from './context.ts';
 
 /** The replica set with its locked members unavailable. Members are named by their node keys. */
 export function modelOf(fleet: Fleet, { spec, nodes }: ReplicaSet): ReplicaSetModel {
@@ -40,7 +40,7 @@ export function modelOf(fleet: Fleet, { spec, nodes }: ReplicaSet): ReplicaSetMo
 
 /** The members of one replica set that a request would stop. */
 interface Stop {
-  readonly pass: Pass;
+  readonly context: CheckContext;
   readonly set: ReplicaSet;
   readonly nodes: readonly number[];
   readonly keys: readonly string[];
@@ -52,12 +52,12 @@ export const contributes = (fleet: Fleet, n: number): boolean =>
   fleet.nodes[n]?.stopped !== true && fleet.setOf(n)?.nodes.includes(n) === true;
 
 /** Null if these members of one replica set may be locked together. */
-export function checkMembers(pass: Pass, requested: readonly number[]): Refusal | null {
-  const { fleet } = pass;
+export function checkMembers(context: CheckContext, requested: readonly number[]): Refusal | null {
+  const { fleet } = context;
   const nodes = requested.filter((n) => contributes(fleet, n));
   const set = fleet.setOf(nodes[0] ?? -1);
-  if (set === undefined || pass.mode === 'force') return null;
-  const stop: Stop = { pass, set, nodes, keys: keysOf(fleet, nodes), model: modelOf(fleet, set) };
+  if (set === undefined || context.mode === 'force') return null;
+  const stop: Stop = { context, set, nodes, keys: keysOf(fleet, nodes), model: modelOf(fleet, set) };
   const rest = checkAvailability(stop.model, stop.keys);
   if (set.spec.interruption && isUnavoidable(stop, 'WouldLoseMajority'))
     // The spec accepts the outage, but not the risk to the last of several copies.
@@ -70,7 +70,7 @@ export function checkMembers(pass: Pass, requested: readonly number[]): Refusal 
 export const keysOf = (fleet: Fleet, nodes: readonly number[]): readonly string[] =>
   nodes.map((n) => fleet.nodes[n]?.key ?? '');
 
-const namesOf = ({ fleet }: Pass, nodes: readonly number[]): string =>
+const namesOf = ({ fleet }: CheckContext, nodes: readonly number[]): string =>
   nodes.map((n) => fleet.nodes[n]?.name).join(', ');
 
 const dataMembers = ({ model }: Stop): ReplicaSetModel['members'] => model.members.filter((m) => !m.arbiter);
@@ -84,7 +84,7 @@ const isUnavoidable = ({ model, keys }: Stop, problem: Availability['problem']):
   keys.every((key) => checkAvailability(fullyHealthy(model), [key]).problem === problem);
 
 /** PBM chooses the members that it reads from, so any member that is up may be one of them. */
-function checkBackup({ pass: { fleet }, set, nodes }: Stop): Refusal | null {
+function checkBackup({ context: { fleet }, set, nodes }: Stop): Refusal | null {
   const backup = nodes.map((n) => fleet.nodes[n]).find((node) => node?.state === 'up')?.backup;
   if (backup === undefined) return null;
   const message = `backup ${backup} of ${set.spec.key} is running; wait for it, cancel it, or use force`;
@@ -92,37 +92,37 @@ function checkBackup({ pass: { fleet }, set, nodes }: Stop): Refusal | null {
 }
 
 function checkCopies(stop: Stop, rest: Availability): Refusal | null {
-  const { pass, set, nodes, keys } = stop;
+  const { context, set, nodes, keys } = stop;
   const [first, second] = dataMembers(stop);
   if (first !== undefined && second === undefined && keys.includes(first.name)) {
-    const message = `${namesOf(pass, nodes)} is the only data-bearing member of ${set.spec.key}, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode`;
+    const message = `${namesOf(context, nodes)} is the only data-bearing member of ${set.spec.key}, so maintenance causes downtime; set spec.maintenance.interruption to Allowed, or use force mode`;
     return refuse('DISALLOW_TEMP', 'OnlyMember', message, blockedBy(set));
   }
   return rest.copies === 0 ? lastCopy(stop) : null;
 }
 
 function lastCopy(stop: Stop): Refusal {
-  const { pass, set, nodes } = stop;
-  const names = namesOf(pass, nodes);
-  const problem = nodes.some((n) => pass.fleet.state(n) === 'up')
+  const { context, set, nodes } = stop;
+  const names = namesOf(context, nodes);
+  const problem = nodes.some((n) => context.fleet.state(n) === 'up')
     ? `${names} is the last healthy data-bearing member of ${set.spec.key}`
     : `${set.spec.key} has no healthy data-bearing member, and ${names} may still be running`;
   return refusalFor(stop, 'LastCopy', problem);
 }
 
 function checkVotes(stop: Stop, { voters, availableVoters, majority }: Availability): Refusal | null {
-  const { pass, set } = stop;
+  const { context, set } = stop;
   const unavailable = voters - availableVoters;
-  const strict = pass.mode === 'strong' || (pass.mode === 'smart' && holdsMember(pass, set));
+  const strict = context.mode === 'strong' || (context.mode === 'smart' && holdsMember(context, set));
   const mustReturn = Math.max(majority - availableVoters, strict ? unavailable - 1 : 0);
   if (availableVoters < majority) {
-    const shards = pass.fleet.shardsOf(set);
+    const shards = context.fleet.shardsOf(set);
     const dependents = shards.length === 0 ? '' : `, and every shard depends on it: ${namesText(shards)}`;
     const problem = `${set.spec.key} would have ${availableVoters} of ${voters} voting members available, but a majority is ${majority}${dependents}`;
     return refusalFor(stop, 'WouldLoseMajority', problem, mustReturn);
   }
   if (!strict || unavailable <= 1) return null;
-  const problem = `${unavailable} of ${voters} voting members of ${set.spec.key} would be unavailable, but ${pass.mode} mode allows 1`;
+  const problem = `${unavailable} of ${voters} voting members of ${set.spec.key} would be unavailable, but ${context.mode} mode allows 1`;
   return refusalFor(stop, 'TooManyUnavailableMembers', problem, mustReturn);
 }
 
@@ -133,14 +133,14 @@ function checkWrites(stop: Stop, { problem, writeProblem }: Availability): Refus
     return refusalFor(stop, problem, `no electable member of ${key} would be left`);
   const unavoidable = isUnavoidable(stop, problem);
   // The planner blocks such a restart itself. Belay's other locks are for step-downs, which stop no member.
-  if (unavoidable && (interruption || stop.pass.internal)) return null;
+  if (unavoidable && (interruption || stop.context.internal)) return null;
   const fix = unavoidable ? '; to accept that, set spec.maintenance.interruption to Allowed' : '';
   return refusalFor(stop, problem, `${key} could not acknowledge writes: ${writeProblem}${fix}`);
 }
 
 /** No shard member is locked while the config servers lack a majority. */
 function checkConfigServers(stop: Stop): Refusal | null {
-  const { fleet } = stop.pass;
+  const { fleet } = stop.context;
   const set = fleet.configSetOf(stop.set);
   if (set === undefined) return null;
   const { availableVoters, voters, majority } = checkAvailability(modelOf(fleet, set));
@@ -151,38 +151,41 @@ function checkConfigServers(stop: Stop): Refusal | null {
 
 /** A final refusal if the members of one host or group exceed the mode even in a healthy replica set. */
 function tooManyTogether(stop: Stop): Refusal | null {
-  const { pass, set, model } = stop;
-  const nodes = set.nodes.filter((n) => stop.nodes.includes(n) || goesAlong(pass, n));
+  const { context, set, model } = stop;
+  const nodes = set.nodes.filter((n) => stop.nodes.includes(n) || stopsTogether(context, n));
   if (nodes.length <= 1) return null;
-  const keys = keysOf(pass.fleet, nodes);
+  const keys = keysOf(context.fleet, nodes);
   const { problem, voters, availableVoters } = checkAvailability(fullyHealthy(model), keys);
   const accepted =
     problem === 'WriteConcernUnsatisfiable' && set.spec.interruption && isUnavoidable(stop, problem);
-  if ((problem === null || accepted) && (pass.mode === 'weak' || voters - availableVoters <= 1)) return null;
-  const oneHost = new Set(nodes.map((n) => pass.fleet.nodes[n]?.host)).size === 1;
+  if ((problem === null || accepted) && (context.mode === 'weak' || voters - availableVoters <= 1))
+    return null;
+  const oneHost = new Set(nodes.map((n) => context.fleet.nodes[n]?.host)).size === 1;
   const [cause, fix] = oneHost
     ? ['they are on one host', 'move them to separate hosts']
     : ['they are requested together', 'request them separately'];
-  const message = `${namesOf(pass, nodes)} of ${set.spec.key} would be unavailable at the same time because ${cause}, which ${pass.mode} mode does not allow; ${fix}, use another mode, or use force mode (causes downtime)`;
+  const message = `${namesOf(context, nodes)} of ${set.spec.key} would be unavailable at the same time because ${cause}, which ${context.mode} mode does not allow; ${fix}, use another mode, or use force mode (causes downtime)`;
   return refuse('DISALLOW', oneHost ? 'TooManyOnOneHost' : 'TooManyTogether', message, blockedBy(set));
 }
 
 /** The request already holds a member of the replica set. */
-const holdsMember = (pass: Pass, set: ReplicaSet): boolean =>
+const holdsMember = (context: CheckContext, set: ReplicaSet): boolean =>
   set.nodes.some((index) =>
-    pass.fleet
+    context.fleet
       .refs({ kind: 'node', index })
-      .some((ref) => ref.kind === 'pass' || (ref.kind === 'held' && ref.permission.entry === pass.entry)),
+      .some(
+        (ref) => ref.kind === 'tentative' || (ref.kind === 'held' && ref.permission.entry === context.entry),
+      ),
   );
 
 /** Adds the unavailable members, and the time at which `mustReturn` voters (by default all members) have returned. */
 function refusalFor(
-  { pass, set, nodes }: Stop,
+  { context, set, nodes }: Stop,
   reason: ReasonCode,
   problem: string,
   mustReturn?: number,
 ): Refusal {
-  const { fleet } = pass;
+  const { fleet } = context;
   const peers = set.spec.members
     .map((member, i) => ({ member, n: set.nodes[i] as number }))
     .filter(({ n }) => !nodes.includes(n));
@@ -194,10 +197,10 @@ function refusalFor(
       ...member,
       frozen: reason === 'NoElectableMember' && member.frozen === true,
     });
-    return restriction === null || !fleet.isAvailable(n) ? [] : `${namesOf(pass, [n])} (${restriction})`;
+    return restriction === null || !fleet.isAvailable(n) ? [] : `${namesOf(context, [n])} (${restriction})`;
   });
   const names = [
-    ...indexes.map((n) => `${outText(fleet, n)} on ${fleet.nodes[n]?.host}`),
+    ...indexes.map((n) => `${unavailableText(fleet, n)} on ${fleet.nodes[n]?.host}`),
     ...others.map((name) => `${name} (in the replica set configuration, but not run by Belay)`),
     ...restricted,
   ];
@@ -212,7 +215,7 @@ function refusalFor(
     blockedBy(set, [...keysOf(fleet, indexes), ...others]),
     returns[(mustReturn ?? names.length) - 1] ?? null,
   );
-  return withOwnLocks(pass, nodeLocks(pass, indexes), refusal);
+  return withOwnLocks(context, nodeLocks(context, indexes), refusal);
 }
 
 /** When the member's locks and settling time have ended; null if it is down or a lock has no deadline. */

@@ -46,9 +46,9 @@ const peersOf = (view: MemberView, all: readonly MemberView[]): readonly MemberV
 const isSettled = ({ member }: MemberView): boolean =>
   ['active', 'reloading', 'upgrading'].includes(member.stage);
 
-/** A member that lost its directory with its pod is not counted by the availability rules until it is back. */
+/** A peer that is joining or leaving is about to change the votes. One that a forced reconfiguration excluded is not. */
 export function rejoiningPeer(view: MemberView, all: readonly MemberView[]): Obstacle | null {
-  const peer = peersOf(view, all).find((other) => !isSettled(other))?.member;
+  const peer = peersOf(view, all).find((other) => !isSettled(other) && !other.member.excluded)?.member;
   if (peer === undefined || !isSettled(view) || (view.facts !== null && !isHealthy(view, all))) return null;
   const doing = peer.stage === 'removing' ? 'leaving' : 'joining';
   return { reason: 'WaitingForMembers', message: `${peer.name} is still ${doing} ${peer.replicaSet}` };

@@ -1,8 +1,8 @@
-/** How many disks of each group a pass has taken, in all and for the action it is looking at. Back at zero after the pass. */
-export class Tally {
+/** Counts the tentatively locked VDisks of each storage group, per evaluation and per action. */
+export class VDiskCounter {
   readonly #all: Int32Array;
   readonly #now: Int32Array;
-  /** Action the number in `#now` is about: nothing has to be cleared between actions. */
+  /** The action that each count in `#now` belongs to, which avoids clearing the array. */
   readonly #stamp: Int32Array;
   #action = 0;
 
@@ -12,7 +12,7 @@ export class Tally {
     this.#stamp = new Int32Array(groups);
   }
 
-  /** Another action is looked at. */
+  /** Starts the next action. */
   begin(): void {
     this.#action++;
   }
@@ -23,12 +23,12 @@ export class Tally {
     this.#stamp[group] = this.#action;
   }
 
-  /** Taken by the pass so far. */
+  /** The count for the whole evaluation. */
   all(group: number): number {
     return this.#all[group] as number;
   }
 
-  /** Taken by the action that is looked at. */
+  /** The count for the current action. */
   now(group: number): number {
     return this.#stamp[group] === this.#action ? (this.#now[group] as number) : 0;
   }

@@ -1,17 +1,17 @@
-/** What all rules look at: one check of one request, and how to say who stands in the way. */
+/** The context that all rules share, and helpers for their refusals. */
 import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { Compat } from '../compat.ts';
 import type { Fleet, Item, LockRef } from '../fleet.ts';
 import { NAMES_SHOWN } from '../limits.ts';
-import type { Tally } from '../tally.ts';
 import type { Blocker, Code, Mode, ReasonCode, Refusal } from '../types.ts';
+import type { VDiskCounter } from '../vdiskCounter.ts';
 
-/** One pass over a request's actions. Temporary locks carry its number (C5.2). */
-export interface Pass {
+/** One evaluation of a request. Its tentative locks carry its `number`. */
+export interface CheckContext {
   readonly fleet: Fleet;
   readonly number: number;
   readonly now: Millis;
-  /** Entry the request belongs to: what it holds already matters for `smart`. */
+  /** The request's entry id; smart mode depends on the locks that it holds. */
   readonly entry: string;
   /** The request is Belay's own. */
   readonly internal: boolean;
@@ -19,18 +19,18 @@ export interface Pass {
   readonly priority: number;
   readonly partial: boolean;
   readonly ignoreTenants: boolean;
-  /** A more urgent task may lock what only less urgent ones hold. */
+  /** A request may lock a component that only lower priorities hold. */
   readonly locksPriority: boolean;
-  /** Primaries hand over before they are granted. */
+  /** Primaries step down before their locks are granted. */
   readonly stepDown: boolean;
   readonly compat: Compat;
-  /** How many disks of each group this pass has taken so far, by index of the group. */
-  readonly taken: Tally;
-  /** Nodes this pass has taken so far for the action that is being looked at: one host counts as one. */
+  /** The tentatively locked VDisks of each storage group. */
+  readonly taken: VDiskCounter;
+  /** The nodes of the current action that have passed so far. */
   readonly ownNodes: Set<number>;
 }
 
-/** A refusal. `by` and `retryAt` say what the message says, for programs. */
+/** `by` and `retryAt` are the machine-readable form of the message. */
 export const refuse = (
   code: Code,
   reason: ReasonCode,
@@ -40,34 +40,38 @@ export const refuse = (
 ): Refusal => ({ code, reason, message, by, retryAt });
 
 /** Marks the refusal if one of the locks that caused it belongs to the same request. */
-export function withOwnLocks(pass: Pass, locks: readonly LockRef[], refusal: Refusal): Refusal {
+export function withOwnLocks(context: CheckContext, locks: readonly LockRef[], refusal: Refusal): Refusal {
   const own = locks.some(
-    (ref) => ref.kind === 'pass' || (ref.kind === 'held' && ref.permission.entry === pass.entry),
+    (ref) => ref.kind === 'tentative' || (ref.kind === 'held' && ref.permission.entry === context.entry),
   );
   return own ? { ...refusal, ownLocks: true } : refusal;
 }
 
-export const nodeLocks = ({ fleet }: Pass, nodes: readonly number[]): LockRef[] =>
+export const nodeLocks = ({ fleet }: CheckContext, nodes: readonly number[]): LockRef[] =>
   nodes.flatMap((index) =>
-    (['node', 'device', 'aside'] as const).flatMap((kind) => fleet.refs({ kind, index })),
+    (['node', 'device', 'cordon'] as const).flatMap((kind) => fleet.refs({ kind, index })),
   );
 
-/** Some names and how many more there are. */
+/** The first few names, and the number of the others. */
 export function namesText(names: readonly string[]): string {
   if (names.length <= NAMES_SHOWN) return names.join(', ');
   return `${names.slice(0, NAMES_SHOWN).join(', ')} and ${names.length - NAMES_SHOWN} more`;
 }
 
-/** The lock that keeps this request off a component, if any: held ones first, then announced, queued, temporary. */
-export function blockingLock(pass: Pass, item: Item): LockRef | undefined {
-  const refs = pass.fleet.refs(item);
+/**
+ * The lock that blocks the component for this request. Held locks come first, then outages, queued and tentative ones.
+ */
+export function blockingLock(context: CheckContext, item: Item): LockRef | undefined {
+  const refs = context.fleet.refs(item);
   if (refs.length === 0) return undefined;
   return firstLock(
-    pass.locksPriority ? refs.filter((ref) => ref.kind !== 'held' || ref.priority <= pass.priority) : refs,
+    context.locksPriority
+      ? refs.filter((ref) => ref.kind !== 'held' || ref.priority <= context.priority)
+      : refs,
   );
 }
 
-/** Of several locks the one to speak of, whatever order they came in. */
+/** Chooses the lock to report, independently of their order. */
 export function firstLock(refs: readonly LockRef[]): LockRef | undefined {
   if (refs.length <= 1) return refs[0];
   const key = (ref: LockRef): readonly [number, number, string] => [
@@ -86,9 +90,9 @@ function labelOf(ref: LockRef): string {
   if (ref.kind === 'queued') return ref.task;
   return ref.kind === 'announced' ? `${ref.owner} ${ref.until}` : '';
 }
-const RANK: Readonly<Record<LockRef['kind'], number>> = { held: 0, announced: 1, queued: 2, pass: 3 };
+const RANK: Readonly<Record<LockRef['kind'], number>> = { held: 0, announced: 1, queued: 2, tentative: 3 };
 
-/** Whose lock it is and until when, in words. */
+/** Describes the lock's holder and deadline. */
 function lockText(ref: LockRef): string {
   switch (ref.kind) {
     case 'held': {
@@ -102,7 +106,7 @@ function lockText(ref: LockRef): string {
         : `recently released by task ${ref.after} (owner ${ref.owner}) and treated as unavailable until ${formatMoment(ref.until)} while its health is rechecked`;
     case 'queued':
       return `requested by higher-priority task ${ref.task} (owner ${ref.owner}, priority ${ref.priority})`;
-    case 'pass':
+    case 'tentative':
       return 'locked by this request too';
   }
 }
@@ -119,7 +123,7 @@ export function lockBlocker(name: string, ref: LockRef): readonly Blocker[] {
         : [{ kind: 'settling', item: name, task: ref.after, owner: ref.owner, until: ref.until }];
     case 'queued':
       return [{ kind: 'pending', item: name, task: ref.task, owner: ref.owner, priority: ref.priority }];
-    case 'pass':
+    case 'tentative':
       return [];
   }
 }
@@ -130,7 +134,7 @@ function reasonOf(ref: LockRef): ReasonCode {
   return ref.after === undefined ? 'Announced' : 'Settling';
 }
 
-/** A component somebody else has, or wants more urgently. */
+/** The refusal for a component that is locked, or requested with a higher priority. */
 export function lockedRefusal(
   name: string,
   ref: LockRef,
@@ -138,7 +142,7 @@ export function lockedRefusal(
   twice = false,
   retryAt: Millis | null = freeAt(ref),
 ): Refusal {
-  if (ref.kind === 'pass' && twice)
+  if (ref.kind === 'tentative' && twice)
     return refuse(
       'WRONG_REQUEST',
       'WrongRequest',
@@ -148,25 +152,22 @@ export function lockedRefusal(
   return refuse(code, reasonOf(ref), message, lockBlocker(name, ref), retryAt);
 }
 
-/**
- * Whether a node goes down together with the one that is looked at: it is on the same host, or an earlier one of a group that
- * is granted whole or not at all.
- */
-export const goesAlong = (pass: Pass, n: number): boolean =>
-  pass.ownNodes.has(n) ||
-  (!pass.partial &&
-    !pass.compat.hopelessStaysPending &&
-    pass.fleet
+/** The node stops together with the one being checked: it is on the same host, or earlier in the same atomic group. */
+export const stopsTogether = (context: CheckContext, n: number): boolean =>
+  context.ownNodes.has(n) ||
+  (!context.partial &&
+    !context.compat.impossibleStaysPending &&
+    context.fleet
       .refs({ kind: 'node', index: n })
-      .some((ref) => ref.kind === 'pass' && ref.pass === pass.number));
+      .some((ref) => ref.kind === 'tentative' && ref.evaluation === context.number));
 
-/** When a lock ends by itself, or what wants it more urgently has had it; null: nobody knows. */
+/** When the lock is expected to end; null if unknown. */
 export function freeAt(ref: LockRef): Millis | null {
   if (ref.kind === 'held') return ref.permission.deadline;
-  return ref.kind === 'pass' ? null : ref.until;
+  return ref.kind === 'tentative' ? null : ref.until;
 }
 
-/** All locks on a component end by this time; null: one of them has no known end. */
+/** When the last of the locks ends; null if unknown. */
 export function allFreeAt(refs: readonly LockRef[]): Millis | null {
   let latest: Millis | null = Number.NEGATIVE_INFINITY;
   for (const ref of refs) {
@@ -177,19 +178,19 @@ export function allFreeAt(refs: readonly LockRef[]): Millis | null {
   return latest === Number.NEGATIVE_INFINITY ? null : latest;
 }
 
-/** What takes a node out of service, in words: its lock, its state, or both, since then the end of the lock is not all. */
-export function outText(fleet: Fleet, n: number): string {
+/** Names an unavailable node with its state and lock. */
+export function unavailableText(fleet: Fleet, n: number): string {
   const name = fleet.nodes[n]?.name ?? `node ${n}`;
   const ref =
     firstLock(fleet.refs({ kind: 'node', index: n })) ??
     firstLock(fleet.refs({ kind: 'device', index: n })) ??
-    firstLock(fleet.refs({ kind: 'aside', index: n }));
+    firstLock(fleet.refs({ kind: 'cordon', index: n }));
   const state = fleet.state(n);
-  return `${name} (${bothText(state === 'up' ? null : state, ref)})`;
+  return `${name} (${faultAndLockText(state === 'up' ? null : state, ref)})`;
 }
 
-/** What is wrong with something besides its lock, the lock, or both of them. */
-export function bothText(fault: string | null, ref: LockRef | undefined): string {
+/** Describes a fault, a lock, or both. */
+export function faultAndLockText(fault: string | null, ref: LockRef | undefined): string {
   if (ref === undefined) return fault ?? 'up';
   return fault === null ? lockText(ref) : `${fault}, and ${lockText(ref)}`;
 }

@@ -1,27 +1,26 @@
-import { numberOf } from './answers.ts';
-import type { Book, Entry, Permission } from './types.ts';
+import { numberOf } from './requests.ts';
+import type { Entry, LockState, Permission } from './types.ts';
 
-/** What became of an entry by being put. */
 interface Put {
   readonly before: Entry | undefined;
-  /** Permissions it had and has no more. */
+  /** The locks that the entry no longer holds. */
   readonly released: readonly Permission[];
-  /** It holds or wants something; one that does neither is gone. */
+  /** False if the entry was removed because it has no locks or pending actions. */
   readonly stays: boolean;
 }
 
-/** Entries by their ids, tasks and permissions, the numbers given to them, and which of them have to be written. */
-export class Register {
+/** Indexes the entries by id, task uid and lock id, and tracks id sequences and unsaved changes. */
+export class EntryIndex {
   readonly #entries = new Map<string, Entry>();
   readonly #byUid = new Map<string, string>();
-  /** Entry by permission. */
+  /** Entry ids by lock id. */
   readonly #permissions = new Map<string, string>();
   readonly #changed = new Set<string>();
   #nextPermission = 1;
   #nextRequest = 1;
 
-  /** Empty, with the numbers of a book. */
-  reset({ nextPermission, nextRequest }: Pick<Book, 'nextPermission' | 'nextRequest'>): void {
+  /** Removes all entries and sets the id sequences. */
+  reset({ nextPermission, nextRequest }: Pick<LockState, 'nextPermission' | 'nextRequest'>): void {
     this.#entries.clear();
     this.#byUid.clear();
     this.#permissions.clear();
@@ -29,7 +28,7 @@ export class Register {
     this.#nextRequest = nextRequest;
   }
 
-  book(): Pick<Book, 'entries' | 'nextPermission' | 'nextRequest'> {
+  lockState(): Pick<LockState, 'entries' | 'nextPermission' | 'nextRequest'> {
     return {
       entries: [...this.#entries.values()],
       nextPermission: this.#nextPermission,
@@ -45,7 +44,7 @@ export class Register {
     return this.#entries.get(this.#byUid.get(uid) ?? '');
   }
 
-  /** The entry that holds a permission. */
+  /** The entry that holds a lock. */
   holderOf(permissionId: string): Entry | undefined {
     return this.#entries.get(this.#permissions.get(permissionId) ?? '');
   }
@@ -54,12 +53,10 @@ export class Register {
     return this.#entries.values();
   }
 
-  /** Number of the next request. */
   get nextRequest(): number {
     return this.#nextRequest;
   }
 
-  /** Number of the next permission. */
   get nextPermission(): number {
     return this.#nextPermission;
   }
@@ -87,14 +84,14 @@ export class Register {
     return { before, released, stays };
   }
 
-  /** Identities of entries that changed, came or went since the last call. */
+  /** The ids of the entries that were added, changed or removed since the last call. */
   takeChanges(): readonly string[] {
     const changed = [...this.#changed];
     this.#changed.clear();
     return changed;
   }
 
-  /** Changes that were taken and are not written yet. */
+  /** Puts back changes that have not been saved. */
   markChanged(ids: readonly string[]): void {
     for (const id of ids) this.#changed.add(id);
   }

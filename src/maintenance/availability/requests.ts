@@ -1,10 +1,10 @@
-/** What a desk is asked and what it answers. */
+/** The input and result of a lock request. */
 import type { Millis } from '../../base/units.ts';
 import { PRIORITY_RANGE } from '../../model/index.ts';
-import { refuse } from './rules/look.ts';
+import { refuse } from './rules/context.ts';
 import type { Action, Code, Entry, Mode, Pending, Permission, Refusal } from './types.ts';
 
-/** What somebody asks for. Actions of an atomic request (`partial: false`) are granted all or none. */
+/** The actions of an atomic request (`partial: false`) are granted together or not at all. */
 export interface RequestInput {
   readonly uid?: string | null;
   readonly owner: string;
@@ -19,39 +19,38 @@ export interface RequestInput {
   readonly stepDown?: boolean;
   readonly compat?: boolean;
   readonly actions: readonly { readonly action: Action; readonly at: readonly [number, number] }[];
-  /** Keep what cannot be granted now as pending. */
+  /** Queue the actions that cannot be granted now. */
   readonly schedule: boolean;
   readonly dry?: boolean;
 }
 
-/** The outcome of one pass. */
-export interface Answer {
+/** The result of evaluating a request once. */
+export interface LockResult {
   readonly code: Code;
-  /** Granted by this pass, in the order it was looked at. */
+  /** The new locks, in evaluation order. */
   readonly granted: readonly Permission[];
-  /** What waits, or would wait, in the order of the request. */
+  /** In request order. */
   readonly pending: readonly Pending[];
-  /** First refusal, when nothing else explains the code. */
+  /** The first refusal. */
   readonly refusal: Refusal | null;
-  /** When to ask again; null: something was granted, or nothing waits. */
+  /** When to retry; null if an action was granted or none is pending. */
   readonly retryAt: Millis | null;
   readonly entry: Entry | null;
 }
 
-/** What is wrong with a priority, if anything (C3.1). */
+/** An error message if the priority is invalid. */
 export function priorityProblem(priority: number, enabled: boolean): string | null {
   if (!Number.isInteger(priority) || priority < PRIORITY_RANGE.least || priority > PRIORITY_RANGE.most)
     return `priority ${priority} is not a whole number from ${PRIORITY_RANGE.least} to ${PRIORITY_RANGE.most}`;
   return priority !== 0 && !enabled ? 'priorities are disabled; omit the priority' : null;
 }
 
-/** An owner's name as a part of identities, which people copy into command lines. */
+/** Makes an owner's name safe for ids, which users paste into shells. */
 export const slug = (owner: string): string => owner.replace(/[^\w.@-]+/g, '-');
 
-/** The number at the end of an identity. */
+/** The sequence number at the end of an id. */
 export const numberOf = (id: string): number => Number(/-(\d+)$/.exec(id)?.[1] ?? 0);
 
-/** In the order of the request. */
 export const inOrder = (pending: readonly Pending[]): readonly Pending[] =>
   [...pending].sort((a, b) => a.at[0] - b.at[0] || a.at[1] - b.at[1]);
 
@@ -62,8 +61,7 @@ export const disabledRefusal = (): Refusal =>
     'maintenance is switched off: no new locks are granted until it is switched on',
   );
 
-/** An answer that is only a refusal. */
-export const refused = (refusal: Refusal, retryAt: Millis | null): Answer => ({
+export const refused = (refusal: Refusal, retryAt: Millis | null): LockResult => ({
   code: refusal.code,
   granted: [],
   pending: [],

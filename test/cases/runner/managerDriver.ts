@@ -1,8 +1,8 @@
-/** The public layer of scenarios played on the desk itself, without a server. */
+/** The public layer of scenarios run on the lock manager, without a server. */
 import { SECOND } from '../../../src/base/units.ts';
 import type { Compat } from '../../../src/maintenance/availability/compat.ts';
-import { Desk } from '../../../src/maintenance/availability/desk.ts';
 import { Fleet } from '../../../src/maintenance/availability/fleet.ts';
+import { LockManager } from '../../../src/maintenance/availability/lockManager.ts';
 import {
   completeActions,
   createTask,
@@ -26,31 +26,31 @@ const MODES: Readonly<Record<string, Mode>> = {
   SMART: 'smart',
 };
 
-export function deskDriver(world: World, compat: Compat): TaskDriver {
-  const desk = new Desk(new Fleet(world.spec()), undefined, {
+export function managerDriver(world: World, compat: Compat): TaskDriver {
+  const manager = new LockManager(new Fleet(world.spec()), undefined, {
     compat,
     locksPriority: world.flags['locks_priority'] === true,
   });
   let reachable = true;
   const options = (): TaskOptions => ({ compat, tabletsReachable: reachable, ...flagsOf(world) });
   return {
-    create: async (task, user) => seen(createTask(desk, specOf(task, user), world.now, options())),
-    refresh: async (uid) => seen(refreshTask(desk, uid, world.now)),
-    get: async (uid) => seen(getTask(desk, uid, world.now)),
-    list: async (user) => ({ status: 'SUCCESS', uids: listTasks(desk, user, world.now) }),
+    create: async (task, user) => seen(createTask(manager, specOf(task, user), world.now, options())),
+    refresh: async (uid) => seen(refreshTask(manager, uid, world.now)),
+    get: async (uid) => seen(getTask(manager, uid, world.now)),
+    list: async (user) => ({ status: 'SUCCESS', uids: listTasks(manager, user, world.now) }),
     complete: async (ids) =>
       completeActions(
-        desk,
+        manager,
         ids.map(({ id, task }) => (task === '' || compat.completeIgnoresTask ? id : { id, task })),
         world.now,
       ),
-    drop: async (uid) => seen(dropTask(desk, uid, world.now, options())),
+    drop: async (uid) => seen(dropTask(manager, uid, world.now, options())),
     changed: () => {
-      desk.replaceFleet(new Fleet(world.spec()));
-      desk.configure({ disabled: world.disabled });
+      manager.replaceFleet(new Fleet(world.spec()));
+      manager.configure({ disabled: world.disabled });
     },
-    restart: () => desk.replaceBook(JSON.parse(JSON.stringify(desk.book()))),
-    drain: (id, percent) => desk.progress(id, percent),
+    restart: () => manager.restore(JSON.parse(JSON.stringify(manager.lockState()))),
+    drain: (id, percent) => manager.progress(id, percent),
     reachable: (yes) => {
       reachable = yes;
     },

@@ -1,4 +1,4 @@
-/** A fleet that tests change by hand, and what it takes to run a maintenance service over it. */
+/** A fleet source that tests change directly. */
 
 import type { Log } from '../../../src/base/log.ts';
 import type { Millis } from '../../../src/base/units.ts';
@@ -7,7 +7,7 @@ import type { FleetSource } from '../../../src/maintenance/service/ports.ts';
 
 export const quiet: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
-export class PlayedFleet implements FleetSource {
+export class FakeFleet implements FleetSource {
   readonly #parts: Map<string, FleetSpec>;
   readonly #listeners = new Set<(part: string) => void>();
 
@@ -44,7 +44,7 @@ export class PlayedFleet implements FleetSource {
 }
 
 /** A replica set `default/NAME` with a member on each host. */
-export function playedSet(name: string, hosts: readonly string[]): FleetSpec {
+export function fakeReplicaSet(name: string, hosts: readonly string[]): FleetSpec {
   const nodes = hosts.map(
     (host, i): NodeSpec => ({
       key: `default/${name}-${i}`,
