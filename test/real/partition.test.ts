@@ -8,7 +8,16 @@ import { Database } from '../support/database.ts';
 import { MaintenanceClient } from '../support/grpc/client.ts';
 import { killHost } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
-import { CONTROL, createNetwork, cut, HOSTS, heal, isolated, onHost } from '../support/namespaces.ts';
+import {
+  CONTROL,
+  createNetwork,
+  cut,
+  cutOutgoing,
+  HOSTS,
+  heal,
+  isolated,
+  onHost,
+} from '../support/namespaces.ts';
 import { Stack } from '../support/stack.ts';
 
 const TASKS = '/api/v1/maintenance/tasks';
@@ -89,6 +98,19 @@ isolated('a replica set on three hosts survives network partitions', import.meta
     expect(await orders.members({ health: 'healthy' })).toHaveLength(3);
     await orders.underWrites(() => orders.ready());
     expect(await warnings()).toEqual(before);
+  });
+
+  test('S13 a secondary that cannot connect to its peers can be locked for repair, and they cannot', async () => {
+    const [, other, broken] = await hostsByRole();
+    const explain = (host: string) => post('/api/v1/maintenance/explain', { hosts: [host] });
+    cutOutgoing(broken, [...new Set((await orders.members()).flatMap(({ port }) => port ?? []))]);
+    for (const phase of ['Ready', 'Degraded']) {
+      await stack.untilPhase('orders', phase);
+      expect(await explain(broken)).toMatchObject({ state: 'performed' });
+      expect(await explain(other)).toMatchObject(WAITING);
+    }
+    heal(broken);
+    await orders.ready();
   });
 
   test('C6.1 the primary steps down before its host is granted, and a second host waits', () =>

@@ -104,6 +104,17 @@ export function cut(host: string, from: readonly string[] = NAMES): void {
   );
 }
 
+/** Stops a host from connecting to the other hosts, which can still connect to it. */
+export function cutOutgoing(host: string, ports: readonly number[]): void {
+  const others = HOSTS.filter((name) => name !== host).map(addressOf);
+  run(
+    [...onHost(host), 'nft', '-f', '-'],
+    `table ip partition {
+      chain outgoing { type filter hook output priority 0; ip daddr { ${others} } tcp dport { ${ports} } drop; }
+    }\n`,
+  );
+}
+
 export function heal(host: string): void {
   run([...onHost(host), 'nft', 'delete', 'table', 'ip', 'partition']);
 }
