@@ -289,7 +289,7 @@ spec:
                         mode: {description: "disabled, allowTLS, preferTLS or requireTLS. A change is rolled out through each intermediate mode.", x-kubernetes-preserve-unknown-fields: true}
                         ca: {description: ConfigMap whose key ca-pem holds the CA certificates., type: string}
                         additionalCertificateDomains:
-                          description: Additional DNS names for the certificates that Belay issues.
+                          description: "Additional DNS names for the certificates that Belay issues: each name and MEMBER.NAME, or a wildcard such as *.example.com."
                           type: array
                           items: {type: string}
                     authentication:
