@@ -37,6 +37,10 @@ export const planDataDirectories: Planner = (input) => {
 function startSteps(input: PlannerInput): readonly Step[] {
   const { state, all } = input;
   const { active } = state.restore ?? {};
+  // A router's config lists the addresses of the config servers, which new ones do not have yet.
+  const placed =
+    state.members.some(({ role, port }) => role === 'configServer' && port !== null) &&
+    !state.pending.some(({ action }) => action === 'import');
   const due = all
     .filter(
       ({ member }) =>
@@ -46,7 +50,7 @@ function startSteps(input: PlannerInput): readonly Step[] {
       ({ member, facts }) =>
         facts !== null &&
         member.deployedVersion !== null &&
-        !(isRouter(member) && active?.exclusive && active.routersStopped),
+        !(isRouter(member) && active?.exclusive && (active.routersStopped || !placed)),
     )
     .filter(
       ({ member: { name } }) =>

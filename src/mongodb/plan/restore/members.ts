@@ -76,6 +76,17 @@ export function switchPending(input: PlannerInput, restore: ActiveRestore): stri
   return late === undefined ? null : notStarted(input, late);
 }
 
+/** Waiting is pointless, because the PBM job or a whole replica set is on hosts that were declared lost. */
+export function awaitsLostHosts(input: PlannerInput, restore: ActiveRestore): boolean {
+  const { members, replicaSets } = input.state;
+  if (!restore.touched || (restore.stage === 'switchBack' && stillStarting(input, restore) !== undefined))
+    return false;
+  return (
+    members.some(({ name, lost }) => lost && name === restore.job?.member) ||
+    replicaSets.some(({ name }) => viewsOfSet(input, name).every(({ member }) => member.lost))
+  );
+}
+
 /** A replica set whose kept data no member has opened. */
 export const unopenedSet = (input: PlannerInput): string | undefined =>
   input.state.restore?.reopening?.find(

@@ -6,7 +6,7 @@ import { type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { expireKeptData, safetySource, withKeptData } from './kept.ts';
-import { hasStarted, participants, unopenedSet } from './members.ts';
+import { awaitsLostHosts, hasStarted, participants, unopenedSet } from './members.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -131,7 +131,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   const { limit, tasks, busy } = STAGES[stage];
   if (busy?.(input)) return waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (waitingSince === null) return withActive(state, { waitingSince: now });
-  const overdue = now - waitingSince >= limit;
+  const overdue = now - waitingSince >= limit || awaitsLostHosts(input, restore);
   if (outcome === undefined) {
     if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
       return fail(input, restore, obstacle, false);
