@@ -2,12 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commandLine } from '../src/base/commandLine.ts';
+import { buildProgram } from '../src/cli/program.ts';
+import { DATA_RISK, type Remedy, remedyCommand } from '../src/model/remedy.ts';
+import { usageProblem } from './support/markdown.ts';
 
 /** Subcommands whose objects have no namespace. Every other one, present or future, needs it. */
 const GLOBAL =
   /^(host|maintenance|install|agent|server|state|api-key|complete|token|\w+ (host|maintenancetask)s?)\b/;
 
-/** Commands that name an object without its namespace, or that create a token without a scope. */
+/** Commands that lack a namespace or a token's scope, or that do not quote a task's name, which can be any text. */
 function unscopedCommands(source: string): string[] {
   const written = [
     ...source.matchAll(/\bbelay ((?:[a-z][a-z-]* ){1,3}(?:[A-Z]+ )?(?:--[a-z-]+ )*)\$?\{/g),
@@ -16,7 +19,7 @@ function unscopedCommands(source: string): string[] {
     words.replace(/[',\s]+/g, ' ').trim(),
   );
   return [
-    ...written.filter((words) => !GLOBAL.test(words) || words.startsWith('token create')),
+    ...written.filter((words) => !GLOBAL.test(words) || /^(token create|maintenance)/.test(words)),
     // Without a database, `rotate ca` means the control plane.
     ...formatted.filter((words) => !GLOBAL.test(words) && words !== 'rotate ca ...flags'),
   ];
@@ -62,4 +65,23 @@ test('a shell reads every word of a formatted command unchanged', () => {
   ];
   const printed = execFileSync('sh', ['-c', commandLine('printf', '%s\\0', ...words)], { encoding: 'utf8' });
   expect(printed.split('\0').slice(0, -1)).toEqual(words);
+});
+
+test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command exists', (action) => {
+  const fields = {
+    member: 'm',
+    host: 'h',
+    version: '8.0',
+    backup: 'b',
+    time: 't',
+    restore: 'r',
+    operation: 'o',
+    keepBackups: true,
+  };
+  const command = remedyCommand({ ...fields, action, description: '' } as Remedy, {
+    namespace: 'shop',
+    name: 'orders',
+  });
+  expect(command && usageProblem(command, buildProgram('0'))).toBeNull();
+  expect(readFileSync('docs/tasks/status.md', 'utf8')).toContain(`\`${action}\``);
 });

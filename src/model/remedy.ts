@@ -59,7 +59,7 @@ export const editSpec = (description: string, field?: string): Remedy => ({
 export interface RemedyScope {
   readonly namespace: string;
   readonly name: string;
-  /** The namespace of its Kubernetes resource and pods, if the operator manages it. */
+  /** The namespace of its Kubernetes resource and pods, while the operator manages it. */
   readonly kubernetesNamespace?: string;
 }
 
@@ -137,6 +137,8 @@ function kubectlCommand(remedy: Remedy, { name, kubernetesNamespace }: RemedySco
       return remedy.member === undefined ? null : kubectl('describe', 'pod', remedy.member);
     case 'ReplaceMember':
       return kubectl('delete', `pvc/data-${remedy.member}`, `pod/${remedy.member}`);
+    case 'DeleteDatabase':
+      return kubectl('delete', 'mongodb', name);
     default:
       return null;
   }

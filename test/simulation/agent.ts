@@ -239,7 +239,8 @@ export class Agent {
     const prepare = async (): Promise<string> => {
       switchDirectory(this.#machine, record, snapshot.data);
       const data = this.#volumeOf(member)?.data;
-      if (data === undefined) throw new BelayError('VolumeNotFound', `volume ${record.volumeId} is missing`);
+      if (data === undefined || (snapshot.data?.existing && data.config === null))
+        throw new BelayError('VolumeNotFound', `volume ${record.volumeId} is missing`);
       if (this.#machine.diskFull) throw new BelayError('DiskFull', 'no space left on device');
       member.startup = { snapshot, record, data, startMillis: this.#outside.startMillis() };
       return snapshot.product;

@@ -24,6 +24,14 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
   test.each([3001, 3002, 3003])('C6.1 A8.3 for a sharded cluster under maintenance, seed %i', (seed) =>
     expectToPass(seed, 'maintainedSharded'),
   );
+  test.each([1, 2, 3, 4, 5, 6, 7, 8, 14, 16, 28, 46])(
+    'A12.7 for a damaged replica set whose user follows the remedies, seed %i',
+    (seed) => expectToPass(seed, 'damaged'),
+  );
+  test.each([14, 35, 53])(
+    'A12.7 for a damaged sharded cluster whose user follows the remedies, seed %i',
+    (seed) => expectToPass(seed, 'damagedSharded'),
+  );
   test.each(REGRESSION_SEEDS)('for regression seed $seed: $showed', ({ seed, kind = 'replicaSets' }) =>
     expectToPass(seed, kind),
   );

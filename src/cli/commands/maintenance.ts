@@ -1,4 +1,6 @@
 /** The `belay maintenance` subcommands, except `run`. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Context, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
@@ -142,7 +144,7 @@ function failIfPending(task: TaskRow): void {
   if (first === undefined) return;
   throw new BelayError('WaitTimedOut', `task ${task.name} is still pending: ${first.message}`, {
     retry: 'later',
-    fix: `retry: belay maintenance refresh ${task.name}   or delete the task: belay maintenance drop ${task.name}`,
+    fix: `retry: ${belay(null, 'maintenance', 'refresh', task.name)}   or delete the task: ${belay(null, 'maintenance', 'drop', task.name)}`,
   });
 }
 
@@ -158,7 +160,7 @@ function leave(context: Context, task: TaskRow): never {
   const waits = waiting(task).length;
   const held = task.groups.flat().length - waits;
   context.terminal.err(
-    `task ${task.name} remains: ${held} granted, ${waits} pending, which blocks lower-priority tasks; to delete it: belay maintenance drop ${task.name}`,
+    `task ${task.name} remains: ${held} granted, ${waits} pending, which blocks lower-priority tasks; to delete it: ${belay(null, 'maintenance', 'drop', task.name)}`,
   );
   throw new Exit(EXIT.interrupted);
 }
@@ -248,7 +250,7 @@ function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: LockSele
   return [...new Set(same.map((a) => a.deadline))].map((deadline) => {
     const names = namesText(same.filter((a) => a.deadline === deadline).map(nameOf));
     const until = deadline === null ? 'indefinitely' : `until ${deadline}`;
-    return `${names} unchanged: already locked ${until}, which is longer (to release early: belay maintenance complete ${after.name})`;
+    return `${names} unchanged: already locked ${until}, which is longer (to release early: ${belay(null, 'maintenance', 'complete', after.name)})`;
   });
 }
 

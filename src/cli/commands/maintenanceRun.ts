@@ -3,6 +3,8 @@
  * nodes have recovered. The lock is renewed while the command runs, because releasing it early could take down two
  * members of a replica set.
  */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../base/units.ts';
 import type { Context } from '../context.ts';
@@ -354,7 +356,7 @@ class RollingRun {
         job.command === null ? 'its lock has not been released' : 'its command may still be running';
       job.command?.abandon();
       this.#context.terminal.err(
-        `${job.name} stays locked until ${iso(job.until)}: ${why}. Once it is healthy, run: belay maintenance drop ${this.#name}`,
+        `${job.name} stays locked until ${iso(job.until)}: ${why}. Once it is healthy, run: ${belay(null, 'maintenance', 'drop', this.#name)}`,
       );
     }
   }

@@ -1,4 +1,6 @@
 /** The findings of `belay doctor` about maintenance tasks. */
+
+import { belay } from '../../base/commandLine.ts';
 import { formatDuration, HOUR, type Millis } from '../../base/units.ts';
 import { actionNames, staleText, type TaskRow, waiting } from './taskText.ts';
 
@@ -26,7 +28,7 @@ export function taskFindings(tasks: readonly TaskRow[], now: Millis): readonly F
 /** Null if the task needs no attention. */
 function warningFor(task: TaskRow, now: Millis): Finding | null {
   const { name } = task;
-  const drop = `delete the task: belay maintenance drop ${name}`;
+  const drop = `delete the task: ${belay(null, 'maintenance', 'drop', name)}`;
   if (task.stale) return { level: 'warning', about, message: staleText(task) };
   const overdue = overdueOf(task, now);
   if (overdue.length > 0) {
@@ -35,7 +37,7 @@ function warningFor(task: TaskRow, now: Millis): Finding | null {
       level: 'warning',
       about,
       message,
-      fix: `when the work is done: belay maintenance complete ${name}`,
+      fix: `when the work is done: ${belay(null, 'maintenance', 'complete', name)}`,
     };
   }
   const [first] = waiting(task).filter((action) => action.message !== '');
@@ -47,7 +49,7 @@ function warningFor(task: TaskRow, now: Millis): Finding | null {
     level: 'warning',
     about,
     message,
-    fix: `see why it is pending: belay maintenance get ${name}; or ${drop}`,
+    fix: `see why it is pending: ${belay(null, 'maintenance', 'get', name)}; or ${drop}`,
   };
 }
 

@@ -1,4 +1,6 @@
 /** The response types of the maintenance API and their text output. */
+
+import { belay } from '../../base/commandLine.ts';
 import { formatCount } from '../../base/units.ts';
 import { table } from '../display/output.ts';
 
@@ -154,7 +156,9 @@ export function actionLines(task: TaskRow, dry: boolean, now: number): readonly 
 /** Suggests --step-down, because a planned election is faster than a failover. */
 function primaryLines(task: TaskRow, { primaries = [] }: ActionRow, dry: boolean): readonly string[] {
   if (primaries.length === 0 || task.stepDown === true) return [];
-  const how = dry ? 'create the task' : `run belay maintenance drop ${task.name} and create the task again`;
+  const how = dry
+    ? 'create the task'
+    : `run ${belay(null, 'maintenance', 'drop', task.name)} and create the task again`;
   const who = `current primary: ${primaries.join(', ')}; stopping it pauses writes until a new primary is elected`;
   return [`${who}; to step it down first, ${how} with --step-down`];
 }
@@ -172,7 +176,7 @@ function whenText(task: TaskRow, action: ActionRow, now: number): string {
   const other =
     task.mode !== 'force' && action.forceHelps ? ', or use --mode force (skips availability checks)' : '';
   if (at !== null && Date.parse(at) <= now)
-    return `retry now: belay maintenance refresh ${task.name}${other}`;
+    return `retry now: ${belay(null, 'maintenance', 'refresh', task.name)}${other}`;
   if (at === null) return `retry when this is resolved${other}`;
   return isKnown(task, action) ? `retry at ${at}${other}` : `no estimate; check again at ${at}${other}`;
 }
@@ -197,7 +201,7 @@ const MIN_REFRESH_DELAY = 500;
 const MAX_REFRESH_DELAY = 10_000;
 
 export const staleText = (task: TaskRow): string =>
-  `task ${task.name} is stale (last refreshed ${task.lastRefreshTime}) and no longer blocks other tasks; run belay maintenance refresh ${task.name} or belay maintenance drop ${task.name}`;
+  `task ${task.name} is stale (last refreshed ${task.lastRefreshTime}) and no longer blocks other tasks; run ${belay(null, 'maintenance', 'refresh', task.name)} or ${belay(null, 'maintenance', 'drop', task.name)}`;
 
 // ── task lists ──────────────────────────────────────────────────────────────────────────────────────────────────────
 

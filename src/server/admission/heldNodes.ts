@@ -1,4 +1,6 @@
 /** A locked node cannot move or leave its Topology: it would count as available during maintenance. */
+
+import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatMoment } from '../../base/units.ts';
 import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
@@ -19,7 +21,7 @@ export async function heldNodeProblems(
       const path = place < 0 ? 'spec.nodes' : `spec.nodes[${place}].host`;
       const end = until === null ? '' : ` until ${formatMoment(until)}`;
       const held = `node ${id} on host ${host} is held by maintenance task ${task} (owner ${owner})${end}`;
-      const message = `${held} and cannot move; wait, or release it: belay maintenance drop ${task}`;
+      const message = `${held} and cannot move; wait, or release it: ${belay(null, 'maintenance', 'drop', task)}`;
       return [{ path, message }];
     }),
   );

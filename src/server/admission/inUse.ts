@@ -1,4 +1,6 @@
 /** Prevents the deletion of objects that are in use. */
+
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment } from '../../base/units.ts';
 import type { ObjectKey } from '../../engine/store.ts';
@@ -39,7 +41,7 @@ function refuseHeld(what: string, holders: readonly Holder[]): void {
     const end = until === null ? 'until it is dropped' : `until ${formatMoment(until)}`;
     return `${task} (owner ${owner}) ${end}`;
   });
-  const drops = [...byTask.keys()].map((task) => `belay maintenance drop ${task}`);
+  const drops = [...byTask.keys()].map((task) => belay(null, 'maintenance', 'drop', task));
   throw new BelayError('Refused', `${what} is held by maintenance task ${tasks.join(', ')}`, {
     retry: 'never',
     fix: `wait for the task, or release its locks: ${drops.join('; ')}`,

@@ -1,6 +1,7 @@
 /** Routes for maintenance tasks, nodes, hosts and topology health. */
 
 import type { z } from 'zod';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { memberIds, type TaskReply, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../maintenance/service/index.ts';
@@ -226,7 +227,7 @@ async function complete(maintenance: MaintenanceService, call: Call): Promise<Js
   if (wanted.length === 0)
     throw new BelayError('Invalid', `task ${uid} has no locks to release`, {
       retry: 'never',
-      fix: `to delete it: belay maintenance drop ${uid}`,
+      fix: `to delete it: ${belay(null, 'maintenance', 'drop', uid)}`,
     });
   const done = await maintenance.complete(wanted, nameOf(call));
   throwUnlessDone(done.status, done.issues);
@@ -243,7 +244,7 @@ function selectedActions(
   { ids = [], hosts = [], all }: z.infer<typeof COMPLETE>,
 ): readonly string[] {
   const { uid } = reply;
-  const fix = `list its locks: belay maintenance get ${uid}`;
+  const fix = `list its locks: ${belay(null, 'maintenance', 'get', uid)}`;
   const held = reply.groups.flat().filter((view) => view.id !== null);
   const onHosts = hosts.map((host) => {
     const view = held.find(({ action: { scope } }) => scope.kind === 'host' && scope.host === host);
@@ -291,7 +292,7 @@ async function extend(maintenance: MaintenanceService, call: Call): Promise<Json
   if (ids.length === 0)
     throw new BelayError('Invalid', `task ${uid} has no locks to extend`, {
       retry: 'never',
-      fix: `list its pending actions: belay maintenance get ${uid}`,
+      fix: `list its pending actions: ${belay(null, 'maintenance', 'get', uid)}`,
     });
   if ((await maintenance.extend(ids, needed)) !== 'SUCCESS') throw gone(ids.join(', '));
   return answer(maintenance, await maintenance.get(uid));

@@ -1,6 +1,7 @@
 import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
+import { belay } from '../../base/commandLine.ts';
 import { get, hasStatus, request, uniqueName, useGet } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import type { List, Task, TaskAction } from '../api/types.ts';
@@ -51,7 +52,19 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
           <>
             To accept the downtime and lock it anyway, run:
             <Copyable
-              text={`belay maintenance create --host ${host} --mode force --duration 1h --reason maintenance`}
+              text={belay(
+                null,
+                'maintenance',
+                'create',
+                '--host',
+                host,
+                '--mode',
+                'force',
+                '--duration',
+                '1h',
+                '--reason',
+                'maintenance',
+              )}
             />
           </>
         )}

@@ -24,6 +24,7 @@ const RECOVERY_LIMIT: Millis = 25 * MINUTE;
 const STAYS_READY: Millis = MINUTE;
 /** The invariants that also bind repairs. They read only `world`. */
 const INVARIANTS = ['S7', 'S8', 'S9', 'S10', 'L3'];
+const BUGS = ['Internal', 'InvariantBroken'];
 
 export async function runDamage(seed: number, sharded: boolean): Promise<RunResult> {
   const scenario = drawDamageCase(seed, sharded);
@@ -79,7 +80,7 @@ class DamageRun {
     this.#members = Array.from({ length }, (_, i) => `${set}-${i}`);
     world.watch({
       logged: (_, message, fields) => {
-        if (message === 'reconcile failed' && textAt(fields, 'code') !== 'DiskFull')
+        if (message === 'reconcile failed' && BUGS.includes(textAt(fields, 'code') ?? ''))
           this.#fail('RECOVERY', `${message}: ${textAt(fields, 'error')}`);
       },
     });
@@ -201,6 +202,7 @@ class DamageRun {
     await this.#damage();
     const damagedAt = timeline.now;
     await this.#reachReady();
+    this.#checkRemedies(damagedAt);
     const took = timeline.now - damagedAt - STAYS_READY;
     // A host that was declared lost must do no harm if it returns.
     const lost = [...machines.values()].filter(({ up }) => !up);
@@ -210,6 +212,15 @@ class DamageRun {
     this.#checkWrites(survived, acknowledged);
     this.world.end();
     return took;
+  }
+
+  /** Advice must work the first time, unless more damage follows it. */
+  #checkRemedies(damagedAt: Millis): void {
+    for (const { metadata, status } of ['Operation', 'Restore'].flatMap((kind) =>
+      objectsOf(this.world, kind),
+    ))
+      if (Date.parse(metadata.creationTimestamp) > damagedAt && textAt(status, 'state') === 'Failed')
+        this.#fail('ADVICE', `${metadata.name} failed: ${textAt(status, 'message')}`);
   }
 
   async #reachReady(): Promise<void> {

@@ -5,8 +5,8 @@ import type { PlannerInput } from '../planner.ts';
 import type { Desired } from '../types.ts';
 import { dataRecovery, memberRecovery, setRecovery } from './recovery.ts';
 
-export function scopeOf({ namespace, name, kubernetes }: Desired): RemedyScope {
-  if (kubernetes === undefined) return { namespace, name };
+export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): RemedyScope {
+  if (kubernetes === undefined || deleting !== null) return { namespace, name };
   // A pod's hostname is POD.SERVICE.NAMESPACE.svc.DOMAIN. A project may belong to another Belay namespace.
   const [, , inHostname, svc] = kubernetes.groups[0]?.processes[0]?.hostname.split('.') ?? [];
   return { namespace, name, kubernetesNamespace: (svc === 'svc' && inHostname) || namespace };

@@ -75,7 +75,8 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
     member: name,
     description: `if the data of ${name} is damaged, copy it again from the other members`,
   };
-  return [resync, replace];
+  // Deleting a pod and its claim passes no availability check, so it is not advised for a member that still votes.
+  return inPods && peerInContact(input, member) !== undefined ? [resync] : [resync, replace];
 }
 
 /** Nothing is discarded while a member that may hold the latest writes can still return. */
@@ -132,7 +133,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
       {
         action: 'DeleteDatabase',
         keepBackups: true,
-        description: 'if the data cannot be recovered, delete the database and create it again',
+        description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
       },
     ];
   const time = formatMoment(point.time);
