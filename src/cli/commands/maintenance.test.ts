@@ -377,7 +377,7 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
     describeText('MongoDB', object as unknown as Parameters<typeof describeText>[1], [], 0, held);
   const fault = await text(new Map());
   expect(fault).toContain('belay maintenance create --host db7 --duration 2h');
-  expect(fault).toContain('belay replace audit audit-1');
+  expect(fault).toContain('host db7 is unreachable');
   expect(fault).toContain(
     "audit-2 is DOWN: the agent restarts it automatically; see services/svc-of-audit-2/mongod.log in the agent's data directory on host db7",
   );
@@ -395,52 +395,29 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
   );
   expect(runs).not.toContain('restarts it automatically');
   expect(runs).toContain('audit-0 is SECONDARY and unhealthy; see services/svc-of-audit-0/');
-  expect(runs).toContain(
-    'audit-1 is running but not responding; if this persists: belay replace audit audit-1; see',
-  );
+  expect(runs).toContain('audit-1 is running but not responding; see');
   const words = 'in maintenance: kernel (eve) until 2026-11-30T10:00:00Z';
   const held = await text(new Map(['audit-1', 'audit-2'].map((name) => [name, words])));
   expect(lines(held).filter((line) => line.endsWith(words))).toHaveLength(2);
-  expect(held).not.toContain('belay replace');
+  expect(held).not.toContain('is unreachable');
   expect(held).not.toContain('mongod.log');
 });
 
-test('QRM-01 A14.1 replacement is not suggested during deletion or without a majority', async () => {
+test('A14.1 describe shows the remedies of the status in their order', async () => {
   const { describeText } = await import('./describe.ts');
-  const member = (name: string, replicaSet: string, health: string) => ({
-    ...{ name, replicaSet, health, hostName: `host-of-${name}`, stage: 'active', state: 'SECONDARY' },
-  });
-  const set = (name: string, healthyVoters: number) => ({ name, voters: 3, majority: 2, healthyVoters });
-  const members = [
-    ...[0, 1, 2].map((i) => member(`s0-${i}`, 's0', i === 0 ? 'healthy' : 'unknown')),
-    ...[0, 1, 2].map((i) => member(`s1-${i}`, 's1', i < 2 ? 'healthy' : 'unknown')),
+  const remedies = [
+    { description: 'start db3' },
+    { description: 'give it up', command: 'belay host lost db3' },
   ];
-  const replicaSets = [set('s0', 1), { ...set('s1', 2), primary: 's1-0' }];
-  const text = (change: object): Promise<string> =>
-    describeText(
-      'MongoDB',
-      {
-        apiVersion: 'belay.dev/v1',
-        kind: 'MongoDB',
-        metadata: {
-          name: 'events',
-          namespace: 'default',
-          creationTimestamp: '1970-01-01T00:00:00Z',
-          ...change,
-        },
-        spec: { type: 'ShardedCluster', version: '8.0.32-14' },
-        status: { phase: 'Degraded', members, replicaSets },
-      } as unknown as Parameters<typeof describeText>[1],
-      [],
-      0,
-    );
-  const lost = await text({});
-  expect(lost.match(/belay replace .*/g)).toEqual(['belay replace events s1-2']);
-  expect(lost).toContain('s0 has no confirmed majority: recover its members');
-  expect(lost).not.toContain('s1 has no confirmed majority');
-  const going = await text({ deletionTimestamp: '1970-01-01T00:00:00Z' });
-  expect(going).not.toMatch(/belay replace|no confirmed majority/);
-  expect(going).toContain('host host-of-s1-2 is unreachable');
+  const object = {
+    kind: 'MongoDB',
+    metadata: { name: 'events', namespace: 'default', creationTimestamp: '1970-01-01T00:00:00Z' },
+    spec: {},
+    status: { phase: 'Degraded', remedies },
+  };
+  expect(await describeText('MongoDB', object as never, [], 0)).toContain(
+    'Next steps\n  start db3\n  give it up:   belay host lost db3',
+  );
 });
 
 test('C6.4 S16 releasing another user’s task names its owner in the output and in an event', async () => {

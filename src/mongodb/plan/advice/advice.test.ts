@@ -81,6 +81,15 @@ test.each([
   ).toBe(actions);
 });
 
+test('QRM-01 during a deletion, only the hosts get remedies', () => {
+  const fixture = backedUp();
+  fixture.desired = { ...fixture.desired, deleting: { keepVolumes: false } };
+  expect(remediesWith('secondary wiped silent', fixture)).toMatchObject([
+    { action: 'StartAgent' },
+    { action: 'DeclareHostLost', host: 'db3' },
+  ]);
+});
+
 test('a restore is advised to the end of the saved oplog, in the namespace of the database', () => {
   const fixture = backedUp();
   fixture.desired = { ...fixture.desired, namespace: 'shop' };
