@@ -62,25 +62,33 @@ export const pbmJob = union<PbmJob>('kind', {
     namespaces: list(text).exactOptional(),
     remap: z.record(text, text).exactOptional(),
     physical: storage.exactOptional(),
+    skipChecks: flag.exactOptional(),
   }),
 });
 
 export const storageCommand = union<StorageCommand>('kind', {
   check: object({ storage }),
   list: object({ storage }),
-  verify: object({ storage, backup: name, time: number.exactOptional() }),
+  verify: object({
+    storage,
+    backup: name,
+    time: number.exactOptional(),
+    namespaces: list(text).exactOptional(),
+    skipChecks: flag.exactOptional(),
+  }),
   deleteBackup: object({ storage, backup: name }),
   purge: object({ storage }),
 });
 
 const STATES = ['running', 'succeeded', 'failed', 'cancelled'] as const;
-const ranges = list(object({ start: number, end: number }));
+const ranges = list(object({ start: number, end: number, endReason: optionalText }));
 const backup = object({
   name: text,
   type: text,
   state: z.enum(STATES),
   error: optionalText,
   profile: optionalText,
+  problem: optionalText,
   sizeBytes: number,
   startedAt: number,
   finishedAt: number,
@@ -89,6 +97,20 @@ const backup = object({
   fcv: text,
   replicaSets: list(object({ name: text, configServer: flag })),
 });
+
+// PBM's errors have no codes. They are classified on receipt, which also covers older agents.
+const node = object({ replicaSet: text, host: text, ok: flag, error: optionalText }).transform((value) =>
+  value.error?.includes('not initialized') ? { ...value, storageEmptied: true } : value,
+);
+const pitr = object({
+  enabled: flag,
+  running: flag,
+  error: optionalText,
+  ranges,
+  unchecked: flag.exactOptional(),
+}).transform((value) =>
+  /insufficient range|backup is required/.test(value.error ?? '') ? { ...value, needsBase: true } : value,
+);
 
 export const pbmFacts: z.ZodType<PbmFacts> = object({
   goalVersion: number,
@@ -110,10 +132,10 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
   inventory: object({
     storage: text.nullable(),
     profiles: list(text),
-    nodes: list(object({ replicaSet: text, host: text, ok: flag, error: optionalText })),
+    nodes: list(node),
     operations: list(object({ type: text, replicaSet: text, stale: flag })),
     backups: list(backup),
-    pitr: object({ enabled: flag, running: flag, error: optionalText, ranges }),
+    pitr,
   }).nullable(),
 });
 
@@ -127,6 +149,7 @@ export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok'
   object({
     ok: z.literal(false),
     code: z.enum(['StorageUnavailable', 'StorageAccessDenied', 'BackupIncomplete', 'OplogMissing']),
+    pending: flag.exactOptional(),
     message: text,
   }),
 ]);

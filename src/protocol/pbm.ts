@@ -82,6 +82,8 @@ export type PbmJob =
       readonly remap?: Readonly<Record<string, string>>;
       /** Required for a physical backup: the main storage, where PBM records progress while mongod is down. */
       readonly physical?: PbmStorage;
+      /** Leaves the oplog and the result as PBM has them. */
+      readonly skipChecks?: boolean;
     };
 
 /** Member commands. Each is done as soon as the agent has it on disk; the result appears in `PbmFacts`. */
@@ -112,6 +114,8 @@ export interface PbmBackup {
   /** A backup without a recent heartbeat is `failed`. */
   readonly state: 'running' | 'succeeded' | 'failed' | 'cancelled';
   readonly error?: string;
+  /** Why a full restore of this successful backup would fail or differ from the source. */
+  readonly problem?: string;
   /** Absent on the main storage. */
   readonly profile?: string;
   readonly sizeBytes: Bytes;
@@ -127,6 +131,8 @@ export interface PbmBackup {
 export interface PbmRange {
   readonly start: Millis;
   readonly end: Millis;
+  /** Why later oplog does not extend the range. */
+  readonly endReason?: string;
 }
 
 /** The contents of PBM's control collections. */
@@ -139,6 +145,8 @@ export interface PbmInventory {
     readonly replicaSet: string;
     readonly host: string;
     readonly ok: boolean;
+    /** The storage lacks PBM's marker file. */
+    readonly storageEmptied?: boolean;
     readonly error?: string;
   }[];
   /** Holders of PBM's locks, except oplog slicing. `stale`: the heartbeat is over 30 s old, and the lock blocks nothing. */
@@ -153,7 +161,11 @@ export interface PbmInventory {
     readonly enabled: boolean;
     readonly running: boolean;
     readonly error?: string;
+    /** Slicing cannot continue from the last chunk. */
+    readonly needsBase?: boolean;
     readonly ranges: readonly PbmRange[];
+    /** The ranges have not been split at the operations that a restore cannot cross. */
+    readonly unchecked?: boolean;
   };
 }
 
@@ -178,8 +190,14 @@ export type StorageCommand = { readonly storage: PbmStorage } & (
   | /** Writes, reads, lists and deletes a small file. */ { readonly kind: 'check' }
   /** Finds PBM directories at or below the prefix. */
   | { readonly kind: 'list' }
-  /** Checks that all files of a backup exist and, with `time`, the oplog from the backup to that time. */
-  | { readonly kind: 'verify'; readonly backup: string; readonly time?: Millis }
+  /** Checks the files of a backup, and the oplog that a restore would replay. `skipChecks` only checks that they exist. */
+  | {
+      readonly kind: 'verify';
+      readonly backup: string;
+      readonly time?: Millis;
+      readonly namespaces?: readonly string[];
+      readonly skipChecks?: boolean;
+    }
   /** Deletes one backup's files, also those of an unfinished one. */
   | { readonly kind: 'deleteBackup'; readonly backup: string }
   /** Deletes the backups, oplog chunks and markers directly at the prefix, and no other files. */
@@ -207,6 +225,8 @@ export type StorageResult =
       readonly ok: false;
       /** `StorageUnavailable` may pass on a retry. */
       readonly code: 'StorageUnavailable' | 'StorageAccessDenied' | 'BackupIncomplete' | 'OplogMissing';
+      /** A `verify` is still running. Send it again. */
+      readonly pending?: boolean;
       readonly message: string;
     };
 

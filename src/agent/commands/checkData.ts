@@ -1,8 +1,10 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
+
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import type { DataCheck } from '../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../database/mongo.ts';
+import { withoutDocuments } from '../pbm/redact.ts';
 import { type CommandContext, done } from './context.ts';
 
 type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;
@@ -46,7 +48,10 @@ function start({ snapshot }: CommandContext, { as, requestId, query }: Command):
         const refused = refusal(error);
         if (refused.class === 'transient') job.interruption = refused;
         result.state = 'failed';
-        result.message = `${result.message}: ${refused.message}`.slice(0, MAX_MESSAGE_LENGTH);
+        result.message = `${result.message}: ${withoutDocuments(refused.message)}`.slice(
+          0,
+          MAX_MESSAGE_LENGTH,
+        );
       },
     )
     .finally(() => dropClient(client));

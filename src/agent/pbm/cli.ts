@@ -1,6 +1,9 @@
 /** The arguments, configuration and output of the pbm CLI. Secrets travel in the environment and in private files. */
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import type { Document } from 'mongodb';
+import { secret } from '../../base/secret.ts';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { compareVersions } from '../../model/series.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
@@ -66,13 +69,48 @@ export function storageConfig(storage: PbmStorage): object {
   };
 }
 
+/** The inverse of `storageConfig`. */
+export function storageFromConfig({ filesystem, s3, minio }: Document): PbmStorage {
+  if (!s3 && !minio) return { type: 'filesystem', path: filesystem.path };
+  const {
+    region,
+    bucket,
+    prefix = '',
+    forcePathStyle = true,
+    insecureSkipTLSVerify,
+    credentials: keys,
+    serverSideEncryption: sse,
+  } = s3 ?? minio;
+  return {
+    type: 's3',
+    region,
+    bucket,
+    prefix,
+    forcePathStyle,
+    insecureSkipTLSVerify,
+    endpointUrl: s3 ? s3.endpointUrl : `${minio.secure ? 'https' : 'http'}://${minio.endpoint}`,
+    ...(keys?.['access-key-id'] && {
+      credentials: {
+        accessKeyId: secret(keys['access-key-id']),
+        secretAccessKey: secret(keys['secret-access-key']),
+      },
+    }),
+    ...(sse?.sseAlgorithm && {
+      serverSideEncryption: { algorithm: sse.sseAlgorithm, kmsKeyId: sse.kmsKeyID || undefined },
+    }),
+  };
+}
+
 /** UTC, without the trailing Z that PBM rejects. */
 export const pbmTime = (time: Millis): string => new Date(time).toISOString().slice(0, 19);
 
 const option = (name: string, value: string | undefined): readonly string[] =>
   value ? [`--${name}=${value}`] : [];
 
-export type TransferJob = Extract<PbmJob, { kind: 'backup' | 'restore' }>;
+export type TransferJob = Extract<PbmJob, { kind: 'backup' | 'restore' }> & {
+  /** Keeps the order of capped collections, at the cost of speed. */
+  readonly orderedInserts?: boolean;
+};
 
 export function transferArguments(job: TransferJob, version: string): readonly string[] {
   if (job.kind === 'backup')
@@ -90,6 +128,7 @@ export function transferArguments(job: TransferJob, version: string): readonly s
       : [`--base-snapshot=${job.backup}`, `--time=${pbmTime(job.time)}`]),
     ...option('ns', job.namespaces?.join(',')),
     ...option('replset-remapping', remap.map((pair) => pair.join('=')).join(',')),
+    ...(job.orderedInserts ? ['--num-insertion-workers-per-collection=1'] : []),
     // Required from 2.14 and an unknown flag before.
     ...(compareVersions(version, '2.14.0') >= 0 ? ['--yes'] : []),
   ];

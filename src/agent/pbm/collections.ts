@@ -2,14 +2,17 @@
  * PBM's control collections on the primary. Reading them needs no process per poll, shows the heartbeats that the CLI
  * hides, and works with the keyfile while a restore replaces the users.
  */
-import type { Document, FindOptions, MongoClient, ObjectId, Timestamp } from 'mongodb';
+
+import { type Document, type FindOptions, type MongoClient, type ObjectId, Timestamp } from 'mongodb';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { type PbmBackup, type PbmInventory, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
+import { storageFromConfig } from './cli.ts';
 import { backupMetadata, backupOf, type Chunk, isStale, mergeChunks, rangesOf } from './metadata.ts';
 import type { Redactor } from './redact.ts';
 
 const BOUNDED = { timeoutMS: 10 * SECOND };
+const MAJORITY = { ...BOUNDED, writeConcern: { w: 'majority' } } as const;
 const NEWEST = { sort: { $natural: -1 } } as const;
 const MAX_BACKUPS = 5_000;
 /** pbmLog has no index, so only its end is searched. */
@@ -49,6 +52,10 @@ function locationOf(config: Config | undefined): string | null {
   const storage = config?.storage?.s3 ?? config?.storage?.filesystem;
   return storage ? storageLocation(storage) : null;
 }
+
+/** Another name for the same files, because PBM builds their paths from the name. */
+export const aliasOf = (backup: string): string => `./${backup}`;
+const ALIAS = /^\.\//;
 
 export class PbmCollections {
   readonly #primary: () => MongoClient;
@@ -97,6 +104,48 @@ export class PbmCollections {
       (stored?.['access-key-id'] || undefined) === wanted?.accessKeyId.reveal() &&
       (stored?.['secret-access-key'] || undefined) === wanted?.secretAccessKey.reveal()
     );
+  }
+
+  /** The main storage, or that of a profile. */
+  async storage(name?: string): Promise<PbmStorage> {
+    const config = (await this.#configs()).find((one) => (one.profile ? one.name : undefined) === name);
+    if (config?.storage === undefined) throw new Error('PBM has no storage');
+    return storageFromConfig(config.storage);
+  }
+
+  /** Registers the backup under its alias, with the oplog in `directory`, which PBM then replays up to `end`. */
+  async addAlias(name: string, directory: string, end: bigint): Promise<void> {
+    const [record] = await this.#find(
+      'pbmBackups',
+      { name },
+      { projection: { _id: 0 }, promoteValues: false },
+    );
+    if (record === undefined) throw new Error(`PBM does not list backup ${name}`);
+    const replsets = (record['replsets'] as Document[]).map((set) => ({
+      ...set,
+      oplog_name: directory + set['name'],
+    }));
+    await this.removeAliases();
+    await this.#primary()
+      .db('admin')
+      .collection('pbmBackups')
+      .insertOne({ ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets }, MAJORITY);
+  }
+
+  async removeAliases(): Promise<void> {
+    await this.#primary().db('admin').collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
+  }
+
+  /** The keys of the oplog chunks that end after the given timestamp of their replica set. */
+  async chunkFiles(after: Readonly<Record<string, { readonly end: string }>>): Promise<readonly string[]> {
+    const $nor = Object.entries(after).map(([rs, { end }]) => ({
+      rs,
+      end_ts: { $lte: new Timestamp(BigInt(end)) },
+    }));
+    const chunks = await this.#find<{ fname: string }>('pbmPITRChunks', $nor.length === 0 ? {} : { $nor }, {
+      projection: { fname: 1 },
+    });
+    return chunks.map(({ fname }) => fname);
   }
 
   async hasProfile(name: string): Promise<boolean> {
@@ -173,11 +222,15 @@ export class PbmCollections {
   async backups(filter: { readonly name?: string } = {}): Promise<readonly PbmBackup[]> {
     const now = await this.#now();
     const projection = { conditions: 0, n: 0, 'store.s3': 0, 'replsets.conditions': 0, 'replsets.files': 0 };
-    const found = await this.#find('pbmBackups', filter, {
-      projection,
-      sort: { start_ts: -1 },
-      limit: MAX_BACKUPS,
-    });
+    const found = await this.#find(
+      'pbmBackups',
+      { name: { $not: ALIAS }, ...filter },
+      {
+        projection,
+        sort: { start_ts: -1 },
+        limit: MAX_BACKUPS,
+      },
+    );
     return found.map((meta) => backupOf(backupMetadata.parse(meta), now, this.#redactor));
   }
 
@@ -186,11 +239,7 @@ export class PbmCollections {
     await this.#primary()
       .db('admin')
       .collection('pbmBackups')
-      .updateOne(
-        { name, status: { $ne: 'done' } },
-        { $set: { status: 'error' } },
-        { ...BOUNDED, writeConcern: { w: 'majority' } },
-      );
+      .updateOne({ name, status: { $ne: 'done' } }, { $set: { status: 'error' } }, MAJORITY);
   }
 
   /** There may be many thousands of chunks, so they are read only after a change. */

@@ -1,8 +1,10 @@
 /** What a PBM job works with, and the waits that all jobs share. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
+import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 import type { JournalEntry } from './journal.ts';
 import type { PbmProcess } from './process.ts';
@@ -18,6 +20,7 @@ export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
 
 export interface JobContext {
   readonly collections: PbmCollections;
+  readonly access: PbmAccess;
   readonly process: PbmProcess;
   readonly replicaSet: string;
   /** Aborted when the agent stops. The next agent resumes the job. */

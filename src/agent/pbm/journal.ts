@@ -21,6 +21,8 @@ export interface JournalEntry {
   readonly sentAfter?: string;
   /** PBM's id of the backup or restore operation. */
   readonly opid?: string;
+  /** The restore uses a corrected copy of the oplog. */
+  readonly corrected?: boolean;
   readonly cancel?: boolean;
 }
 

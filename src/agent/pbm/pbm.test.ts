@@ -63,3 +63,15 @@ test('a range ends at a gap on any replica set, even one within a second', () =>
     rangesOf(chunks, { replicaSets: ['a', 'c'].map((name) => ({ name, configServer: false })) }),
   ).toEqual([]);
 });
+
+test.each([
+  'op: {"Timestamp":{"T":5,"I":1},"Namespace":"shop.cards","Object":[{"Key":"n","Value":"HIDDEN"}]} | merr <nil>: applyOps: (BadValue) HIDDEN',
+  'apply txn: {\n "Timestamp": {\n  "T": 5\n },\n "Namespace": "shop.cards",\n "Object": [\n  "HIDDEN"\n ]\n}: HIDDEN',
+  'E11000 duplicate key error collection: shop.cards index: n_1 dup key: { n: "} HIDDEN" }',
+  'unknown oplog command name x on shop.cards: {{5 1} 2 c [{x HIDDEN}]}',
+])('errors keep the namespace and lose the document: %s', (error) => {
+  for (const text of [new Redactor().message(error), new Redactor().log(`${error}\n`)]) {
+    expect(text).toContain('shop.cards');
+    expect(text).not.toContain('HIDDEN');
+  }
+});

@@ -209,7 +209,7 @@ export class PbmProcess {
 
   /** A pipe would break when the agent stops, so raw output passes through a private file. */
   #drain(): string {
-    const text = this.#redactor.text(readTail(this.#path('output'), MIB));
+    const text = this.#redactor.log(readTail(this.#path('output'), MIB));
     if (text === '') return text;
     const log = this.#path('pbm-agent.log');
     try {

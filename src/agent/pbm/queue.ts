@@ -1,13 +1,15 @@
 /** Runs a member's journalled PBM jobs in order. */
+
 import { asBelayError } from '../../base/error.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
+import { runCheckedBackup } from './checkedBackup.ts';
+import { runCheckedRestore } from './checkedRestore.ts';
 import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
 import { runRepeatable } from './jobs.ts';
 import type { JournalEntry, PbmJournal } from './journal.ts';
 import type { Redactor } from './redact.ts';
-import { runTransfer } from './transfer.ts';
 
-interface Options extends Pick<JobContext, 'collections' | 'process' | 'signal'> {
+interface Options extends Pick<JobContext, 'access' | 'collections' | 'process' | 'signal'> {
   readonly journal: PbmJournal;
   readonly redactor: Redactor;
   readonly changed: () => void;
@@ -72,10 +74,11 @@ export class PbmQueue {
   }
 
   #context(initial: JournalEntry, replicaSet: string): JobContext {
-    const { journal, redactor, changed, collections, process, signal } = this.#options;
+    const { journal, redactor, changed, access, collections, process, signal } = this.#options;
     const entry = (): JournalEntry => journal.get(initial.request.id) ?? initial;
     const previous = journal.entries.findLast(({ kind, job }) => kind === initial.kind && job === null);
     return {
+      access,
       collections,
       process,
       signal,
@@ -103,7 +106,8 @@ async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
       await waitUntilReady(context, job.kind);
       if (context.entry().cancel) return { state: 'cancelled', message: '' };
     }
-    if (transfer) return await runTransfer(context, job);
+    if (job.kind === 'backup') return await runCheckedBackup(context, job);
+    if (job.kind === 'restore') return await runCheckedRestore(context, job);
     await runRepeatable(context, job);
     return { state: 'succeeded', message: '' };
   } catch (error) {

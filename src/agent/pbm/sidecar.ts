@@ -1,4 +1,5 @@
 /** PBM beside one member: follows its goal, runs its jobs and reports its facts. */
+
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
@@ -16,10 +17,12 @@ import {
   internalLogin,
   openClient,
 } from '../database/mongo.ts';
+import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
 import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
+import { RangeCheck } from './rangeCheck.ts';
 import { Redactor } from './redact.ts';
 
 const TICK: Millis = SECOND;
@@ -50,6 +53,8 @@ export class Sidecar {
   readonly #journal: PbmJournal;
   readonly #process: PbmProcess;
   readonly #collections: PbmCollections;
+  readonly #access: PbmAccess;
+  #rangeCheck: RangeCheck | null = null;
   #goal: PbmGoal;
   #acknowledged = 0;
   #rejected: Login | null = null;
@@ -70,7 +75,14 @@ export class Sidecar {
     this.#journal = new PbmJournal(join(options.directory, 'requests'));
     this.#process = new PbmProcess(options, redactor, signal);
     this.#collections = new PbmCollections(() => this.#client(), redactor);
+    this.#access = pbmAccess({
+      collections: this.#collections,
+      signal,
+      storageCaPem: () => this.#goal.storageCaPem,
+      connect: (peer) => this.#connect(peer),
+    });
     this.queue = new PbmQueue({
+      access: this.#access,
       journal: this.#journal,
       process: this.#process,
       collections: this.#collections,
@@ -197,6 +209,24 @@ export class Sidecar {
     return client;
   }
 
+  #connect(peer: string): MongoClient {
+    const config = this.#options.config();
+    if (config === null) throw new Error('the member has no configuration');
+    return openClient({ ...endpointOf(config), peer }, internalLogin(config));
+  }
+
+  async #readInventory(): Promise<PbmInventory | null> {
+    const inventory = this.#reportsInventory ? await this.#collections.inventory() : null;
+    if (this.#rangeCheck?.storage !== inventory?.storage) this.#rangeCheck = null;
+    if (inventory === null) return null;
+    this.#rangeCheck ??= new RangeCheck(inventory.storage, this.#collections, this.#access, (error) =>
+      this.#options.log.warn('cannot check the saved oplog', {
+        error: this.#redactor.message(asBelayError(error).message),
+      }),
+    );
+    return this.#rangeCheck.apply(inventory);
+  }
+
   get #reportsInventory(): boolean {
     const database = this.#options.database();
     return (
@@ -212,7 +242,7 @@ export class Sidecar {
     this.#inventoryDue = Number.POSITIVE_INFINITY;
     this.#refreshing = this.#refreshing.then(async () => {
       try {
-        this.#inventory = this.#reportsInventory ? await this.#collections.inventory() : null;
+        this.#inventory = await this.#readInventory();
       } catch (error) {
         this.#inventory = null;
         this.#options.log.debug("cannot read PBM's state", {

@@ -1,6 +1,9 @@
 /** The files of a backup storage, and the implementation for a directory. */
-import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { MIB } from '../../base/units.ts';
 
 /** Keys are paths relative to the storage. */
 export interface StorageFiles {
@@ -8,7 +11,10 @@ export interface StorageFiles {
   list(directory: string): AsyncIterable<{ readonly key: string; readonly size: number }>;
   /** Null if the file does not exist. */
   read(key: string): Promise<Buffer | null>;
-  write(key: string, text: string): Promise<void>;
+  /** Null if the file does not exist. The caller destroys the stream. */
+  stream(key: string): Promise<Readable | null>;
+  size(key: string): Promise<number>;
+  write(key: string, data: string | Buffer): Promise<void>;
   /** Succeeds if the file does not exist. */
   remove(key: string): Promise<void>;
   close?(): void;
@@ -20,25 +26,41 @@ function nullIfMissing(error: NodeJS.ErrnoException): null {
 }
 
 export function directoryFiles(root: string, signal: AbortSignal): StorageFiles {
+  // Parts of a key come from files on the storage.
+  const pathOf = (key: string): string => {
+    if (key.split('/').includes('..')) throw new Error(`${key} is outside the storage`);
+    return join(root, key);
+  };
   return {
     async *list(directory) {
-      const entries = await readdir(join(root, directory), { withFileTypes: true }).catch(nullIfMissing);
+      const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);
       for (const entry of entries ?? []) {
         signal.throwIfAborted();
         const key = directory + entry.name;
         if (entry.isDirectory() && entry.name !== 'lost+found') yield* this.list(`${key}/`);
-        const info = entry.isFile() ? await stat(join(root, key)).catch(nullIfMissing) : null;
+        const info = entry.isFile() ? await stat(pathOf(key)).catch(nullIfMissing) : null;
         if (info !== null) yield { key, size: info.size };
       }
     },
-    read: (key) => readFile(join(root, key), { signal }).catch(nullIfMissing),
-    write: async (key, text) => {
-      await mkdir(dirname(join(root, key)), { recursive: true, mode: 0o700 });
-      await writeFile(join(root, key), text, { signal, flush: true });
+    read: (key) => readFile(pathOf(key), { signal }).catch(nullIfMissing),
+    stream: async (key) =>
+      (await open(pathOf(key)).catch(nullIfMissing))?.createReadStream({ signal, highWaterMark: MIB }) ??
+      null,
+    size: async (key) => (await stat(pathOf(key))).size,
+    write: async (key, data) => {
+      const path = pathOf(key);
+      const temporary = `${path}.${randomUUID()}.tmp`;
+      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      try {
+        await writeFile(temporary, data, { signal, flush: true });
+        await rename(temporary, path);
+      } finally {
+        await rm(temporary, { force: true });
+      }
     },
     remove: async (key) => {
       signal.throwIfAborted();
-      await rm(join(root, key), { force: true });
+      await rm(pathOf(key), { force: true });
       // rmdir fails unless the directory is empty.
       for (let parent = dirname(key); parent !== '.'; parent = dirname(parent))
         await rmdir(join(root, parent)).catch(() => {});

@@ -1,15 +1,57 @@
 /** Runs a storage command on this host. */
+
 import { randomUUID } from 'node:crypto';
-import type { Millis } from '../../base/units.ts';
-import { type StorageCommand, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
+import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import {
+  type PbmStorage,
+  type StorageCommand,
+  type StorageResult,
+  storageLocation,
+} from '../../protocol/pbm.ts';
 import { bounded, systemClock } from '../clock.ts';
 import { Redactor } from '../pbm/redact.ts';
-import { deleteBackups, listBackups, verifyBackup } from './backups.ts';
+import { deleteBackups, listBackups } from './backups.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
+import { verifyBackup } from './verify.ts';
 
 const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
 
+const VERIFY_LIMIT: Millis = 12 * HOUR;
+/** How long a finished check waits to be collected. */
+const RESULT_KEPT: Millis = 10 * MINUTE;
+const verifications = new Map<string, Promise<StorageResult>>();
+
+export const openStorage = async (storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> =>
+  storage.type === 's3'
+    ? (await import('./s3.ts')).s3Files(storage, signal)
+    : directoryFiles(storage.path, signal);
+
+/** Verifying may take longer than a command can. It continues in the background, and the same command collects the result. */
 export async function runStorageCommand(
+  command: StorageCommand,
+  timeoutMillis: Millis,
+  fenced?: AbortSignal,
+): Promise<StorageResult> {
+  if (command.kind !== 'verify') return run(command, timeoutMillis, fenced);
+  const key = JSON.stringify(command);
+  const forget = (): unknown => verifications.get(key) === running && verifications.delete(key);
+  const running: Promise<StorageResult> =
+    verifications.get(key) ??
+    run(command, VERIFY_LIMIT).finally(() => setTimeout(forget, RESULT_KEPT).unref());
+  verifications.set(key, running);
+  const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
+  if (result !== null) forget();
+  return (
+    result ?? {
+      ok: false,
+      code: 'StorageUnavailable',
+      pending: true,
+      message: `still reading backup ${command.backup} and its oplog`,
+    }
+  );
+}
+
+async function run(
   command: StorageCommand,
   timeoutMillis: Millis,
   fenced?: AbortSignal,
@@ -19,10 +61,7 @@ export async function runStorageCommand(
   const signal = AbortSignal.any([ended.signal, ...(fenced ? [fenced] : [])]);
   let files: StorageFiles | undefined;
   try {
-    files =
-      storage.type === 's3'
-        ? (await import('./s3.ts')).s3Files(storage, signal)
-        : directoryFiles(storage.path, signal);
+    files = await openStorage(storage, signal);
     // A call to an unresponsive network mount cannot be aborted.
     return await bounded(systemClock, dispatch(files, command), timeoutMillis);
   } catch (error) {
@@ -43,7 +82,7 @@ export async function runStorageCommand(
 }
 
 async function dispatch(files: StorageFiles, command: StorageCommand): Promise<StorageResult> {
-  if (command.kind === 'verify') return verifyBackup(files, command.backup, command.time);
+  if (command.kind === 'verify') return verifyBackup(files, command);
   if (command.kind === 'list') return { ok: true, found: await listBackups(files) };
   if (command.kind === 'check') await check(files);
   else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);

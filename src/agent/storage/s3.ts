@@ -1,5 +1,7 @@
 /** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
+
 import { posix } from 'node:path';
+import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import type { PbmStorage } from '../../protocol/pbm.ts';
@@ -64,6 +66,12 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
         throw error;
       }
     },
+    stream: (key) =>
+      client.getObject({ Bucket, Key: root + key }, options).then(
+        ({ Body }) => Body as Readable,
+        (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
+      ),
+    size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,
     write: async (key, Body) => {
       const encryption = sse && {
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,

@@ -1,4 +1,5 @@
 /** `belay backup` and `belay restore`. */
+
 import { randomBytes } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
@@ -13,6 +14,7 @@ import { showPlans } from '../commands/plan.ts';
 import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, kindOf } from '../context.ts';
 import { type Action, flag, type Options, text } from '../definitions/options.ts';
+import { inLine } from '../display/output.ts';
 import { confirmRestore, planOf } from './confirm.ts';
 import { finishJob, show } from './jobs.ts';
 import { unsavedOplogFix } from './unsavedOplog.ts';
@@ -154,12 +156,13 @@ async function undoRestore(
 }
 
 async function runRestore(context: Context, database: string, options: Options, spec: Loose): Promise<void> {
-  const { keepFor, startWithin } = options;
+  const { keepFor, startWithin, skipChecks } = options;
   const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
   const document = jobDocument(context, 'Restore', database, options, {
     ...spec,
     previousData,
     keepFor,
+    skipChecks,
     startWithin,
   });
   if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
@@ -194,9 +197,24 @@ async function scan(
   method: string,
   storage: string,
   action: string,
+  query: Readonly<Record<string, string>> = {},
 ): Promise<readonly ApiObject[]> {
   const path = `${objectPath('backupstorages', namespace, storage)}/${action}`;
-  return (await client.request<ApiList>(method, path, { signal: AbortSignal.timeout(SCAN_TIMEOUT) })).items;
+  return (await client.request<ApiList>(method, path, { query, signal: AbortSignal.timeout(SCAN_TIMEOUT) }))
+    .items;
+}
+
+const sourceOf = ({ status }: ApiObject): string | undefined => textAt(status, 'prefix');
+
+/** The directories of databases that share a name, as those of two installations on one storage can. */
+function ambiguousSources(backups: readonly ApiObject[]): readonly string[] {
+  const byName = Map.groupBy(
+    backups,
+    ({ metadata, spec }) => `${metadata.namespace}/${textAt(spec, 'mongodbResourceRef', 'name')}`,
+  );
+  return [...byName.values()]
+    .map((group) => [...new Set(group.flatMap((backup) => sourceOf(backup) ?? []))])
+    .flatMap((sources) => (sources.length > 1 ? sources : []));
 }
 
 /** Oldest first. */
@@ -210,6 +228,13 @@ async function printJobs(
   const timeOf = (job: ApiObject): number =>
     Date.parse(textAt(job.status, 'startedAt') ?? job.metadata.creationTimestamp);
   const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
+  const sources = plural === 'backups' ? ambiguousSources(jobs) : [];
+  if (sources.length > 0 && !context.quiet)
+    context.terminal.err(
+      inLine(
+        `these backups are of different databases with the same name; -o wide shows each one's source, and --source selects one of: ${sources.join(', ')}`,
+      ),
+    );
   await print(
     context,
     [{ kind: await kindOf(plural), objects }],
@@ -229,9 +254,10 @@ async function list(
   const all = await (storage === undefined
     ? listAll(context.client, objectPath(plural, allNamespaces ? null : context.namespace))
     : scan(context, 'GET', storage, 'contents'));
-  const jobs = all.filter(
-    ({ spec }) => database === undefined || textAt(spec, 'mongodbResourceRef', 'name') === database,
-  );
+  const source = text(options, 'source');
+  const jobs = all
+    .filter((job) => source === undefined || sourceOf(job) === source)
+    .filter(({ spec }) => database === undefined || textAt(spec, 'mongodbResourceRef', 'name') === database);
   const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
   await printJobs(context, plural, jobs, allNamespaces, none);
   const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
@@ -246,11 +272,16 @@ const listBackups = (context: Context, options: Options, [database]: readonly st
 const listRestores = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
   list(context, 'restores', options, database);
 
-async function importBackups(context: Context, _: Options, [storage = '']: readonly string[]): Promise<void> {
+async function importBackups(
+  context: Context,
+  options: Options,
+  [storage = '']: readonly string[],
+): Promise<void> {
+  const source = text(options, 'source');
   await printJobs(
     context,
     'backups',
-    await scan(context, 'POST', storage, 'import'),
+    await scan(context, 'POST', storage, 'import', source === undefined ? {} : { source }),
     false,
     `no new backups found on ${storage}`,
   );

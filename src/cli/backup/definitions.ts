@@ -52,6 +52,7 @@ export function backupCommands(program: Command, add: MakeVerb): void {
       '--storage <name>',
       'read the list from this BackupStorage, including backups that are not imported',
     )
+    .option('--source <directory>', 'list only the backups of this source, as shown by -o wide')
     .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'));
   add(backup, 'describe <backup>', 'show the details of a backup', describe('backup'));
   waiting(add(backup, 'cancel <backup>', 'cancel a waiting or running backup', run('cancelBackup')), '5m');
@@ -67,7 +68,12 @@ export function backupCommands(program: Command, add: MakeVerb): void {
   waiting(add(backup, 'delete <backups...>', 'delete backups and their files', remove), '5m')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt');
-  add(backup, 'import <storage>', 'create Backup objects for the backups on a storage', run('importBackups'));
+  add(
+    backup,
+    'import <storage>',
+    'create Backup objects for the backups on a storage',
+    run('importBackups'),
+  ).option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide');
   examples(
     waiting(
       add(backup, 'drill <database>', 'test a backup by restoring it into a scratch database', run('drill')),
@@ -99,6 +105,7 @@ const replacing = (command: Command): Command =>
         'keep the current data (the default), keep it as a safety backup, or discard it',
       ).choices(['keep', 'backup', 'discard']),
     )
+    .option('--skip-checks', 'restore without checks or corrections; the result may differ from the source')
     .option('--keep-for <duration>', 'how long it can be undone (default: 24h)')
     .option('--start-within <duration>', 'fail if it has not started after this time (default: 30m)')
     .option('--name <name>', 'name of the Restore (default: generated)')

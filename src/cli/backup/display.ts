@@ -1,4 +1,5 @@
 /** The columns of `belay get` and the fields of `belay describe` for backups, restores and drills. */
+
 import {
   formatBytes,
   formatCount,
@@ -9,6 +10,7 @@ import {
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { listAt, numberAt, textAt } from '../../model/paths.ts';
+import { rangeNote } from '../../mongodb/plan/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { age } from '../display/output.ts';
 
@@ -53,7 +55,9 @@ const duration = between('startedAt', 'finishedAt', (from, to) =>
 const size = amount('sizeBytes', formatBytes);
 const recovery = amount('recoveryMillis', formatDuration);
 const state: Read = ({ metadata, status }) =>
-  metadata.deletionTimestamp === undefined ? (textAt(status, 'state') ?? 'Waiting') : 'Deleting';
+  metadata.deletionTimestamp === undefined
+    ? (textAt(status, 'problem', 'reason') ?? textAt(status, 'state') ?? 'Waiting')
+    : 'Deleting';
 const location: Read = ({ spec }) =>
   textAt(spec, 'path') ?? ['s3:/', spec['bucket'], spec['prefix']].filter(Boolean).join('/');
 
@@ -93,6 +97,7 @@ export const BACKUP_COLUMNS: Readonly<Record<string, readonly Column[]>> = {
     wide('VERSION', field('mongodbVersion')),
     wide('SCHEDULE', field('schedule')),
     column('STORAGE', field('storage')),
+    wide('SOURCE', field('prefix')),
   ),
   Restore: columns(
     ...JOB,
@@ -124,6 +129,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
     ...PROGRESS,
     'Data as of': field('restoreTo', ago),
     Restorable: between('restoreTo', 'restorableUntil', range),
+    'Range ended': field('rangeEndReason'),
     Size: size,
     Version: field('mongodbVersion'),
     FCV: field('featureCompatibilityVersion'),
@@ -176,7 +182,12 @@ function databaseFields(
         ] as const,
     ),
     ['PITR', backup.pitr],
-    ...restorable.map(({ from, to }): Pair => ['Restorable', `${range(from, to)} (${age(to, now)} ago)`]),
+    ...restorable.map(
+      (each): Pair => [
+        'Restorable',
+        `${range(each.from, each.to)} (${age(each.to, now)} ago)${rangeNote(each)}`,
+      ],
+    ),
     [
       'Last proven',
       proven

@@ -91,6 +91,17 @@ const storageStatus = z.strictObject({
     .array(z.string())
     .optional()
     .describe('UIDs of the Backups whose files were missing at the last check.'),
+  findings: z
+    .array(
+      z.strictObject({
+        uid: z.string().describe('UID of the Backup.'),
+        problem: z.string().optional().describe('Why it cannot be restored in full.'),
+        restorableUntil: timestampText().optional().describe('End of the stored oplog that follows it.'),
+        rangeEndReason: z.string().optional().describe('Why later oplog does not extend its range.'),
+      }),
+    )
+    .optional()
+    .describe('What the last check found out about individual Backups.'),
 });
 
 /** Where backups are kept. */
@@ -160,6 +171,20 @@ const backupStatus = z.strictObject({
     .describe(
       'Latest point in time that this backup can be restored to, using the contiguous oplog after it.',
     ),
+  rangeEndReason: z.string().optional().describe('Why later oplog does not extend restorableUntil.'),
+  problem: z
+    .strictObject({
+      reason: z
+        .enum(['Damaged', 'Inconsistent', 'DrillFailed'])
+        .describe(
+          'Its files have changed, an operation disturbed it while it was taken, or a drill could not restore it.',
+        ),
+      message: z.string().describe('The file, operation or error.'),
+    })
+    .optional()
+    .describe(
+      'Set if a backup that succeeded is not usable. It does not count for retention or restorable ranges.',
+    ),
   mongodbVersion: z.string().optional().describe('MongoDB version of the source cluster.'),
   featureCompatibilityVersion: z
     .string()
@@ -188,6 +213,12 @@ const restoreSpec = z.strictObject({
     .optional()
     .describe(
       'Keep (the default) sets the current data aside, or takes a safety backup if that is not possible. Backup always takes a safety backup. Discard allows neither rollback nor undo.',
+    ),
+  skipChecks: z
+    .boolean()
+    .optional()
+    .describe(
+      'Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.',
     ),
   keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
     .optional()

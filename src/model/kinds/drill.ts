@@ -99,6 +99,10 @@ const drillStatus = z.strictObject({
   collections: z.int().optional().describe('Number of collections that passed validation.'),
   documents: z.number().optional().describe('Number of documents in them.'),
   matched: z.number().optional().describe('Number of documents that matched the query.'),
+  unrestorable: z
+    .boolean()
+    .optional()
+    .describe('The restore or the validation failed, so the backup is marked.'),
   failure: z.string().optional().describe('Why the drill failed.'),
   startedAt: timestampText().optional().describe('When it started.'),
   checkedAt: timestampText().optional().describe('When its result was known.'),

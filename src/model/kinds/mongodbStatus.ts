@@ -161,6 +161,11 @@ const backupSummarySchema = z.strictObject({
       z.strictObject({
         from: timestampText().describe('Earliest point in time.'),
         to: timestampText().describe('Latest point in time.'),
+        endReason: z.string().optional().describe('Why later oplog does not extend the range.'),
+        cloneOnly: z
+          .boolean()
+          .optional()
+          .describe('The feature compatibility version has changed since, so only a clone can restore it.'),
       }),
     )
     .describe('Time ranges for point-in-time recovery, oldest first.'),

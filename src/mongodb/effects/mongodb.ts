@@ -10,7 +10,7 @@ import type { MongoDBSpec } from '../../model/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withoutBackupSteps } from '../plan/backup/plan.ts';
-import { backupEvents, backupStatuses } from '../plan/backup/status.ts';
+import { backupEvents, backupStatuses, backupWarnings } from '../plan/backup/status.ts';
 import { drillSummary } from '../plan/drill/summary.ts';
 import {
   advance,
@@ -143,7 +143,11 @@ function report(
   const was = knownStatus(before);
   const planned = withoutBackupSteps(decided as Plan);
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
-  const warnings = [...warningsOf(object), ...userWarnings(observation.userObjects, state)];
+  const warnings = [
+    ...warningsOf(object),
+    ...userWarnings(observation.userObjects, state),
+    ...backupWarnings(plannerInput),
+  ];
   // Changing a MongoDBUser does not take a Ready database out of Ready.
   const staysReady =
     planned.usersOnly === true && was?.phase === 'Ready' && was.observedGeneration === desired.generation;

@@ -52,3 +52,6 @@ export const namedSecretPrefix = (namespace: string, secret: string): string =>
 
 /** The HMAC key for password fingerprints, which keeps them from being used to guess a password. */
 export const FINGERPRINT_KEY = 'installation/fingerprint-key';
+
+/** On a Backup: why the last drill could not restore it. */
+export const DRILL_FAILURE_ANNOTATION = 'belay.dev/drill-failure';

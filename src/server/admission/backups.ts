@@ -204,9 +204,10 @@ async function refuseNeeded(
 }
 
 async function refusePitrBase(store: Store, backup: StoredObject): Promise<void> {
-  const { state, storage, restoreTo } = backupStatusOf(backup);
+  const { state, problem, storage, restoreTo } = backupStatusOf(backup);
   const database = await store.get(databaseKeyOf(backup));
-  if (state !== 'Succeeded' || database === null || !isBackupOf(backup, database)) return;
+  if (state !== 'Succeeded' || problem !== undefined || database === null || !isBackupOf(backup, database))
+    return;
   const policy = (database.spec as MongoDBSpec).backup;
   if (policy?.enabled !== true || !policy.pitr.enabled || policy.storage !== storage) return;
   const superseded = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).some(
@@ -216,6 +217,7 @@ async function refusePitrBase(store: Store, backup: StoredObject): Promise<void>
         isBackupOf(other, database) &&
         other.metadata.deletionTimestamp === null &&
         status.state === 'Succeeded' &&
+        status.problem === undefined &&
         timeOf(status.restoreTo) > timeOf(restoreTo)
       );
     },

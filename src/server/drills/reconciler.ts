@@ -10,7 +10,11 @@ import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
 import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
 import { backupSpecOf, backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
-import { DRILL_FINALIZER, systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import {
+  DRILL_FAILURE_ANNOTATION,
+  DRILL_FINALIZER,
+  systemPasswordSecret,
+} from '../../mongodb/effects/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
 import {
   concluded,
@@ -114,6 +118,7 @@ async function advance(work: Work): Promise<DrillStatus> {
   // The result is recorded before the cleanup, which may have to wait for a host.
   if (source !== null && source.metadata.uid === input.status.sourceUid)
     await saveSummary(store, source, withResult(summaryOf(source), name, input.status));
+  await markBackup(work);
   const status = await perform(work, planDrill(input));
   const phase = input.deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'];
   const value = { ...status, phase, observedGeneration: generation, conditions: [], warnings: [] };
@@ -127,6 +132,18 @@ async function advance(work: Work): Promise<DrillStatus> {
     }),
   });
   return status;
+}
+
+/** A drill that failed for another reason, such as its time limit, says nothing about the backup. */
+async function markBackup({ store, drill, input: { status } }: Work): Promise<void> {
+  const { namespace, name } = drill.metadata;
+  if (!status.unrestorable && status.collections === undefined) return;
+  const backup = await store.get({ kind: 'Backup', namespace, name: status.backup ?? '' });
+  if (backup === null) return;
+  const { [DRILL_FAILURE_ANNOTATION]: before, ...others } = backup.metadata.annotations;
+  const mark = status.unrestorable ? `drill ${name} failed: ${status.failure}` : undefined;
+  const annotations = { ...others, ...(mark && { [DRILL_FAILURE_ANNOTATION]: mark }) };
+  if (mark !== before) await store.update(keyOf(backup), { annotations }, backup.metadata.resourceVersion);
 }
 
 function resultEvents(

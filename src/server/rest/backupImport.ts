@@ -1,5 +1,7 @@
 /** Lists the backups on a storage and creates Backup objects for them, for example after the control plane was lost. */
 
+import { belay } from '../../base/commandLine.ts';
+import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -21,7 +23,7 @@ import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ref } from './openapi.ts';
 import { presentList, presentObject } from './present.ts';
-import type { Call, Json, Route } from './routes.ts';
+import { type Call, type Json, query, type Route } from './routes.ts';
 
 const LIST_LIMIT: Millis = 4 * MINUTE;
 const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
@@ -49,6 +51,7 @@ export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
     tag: 'BackupStorage',
     summary: 'Create a Backup for each successful backup on the storage that has none',
     role: 'operator',
+    parameters: [query('source', 'Import only the backups in this directory (status.prefix).')],
     answers: { 200: { description: 'The new Backups', schema: ref('BackupList') } },
     handle: async (call) => presentList('Backup', await importAll(deps, await scan(deps, call)), '', null),
   },
@@ -75,7 +78,14 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
   const known = new Map(
     (await backupsOn(store, key)).map((backup) => [idOf(backupStatusOf(backup)), backup]),
   );
+  const { source } = call.query;
+  if (source !== undefined && !found.some(({ prefix }) => prefix === source))
+    throw new BelayError('NotFound', `BackupStorage ${name} has no backups in ${source}`, {
+      retry: 'never',
+      fix: `list the sources with: ${belay(namespace, 'backup', 'list', '--storage', name, '-o', 'wide')}`,
+    });
   return found
+    .filter(({ prefix }) => source === undefined || prefix === source)
     .flatMap((folder) => discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder))
     .map((backup) => ({ ...backup, namespace, existing: known.get(idOf(backup.status)) }));
 }

@@ -58,7 +58,7 @@ export function Backups({ database }: DatabaseProps): ReactNode {
           >
             {managerOf(database)
               ? 'Enable backups in its Kubernetes resource.'
-              : 'Backups start when its configuration names one of the storages below.'}
+              : 'Choose one of the storages below and a schedule in its configuration.'}
           </Empty>
         </div>
       )}
@@ -86,6 +86,13 @@ function Summary({ database }: DatabaseProps): ReactNode {
       {problem && (
         <Notice tone="warn" title={words(problem.reason)}>
           {problem.message}
+        </Notice>
+      )}
+      {backup?.lastSuccessful === undefined && (
+        <Notice tone="warn" title="This database has no usable backup">
+          {backup?.running
+            ? 'A snapshot is being taken.'
+            : 'Its data cannot be restored until a snapshot succeeds.'}
         </Notice>
       )}
       <div className="stats">
@@ -152,7 +159,9 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
           ),
           State: ({ metadata, status }) => (
             <>
-              <State of={metadata.deletionTimestamp ? 'Deleting' : status?.state} />
+              <State
+                of={metadata.deletionTimestamp ? 'Deleting' : status?.problem ? 'Failed' : status?.state}
+              />
               {status?.phase !== 'Ready' && <div className="muted small">{status?.message}</div>}
             </>
           ),

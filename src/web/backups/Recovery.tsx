@@ -5,7 +5,7 @@ import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { Backup } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import { cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { cloneShape, rangeNote, selectBackup } from '../../mongodb/plan/backup/selection.ts';
 import { documentOf } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
@@ -175,7 +175,7 @@ export function Recovery({
           ? found.error
           : ranges.length === 0
             ? 'No oplog has been saved, so only snapshots can be restored.'
-            : `Restorable to any second from ${ranges.map(({ from, to }) => `${utc(from)} to ${utc(to)}`).join(', and from ')} UTC.`}
+            : `Restorable to any second from ${ranges.map((range) => `${utc(range.from)} to ${utc(range.to)} UTC${rangeNote(range)}`).join(', and from ')}.`}
       </div>
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
     </Card>

@@ -18,6 +18,8 @@ const COUNTS = [
   { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
 ];
 const NIGHTLY = { name: 'nightly', cron: '0 2 * * *', keep: 7 };
+/** Point-in-time recovery also takes the first backup at once. */
+const NEW_POLICY = { 'spec.backup.schedules': [NIGHTLY], 'spec.backup.pitr.enabled': true };
 
 interface Props {
   readonly document: unknown;
@@ -97,7 +99,7 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
         }
         data={[{ value: '', label: 'No backups' }, ...storageNames]}
         {...bind('spec.backup.storage', (name) =>
-          name ? { 'spec.backup.storage': name } : { 'spec.backup': undefined },
+          name ? { 'spec.backup.storage': name, ...(!storage && NEW_POLICY) } : { 'spec.backup': undefined },
         )}
       />
       {storage && (

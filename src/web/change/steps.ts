@@ -12,7 +12,7 @@ const TITLES: Readonly<Record<string, string>> = {
   reconcileSystemUsers: 'Update system users',
   deleteRuntime: 'Remove process',
   pbmGoal: 'Configure backup agent',
-  pbmJob: 'Run backup job',
+  pbmJob: 'Configure backups',
   stageLogins: 'Generate passwords',
   giveLogins: 'Send passwords',
   keepLogins: 'Store passwords',

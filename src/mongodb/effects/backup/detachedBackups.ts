@@ -1,14 +1,16 @@
 /** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that PBM has released. */
+
 import { asBelayError } from '../../../base/error.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { isUnfinished, timeText, withPresence } from '../../plan/backup/catalog.ts';
+import { isUnfinished, timeText, withChecks } from '../../plan/backup/catalog.ts';
+import { withListedRange, withRange } from '../../plan/backup/ranges.ts';
 import { expiryOf } from '../../plan/backup/retention.ts';
 import { completeStatus } from '../../plan/backup/status.ts';
 import type { BackupStatus } from '../../plan/backup/types.ts';
-import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../names.ts';
+import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
 import { backupSpecOf, backupStatusOf, databaseKeyOf, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
@@ -55,7 +57,14 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObjec
   const { namespace, uid, annotations } = backup.metadata;
   if (!isUnfinished(status)) {
     const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
-    return withPresence(status, storage !== null && storageStatusOf(storage).missing?.includes(uid) === true);
+    const checks = storage === null ? {} : storageStatusOf(storage);
+    return withRange(
+      withChecks({ uid, status, drillFailure: annotations[DRILL_FAILURE_ANNOTATION] }, checks),
+      withListedRange(
+        status,
+        checks.findings?.find((finding) => finding.uid === uid),
+      ),
+    );
   }
   const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
   return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'

@@ -10,7 +10,7 @@ import { storageLocation } from '../../../protocol/pbm.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/backup/types.ts';
 import type { Desired, State } from '../../plan/index.ts';
 import { replicaSetKey } from '../../plan/nameClash.ts';
-import { CANCEL_ANNOTATION } from '../names.ts';
+import { CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
 import {
   type BackupIndex,
   backupSpecOf,
@@ -106,6 +106,7 @@ function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
     status: backupStatusOf(backup),
     cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
     deleting: deletionTimestamp !== null,
+    drillFailure: annotations[DRILL_FAILURE_ANNOTATION],
     neededBy: index.neededBy(backup),
   };
 }
@@ -115,7 +116,13 @@ async function observeStorage(
   storage: StoredObject,
   prefix: string,
 ): Promise<ObservedStorage> {
-  const { observedGeneration, lastChecked, conditions = [], missing = [] } = storageStatusOf(storage);
+  const {
+    observedGeneration,
+    lastChecked,
+    conditions = [],
+    missing = [],
+    findings = [],
+  } = storageStatusOf(storage);
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
     location: storageLocation(folderOf(storageSpecOf(storage), prefix)),
@@ -126,5 +133,6 @@ async function observeStorage(
         : null,
     problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
     missing,
+    findings,
   };
 }

@@ -5,9 +5,9 @@ import { needsReconcile, type ObjectChanged } from '../../../engine/informer.ts'
 import type { StoredObject } from '../../../engine/store.ts';
 import { isUnfinished } from '../../plan/backup/catalog.ts';
 import { detachedBackups } from './detachedBackups.ts';
-import { backupStatusOf, databaseKeyOf } from './objects.ts';
+import { backupStatusOf, databaseKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { StorageChecks } from './storageChecks.ts';
+import { backupActivity, StorageChecks } from './storageChecks.ts';
 import { keySecretsOf, storageStatusOf } from './storages.ts';
 
 export interface BackupEvents {
@@ -27,9 +27,8 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   function storageChanged({ before, after }: ObjectChanged, storage: StoredObject): void {
     if (after === null) storages.delete(storage.metadata.uid);
     else storages.set(storage.metadata.uid, after);
-    const same = equalValues(
-      before && storageStatusOf(before).missing,
-      after && storageStatusOf(after).missing,
+    const same = (['missing', 'findings'] as const).every((field) =>
+      equalValues(before && storageStatusOf(before)[field], after && storageStatusOf(after)[field]),
     );
     for (const user of backupIndex.usersOf(storage.metadata)) {
       if (user.kind === 'Backup') wake(informer.get(databaseKeyOf(user)));
@@ -61,6 +60,10 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (object?.kind === 'BackupStorage') storageChanged(change, object);
     if (object?.kind === 'Backup') backupChanged(change, object);
     if (object?.kind === 'Restore' && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
+    if (object?.kind === 'MongoDB')
+      for (const name of storageNamesOf(object))
+        if (backupActivity(change.before) !== backupActivity(change.after))
+          wake(informer.get({ kind: 'BackupStorage', namespace: object.metadata.namespace, name }));
     if (object?.kind === 'MongoDB' && change.after === null)
       backupIndex.backupsNaming(object.metadata).forEach(wake);
   });

@@ -1,7 +1,8 @@
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
-import type { ObjectChange } from '../../../engine/store.ts';
-import type { PbmGoal, PbmJob } from '../../../protocol/pbm.ts';
+import type { ObjectChange, StoredObject } from '../../../engine/store.ts';
+import { type PbmGoal, type PbmJob, storageLocation } from '../../../protocol/pbm.ts';
+import { discoveredBackups } from '../../plan/backup/discovery.ts';
 import { backupState } from '../../plan/backup/state.ts';
 import type { BackupStep, PbmTask } from '../../plan/backup/types.ts';
 import type { StepOf } from '../../plan/index.ts';
@@ -20,6 +21,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
   createBackup,
+  adoptBackup,
   expireBackup: async (work, step) => {
     await changeBackup(work, step, { delete: true });
     return done({});
@@ -93,6 +95,36 @@ async function createBackup(
   return done({});
 }
 
+/** The Backups whose files are in the database's own folder on a storage, including imported ones. */
+const backupsInFolder = ({ backupIndex, desired, state }: Work, name: string): readonly StoredObject[] =>
+  backupIndex
+    .usersOf({ namespace: desired.namespace, name })
+    .filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === state.backupPrefix);
+
+async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'>): Promise<Effect> {
+  const { store, informer, desired, state, storages } = work;
+  const { namespace, uid, name, type } = desired;
+  const prefix = state.backupPrefix;
+  const location = storageLocation(await storages.resolve(namespace, storage, prefix));
+  const [found] = discoveredBackups(storage, location, { prefix, backups: [backup], ranges: [] });
+  if (
+    found === undefined ||
+    backupsInFolder(work, storage).some((known) => backupStatusOf(known).pbmName === backup.name)
+  )
+    return done({});
+  const key = { kind: 'Backup', namespace, name: found.name };
+  const hosts = state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])));
+  const object = {
+    ...key,
+    spec: { ...found.spec, mongodbResourceRef: { name } },
+    status: { ...found.status, source: { ...found.status.source, uid, name, type, hosts } },
+    labels: { [OPERATION_TARGET_LABEL]: name },
+    finalizers: [BACKUP_FINALIZER],
+  };
+  informer.upsert((await store.get(key)) ?? (await store.create(object)));
+  return done({});
+}
+
 async function changeBackup(
   { store, informer, desired }: Work,
   { uid, name }: { readonly uid: string; readonly name: string },
@@ -117,8 +149,10 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
     // A BackupStorage can only be deleted when it holds no backups.
     if (code !== 'StorageNotFound') return { outcome: { kind: 'failed', code, message, retry: 'later' } };
   }
-  for (const backup of backupIndex.backupsNaming(desired))
-    if (isBackupOf(backup, object) && (backupStatusOf(backup).storage ?? name) === name)
-      await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
+  const own = backupIndex
+    .backupsNaming(desired)
+    .filter((backup) => isBackupOf(backup, object) && (backupStatusOf(backup).storage ?? name) === name);
+  for (const backup of new Set([...own, ...backupsInFolder(work, name)]))
+    await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
   return done({});
 }

@@ -1,4 +1,5 @@
 /** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup, and periodically. */
+
 import { asBelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
@@ -6,8 +7,11 @@ import type { Reconciler } from '../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import { timeText, wasCompleted } from '../../plan/backup/catalog.ts';
-import { backupStatusOf } from './objects.ts';
+import type { StoredBackups } from '../../../protocol/pbm.ts';
+import { timeOf, timeText, wasCompleted } from '../../plan/backup/catalog.ts';
+import { rangeAfter } from '../../plan/backup/ranges.ts';
+import type { StorageFinding } from '../../plan/backup/types.ts';
+import { backupStatusOf, databaseKeyOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
 
@@ -20,6 +24,7 @@ interface Listing {
   readonly inputs: string;
   readonly at: Millis;
   readonly missing: readonly string[];
+  readonly findings: readonly StorageFinding[];
 }
 
 export class StorageChecks implements Reconciler {
@@ -53,7 +58,7 @@ export class StorageChecks implements Reconciler {
         user.metadata.deletionTimestamp === null &&
         wasCompleted(backupStatusOf(user)),
     );
-    let { missing = [] } = storageStatusOf(object);
+    let { missing = [], findings = [] } = storageStatusOf(object);
     let ready = {
       type: 'Ready',
       status: 'True',
@@ -67,7 +72,9 @@ export class StorageChecks implements Reconciler {
           hostsOf(users),
         ),
       );
-      missing = await this.#findMissing(object, backups, now);
+      const listings = await this.#list(object, backups, now);
+      missing = listings.flatMap((listing) => listing.missing);
+      findings = listings.flatMap((listing) => listing.findings);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
       ready = { ...ready, status: 'False', reason: code, message };
@@ -83,6 +90,7 @@ export class StorageChecks implements Reconciler {
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       missing,
+      findings,
     };
     await store.commit({
       fence,
@@ -91,19 +99,20 @@ export class StorageChecks implements Reconciler {
     return clock.now() + (ready.status === 'True' ? CHECK_INTERVAL : RETRY_INTERVAL);
   }
 
-  async #findMissing(
+  async #list(
     { metadata }: StoredObject,
     backups: readonly StoredObject[],
     now: Millis,
-  ): Promise<readonly string[]> {
-    const { storages, backupIndex } = this.#deps;
+  ): Promise<readonly Listing[]> {
+    const { storages, backupIndex, informer } = this.#deps;
     const dedicated = dedicatedHostsOf(backupIndex.usersOf(metadata));
     const listings = new Map<string, Listing>();
     for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
       const inputs = JSON.stringify([
         metadata.generation,
         metadata.annotations,
-        expected.map((backup) => backup.metadata.uid),
+        expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
+        expected[0] && backupActivity(informer.get(databaseKeyOf(expected[0]))),
       ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
@@ -111,15 +120,52 @@ export class StorageChecks implements Reconciler {
         const { found } = succeeded(
           await storages.run({ kind: 'list', storage }, [...hostsOf(expected), ...dedicated], LIST_LIMIT),
         );
-        const present = new Set(found.find(({ prefix }) => prefix === '')?.backups.map(({ name }) => name));
-        const gone = expected.filter((backup) => !present.has(backupStatusOf(backup).pbmName ?? ''));
-        listing = { inputs, at: now, missing: gone.map((backup) => backup.metadata.uid) };
+        listing = {
+          inputs,
+          at: now,
+          ...compare(
+            expected,
+            found.find(({ prefix }) => prefix === ''),
+          ),
+        };
       }
       listings.set(folder, listing);
     }
     this.#listings.set(metadata.uid, listings);
-    return [...listings.values()].flatMap(({ missing }) => missing);
+    return [...listings.values()];
   }
+}
+
+/** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
+export const backupActivity = (database: StoredObject | null): string =>
+  ((database?.status as MongoDBStatus | null)?.conditions ?? [])
+    .filter(
+      ({ type, reason }) => type === 'BackupReady' || (type === 'Ready' && reason.startsWith('Restore')),
+    )
+    .map(({ reason }) => reason)
+    .join();
+
+function compare(
+  expected: readonly StoredObject[],
+  folder?: StoredBackups,
+): Pick<Listing, 'missing' | 'findings'> {
+  const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
+  const missing: string[] = [];
+  const findings: StorageFinding[] = [];
+  for (const object of expected) {
+    const { uid } = object.metadata;
+    const { pbmName = '', restorableUntil } = backupStatusOf(object);
+    const backup = stored.get(pbmName);
+    const range = backup && rangeAfter(folder?.ranges ?? [], backup.restoreTo);
+    if (backup === undefined) missing.push(uid);
+    else if (
+      backup.problem ||
+      range?.rangeEndReason ||
+      timeOf(range?.restorableUntil) > timeOf(restorableUntil)
+    )
+      findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
+  }
+  return { missing, findings };
 }
 
 function hostsOf(users: readonly StoredObject[]): readonly string[] {

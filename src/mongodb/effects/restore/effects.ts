@@ -133,6 +133,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
       ...(time === null ? {} : { time }),
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
+      ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
       ...(source.physical ? { physical: await storageOf(work, source) } : {}),
     };
   }),
@@ -207,7 +208,7 @@ async function createSafetyBackup(
 async function verifySafetyBackup(work: Work, _: string, restore: ActiveRestore): Promise<Effect> {
   const source = safetySource(inputOf(work), safetyBackupOf(restore));
   if ('unavailable' in source) throw new BelayError(NOT_RESTORABLE, source.unavailable);
-  await checkFiles(work, source, null);
+  await checkFiles(work, source, { time: null, namespaces: restore.namespaces });
   return done({});
 }
 
@@ -215,7 +216,7 @@ async function verifySafetyBackup(work: Work, _: string, restore: ActiveRestore)
 async function checkFiles(
   work: Work,
   source: RestoreSource,
-  time: number | null,
+  { time, namespaces, skipChecks = false }: Pick<ActiveRestore, 'time' | 'namespaces' | 'skipChecks'>,
 ): Promise<Extract<StorageResult, { ok: true }>> {
   const hosts = work.state.members.flatMap(({ host, lost }) => (lost ? [] : (host ?? [])));
   const unsupported = hosts.find((host) => {
@@ -229,18 +230,26 @@ async function checkFiles(
     );
   const storage = await storageOf(work, source);
   const result = await work.storages.run(
-    { kind: 'verify', storage, backup: source.pbmName, ...(time === null ? {} : { time }) },
+    {
+      kind: 'verify',
+      storage,
+      backup: source.pbmName,
+      namespaces,
+      skipChecks,
+      ...(time === null ? {} : { time }),
+    },
     hosts,
   );
+  if (!result.ok && result.pending) throw new BelayError('CheckInProgress', result.message);
   if (!result.ok)
     throw new BelayError(result.code === 'StorageUnavailable' ? result.code : NOT_RESTORABLE, result.message);
   return result;
 }
 
 async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
-  const { time, namespaces, failure, undo } = restore;
+  const { namespaces, failure, undo } = restore;
   const source = sourceOf(restore);
-  const result = await checkFiles(work, source, time);
+  const result = await checkFiles(work, source, restore);
   const absent = namespaces.filter(
     (selected) => !result.namespaces?.some((name) => selects([selected], name)),
   );

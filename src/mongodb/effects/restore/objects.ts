@@ -57,6 +57,7 @@ export function restoreRequest(
     time,
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
+    ...(spec.skipChecks && { skipChecks: true }),
     previousData: spec.previousData ?? 'Keep',
     keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
     startWithinMillis: millisOf(spec.startWithin ?? RESTORE_DEFAULTS.startWithin),

@@ -3,7 +3,8 @@
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
 import { manual, type Remedy } from '../../../model/remedy.ts';
-import { goodBackups, restorableUntil, timeOf } from '../backup/catalog.ts';
+import { goodBackups, storedBackups, timeOf } from '../backup/catalog.ts';
+import { rangeEndOf } from '../backup/ranges.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import { isHealthy, type MemberView, primaryOf } from '../interpret.ts';
 import { lostQuorum } from '../membership/quorum.ts';
@@ -110,12 +111,15 @@ interface RestorePoint {
   readonly replaysOplog: boolean;
 }
 
-/** The latest state that a backup and its oplog can restore. */
+/** The latest state that a backup and its oplog can restore. A drill may have failed for reasons of its own. */
 const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
-  goodBackups(input)
+  (goodBackups(input).length > 0
+    ? goodBackups(input)
+    : storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed')
+  )
     .map((backup) => {
       const taken = timeOf(backup.status.restoreTo);
-      const time = Math.max(taken, restorableUntil(input, backup) ?? 0);
+      const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));
       return { backup: backup.name, time, replaysOplog: time > taken };
     })
     .sort((a, b) => a.time - b.time)

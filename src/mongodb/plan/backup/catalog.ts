@@ -1,6 +1,8 @@
-/** The database's Backup objects, and what can be restored from them. */
+/** The database's Backup objects. */
+
 import type { Millis } from '../../../base/units.ts';
-import type { PbmRange } from '../../../protocol/pbm.ts';
+import type { BackupStorage } from '../../../model/index.ts';
+import type { PbmBackup } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
@@ -27,12 +29,47 @@ export const storageOf = (
 export const storageNameOf = ({ desired }: PlannerInput, { spec, status }: BackupRequest): string =>
   status.storage ?? spec.storage ?? desired.backup?.storage ?? '';
 
-/** Applies the result of a storage check. Files can come back, as when a volume is mounted again. */
-export function withPresence(status: Partial<BackupStatus>, missing: boolean): Partial<BackupStatus> {
+/** Applies the results of storage checks and drills. Files can come back, as when a volume is mounted again. */
+export function withChecks(
+  { uid, status, drillFailure }: Pick<BackupRequest, 'uid' | 'status' | 'drillFailure'>,
+  storage?: Pick<NonNullable<BackupStorage['status']>, 'missing' | 'findings'>,
+): Partial<BackupStatus> {
   if (!wasCompleted(status)) return status;
-  return missing
-    ? { ...status, state: 'Missing', message: `its files are no longer at ${status.destination}` }
-    : { ...status, state: 'Succeeded', message: `stored at ${status.destination}` };
+  const { problem: known, ...rest } = status;
+  if (storage?.missing?.includes(uid))
+    return { ...rest, state: 'Missing', message: `its files are no longer at ${status.destination}` };
+  const damage = storage?.findings?.find((finding) => finding.uid === uid)?.problem;
+  const problem =
+    (known?.reason === 'Inconsistent' && known) ||
+    (damage && { reason: 'Damaged' as const, message: damage }) ||
+    (drillFailure && { reason: 'DrillFailed' as const, message: drillFailure });
+  return {
+    ...rest,
+    state: 'Succeeded',
+    ...(problem ? { problem, message: problem.message } : { message: `stored at ${status.destination}` }),
+  };
+}
+
+export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
+  state: 'Succeeded',
+  pbmName: backup.name,
+  sizeBytes: backup.sizeBytes,
+  restoreTo: timeText(backup.restoreTo),
+  mongodbVersion: backup.mongodbVersion,
+  featureCompatibilityVersion: backup.fcv,
+  replicaSets: backup.replicaSets.map(({ name }) => name),
+  ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
+});
+
+/** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */
+function withLateSuccess(input: PlannerInput, status: Partial<BackupStatus>): Partial<BackupStatus> {
+  const inventory = status.state === 'Failed' ? inventoryOf(input) : null;
+  const backup = inventory?.backups.find(
+    ({ name, state }) => name === status.pbmName && state === 'succeeded',
+  );
+  return backup === undefined || inventory?.operations.length !== 0
+    ? status
+    : { ...status, ...succeededStatus(backup), finishedAt: timeText(input.now) };
 }
 
 const cache = new WeakMap<PlannerInput, readonly BackupRequest[]>();
@@ -44,8 +81,13 @@ export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
     (input.observed.backup?.backups ?? []).map((backup) => {
       const status =
         backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
-      const missing = storageOf(input, status.storage)?.missing.includes(backup.uid) === true;
-      return { ...backup, status: withPresence(status, missing) };
+      return {
+        ...backup,
+        status: withChecks(
+          { ...backup, status: withLateSuccess(input, status) },
+          storageOf(input, status.storage),
+        ),
+      };
     });
   cache.set(input, backups);
   return backups;
@@ -54,43 +96,21 @@ export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
 export const unfinishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input).filter(({ status }) => isUnfinished(status));
 
-/** Restorable backups, oldest data first. */
-export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
+/** Successful backups whose files exist, oldest data first. */
+export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => status.state === 'Succeeded' && !deleting)
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
 
+/** Those without a known problem. */
+export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  storedBackups(input).filter(({ status }) => status.problem === undefined);
+
 /** Oplog is saved only to the main storage. */
 export const mainBackups = (input: PlannerInput): readonly BackupRequest[] =>
-  goodBackups(input).filter(({ status }) => status.storage === input.desired.backup?.storage);
+  storedBackups(input).filter(({ status }) => status.storage === input.desired.backup?.storage);
 
 export function hasBase(input: PlannerInput): boolean {
   const { base } = backupState(input.state);
   return base !== null && mainBackups(input).some(({ status }) => timeOf(status.startedAt) >= base.since);
-}
-
-/** The end of the oplog that follows a backup. Keeps the last known value while PBM cannot report it. */
-export function restorableUntil(input: PlannerInput, { status }: BackupRequest): Millis | null {
-  if (status.state !== 'Succeeded') return null;
-  const inventory = inventoryOf(input);
-  const { applied, job } = backupState(input.state);
-  const current =
-    applied !== null && applied.config.storage === status.storage && job?.task.kind !== 'configure';
-  if (inventory === null || !current)
-    return status.restorableUntil === undefined ? null : timeOf(status.restorableUntil);
-  const from = timeOf(status.restoreTo);
-  return inventory.pitr.ranges.find(({ start, end }) => start <= from && from < end)?.end ?? null;
-}
-
-export function restorableRanges(input: PlannerInput): readonly PbmRange[] {
-  const ranges: { start: Millis; end: Millis }[] = [];
-  for (const backup of goodBackups(input)) {
-    const start = timeOf(backup.status.restoreTo);
-    const end = restorableUntil(input, backup);
-    if (end === null) continue;
-    const last = ranges.at(-1);
-    if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end);
-    else ranges.push({ start, end });
-  }
-  return ranges;
 }

@@ -51,10 +51,7 @@ function wasEmptied(input: PlannerInput, storage: string): boolean {
   const inventory = inventoryOf(input);
   const since = backupState(input.state).applied?.at ?? 0;
   // pbm-agents keep reporting the error for a while after a resync.
-  if (
-    input.now - since > REPAIR_INTERVAL &&
-    inventory?.nodes.some(({ error }) => error?.includes('not initialized'))
-  )
+  if (input.now - since > REPAIR_INTERVAL && inventory?.nodes.some(({ storageEmptied }) => storageEmptied))
     return true;
   if ((storageOf(input, storage)?.checkedAt ?? 0) < since) return false;
   return backupsOf(input).some(

@@ -1,9 +1,11 @@
 /** Describes the backups found on a storage as Backup objects. */
+
 import { hash } from '../../../base/rng.ts';
 import { formatMoment } from '../../../base/units.ts';
 import type { Backup } from '../../../model/kinds/backup.ts';
 import type { PbmBackup, StoredBackups } from '../../../protocol/pbm.ts';
-import { timeText, withPresence } from './catalog.ts';
+import { succeededStatus, timeText, withChecks } from './catalog.ts';
+import { rangeAfter } from './ranges.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -19,32 +21,26 @@ export function discoveredBackups(
   destination: string,
   { prefix, backups, ranges }: StoredBackups,
 ): readonly DiscoveredBackup[] {
-  return backups.flatMap((backup) => {
+  return backups.flatMap(({ problem, ...backup }) => {
     const { type, restoreTo } = backup;
     if (backup.state !== 'succeeded' || (type !== 'logical' && type !== 'physical')) return [];
     const source = sourceOf(backup, `${storage}/${prefix}`);
-    const until = ranges.find(({ start, end }) => start <= restoreTo && restoreTo < end)?.end;
     const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
     const status: Partial<BackupStatus> = {
-      state: 'Succeeded',
+      ...succeededStatus(backup),
       source,
       storage,
       prefix,
       destination,
-      pbmName: backup.name,
-      sizeBytes: backup.sizeBytes,
       startedAt: timeText(backup.startedAt),
       finishedAt: timeText(backup.finishedAt),
-      restoreTo: timeText(restoreTo),
-      ...(until === undefined ? {} : { restorableUntil: timeText(until) }),
-      mongodbVersion: backup.mongodbVersion,
-      featureCompatibilityVersion: backup.fcv,
+      ...rangeAfter(ranges, restoreTo),
       replicaSets: source.replicaSets.map(({ name }) => name),
     };
     return {
       name: `${source.name.slice(0, 40)}-${stamp}-${hash(`${source.uid}/${backup.name}`).toString(36).slice(-6)}`,
       spec: { mongodbResourceRef: { name: source.name }, storage, type },
-      status: completeStatus(withPresence(status, false), false),
+      status: completeStatus(withChecks({ uid: '', status }, { findings: [{ uid: '', problem }] }), false),
     };
   });
 }

@@ -4,7 +4,7 @@ import type { PbmRequest } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
-import { timeText } from './catalog.ts';
+import { succeededStatus, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
@@ -100,13 +100,5 @@ function resultOf(
   if (state === 'cancelled') return { state: 'Cancelled', message: message || 'cancelled on request' };
   if (state !== 'succeeded' || backup === undefined)
     return { state: 'Failed', message: agentFailure === undefined ? message : `${message}; ${agentFailure}` };
-  return {
-    state: 'Succeeded',
-    pbmName: backup.name,
-    sizeBytes: backup.sizeBytes,
-    restoreTo: timeText(backup.restoreTo),
-    mongodbVersion: backup.mongodbVersion,
-    featureCompatibilityVersion: backup.fcv,
-    replicaSets: backup.replicaSets.map(({ name }) => name),
-  };
+  return succeededStatus(backup);
 }

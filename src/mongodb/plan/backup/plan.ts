@@ -7,6 +7,7 @@ import { backingOff, type PlannerInput, soon } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { targetOf } from '../steps.ts';
+import { unknownBackups } from './adoption.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
@@ -79,6 +80,13 @@ function backupSteps(input: PlannerInput, busy: string | null): readonly BackupS
     ...goals,
     ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
     ...creationSteps(input),
+    ...(unknownBackups(input) ?? []).slice(0, 1).map(
+      (backup): BackupStep => ({
+        kind: 'adoptBackup',
+        storage: backup.profile ?? input.desired.backup?.storage ?? '',
+        backup,
+      }),
+    ),
     ...expiredBackups(input).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
   ]);
 }

@@ -1,4 +1,5 @@
 /** Which backups and how much oplog are no longer kept. */
+
 import { DAY, type Millis } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/index.ts';
 import type { PlannerInput } from '../planner.ts';
@@ -7,11 +8,12 @@ import {
   backupsOf,
   goodBackups,
   mainBackups,
-  restorableUntil,
   storageOf,
+  storedBackups,
   timeOf,
 } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { rangeEndOf } from './ranges.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, PbmTask } from './types.ts';
 
@@ -41,8 +43,16 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
     ),
     ...failed.slice(0, -FAILED_KEPT),
     ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
-    ...scheduleRuns(input).flatMap(({ runs, keep }) => runs.slice(0, -keep)),
-    ...goodBackups(input).filter(
+    ...scheduleRuns(input).flatMap(({ name, runs, keep }) => [
+      ...runs.slice(0, -keep),
+      ...storedBackups(input).filter(
+        ({ spec, status }) =>
+          spec.schedule === name &&
+          status.problem !== undefined &&
+          timeOf(status.restoreTo) < timeOf(runs.at(-keep)?.status.restoreTo),
+      ),
+    ]),
+    ...storedBackups(input).filter(
       ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
     ),
   ]);
@@ -53,12 +63,13 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
 /** A backup replaces an older one only after a storage check has found its files. */
 function scheduleRuns(
   input: PlannerInput,
-): readonly { readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
+): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
   const confirmed = goodBackups(input).filter(({ status }) => {
     const storage = storageOf(input, status.storage);
     return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
   });
   return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
+    name,
     keep,
     runs: confirmed.filter(({ spec }) => spec.schedule === name),
   }));
@@ -79,8 +90,12 @@ function windowStart(input: PlannerInput): Millis {
 /** The newest backup, and the one before it until oplog follows the newest. */
 function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] {
   if (input.desired.backup?.pitr !== true) return [];
-  const backups = mainBackups(input);
-  return [backups.at(-1), backups.findLast((backup) => restorableUntil(input, backup) !== null)];
+  const backups = mainBackups(input).filter(({ status }) => status.problem === undefined);
+  return [
+    mainBackups(input).at(-1),
+    backups.at(-1),
+    backups.findLast((backup) => rangeEndOf(input, backup).restorableUntil),
+  ];
 }
 
 /** An old on-demand backup stays restorable, but does not keep the oplog from being pruned. */

@@ -1,4 +1,5 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
+
 import { hash } from '../../../base/rng.ts';
 import { formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { stable } from '../configInputs.ts';
@@ -8,6 +9,7 @@ import { nextCronRun } from '../windows.ts';
 import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
+import { nextRenewal, renewalReason } from './renewal.ts';
 import { backupState, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
 
@@ -74,7 +76,7 @@ function hasOplogGap(input: PlannerInput): boolean {
   const pitr = inventoryOf(input)?.pitr;
   if (applied?.config.pitr.enabled !== true || job !== null || input.now - applied.at < SLICING_START)
     return false;
-  return pitr?.running === false && /insufficient range|backup is required/.test(pitr.error ?? '');
+  return pitr?.running === false && pitr.needsBase === true;
 }
 
 export function needsBase(input: PlannerInput): boolean {
@@ -95,12 +97,22 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
   });
   if (scheduled.length > 0 || !isBaseDue(input, policy.storage)) return scheduled;
   const name = backupName(input, BASE_SCHEDULE, now);
-  return [{ kind: 'createBackup', name, schedule: BASE_SCHEDULE, type: 'logical', storage: policy.storage }];
+  return [
+    {
+      kind: 'createBackup',
+      name,
+      schedule: BASE_SCHEDULE,
+      type: 'logical',
+      storage: policy.storage,
+      ...(!needsBase(input) && { renewal: true }),
+    },
+  ];
 }
 
 function isBaseDue(input: PlannerInput, storage: string): boolean {
   const { base, idleSince } = backupState(input.state);
-  if (base === null || base.attempts >= BASE_ATTEMPTS || !needsBase(input)) return false;
+  const renews = input.now >= nextRenewal(input.state) && renewalReason(input) !== null;
+  if (base === null || base.attempts >= BASE_ATTEMPTS || !(needsBase(input) || renews)) return false;
   if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
   if (unfinishedBackups(input).some((backup) => storageNameOf(input, backup) === storage)) return false;
   return (agentObstacle(input) ?? configObstacle(input, storage)) === null;

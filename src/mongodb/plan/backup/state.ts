@@ -49,6 +49,7 @@ const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_
   'pbmJob',
   'cancelBackup',
   'createBackup',
+  'adoptBackup',
   'expireBackup',
   FAILED_JOB,
 ]);

@@ -1,4 +1,6 @@
 /** The status of each Backup, and the backup part of the database's status. */
+import { belay } from '../../../base/commandLine.ts';
+import { formatMoment } from '../../../base/units.ts';
 import type { Condition, MongoDBStatus, Phase } from '../../../model/index.ts';
 import type { Plan } from '../decisions.ts';
 import type { EventDraft } from '../events.ts';
@@ -9,8 +11,6 @@ import {
   goodBackups,
   hasBase,
   isUnfinished,
-  restorableRanges,
-  restorableUntil,
   storageNameOf,
   timeOf,
   timeText,
@@ -21,6 +21,8 @@ import { inventoryOf } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { activeBackup, deletionTask } from './plan.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
+import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
+import { nextRenewal, renewalReason } from './renewal.ts';
 import { BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
 import { backupState, isBackupAction } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
@@ -41,7 +43,7 @@ export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean)
   warnings: [],
   ...status,
   observedGeneration: 1,
-  phase: deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'],
+  phase: deleting ? 'Deleting' : PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
 });
 
 export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>
@@ -69,9 +71,7 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
       ? { ...backup.status, state: 'Deleting', message: 'deleting its files' }
       : { ...backup.status, message: `deletion is pending: ${reason}` };
   }
-  const { restorableUntil: _, ...status } = backup.status;
-  const until = restorableUntil(input, backup);
-  return until === null ? status : { ...status, restorableUntil: timeText(until) };
+  return withRange(backup.status, rangeEndOf(input, backup));
 }
 
 function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
@@ -97,10 +97,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(last?.status.restoreTo === undefined
         ? {}
         : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
-      restorable: restorableRanges(input).map(({ start, end }) => ({
-        from: timeText(start),
-        to: timeText(end),
-      })),
+      restorable: restorableRanges(input),
       pitr: pitrState(input),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
         name,
@@ -143,6 +140,15 @@ export function backupCondition(
   return { type, status: 'True', reason: 'Configured', message };
 }
 
+export function backupWarnings(input: PlannerInput): readonly string[] {
+  const { backup, namespace, name, deleting } = input.desired;
+  if (backup === undefined || deleting !== null || goodBackups(input).length > 0) return [];
+  const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
+  return [
+    `${name} has no usable backup${unscheduled}; take one with: ${belay(namespace, 'backup', 'create', name)}`,
+  ];
+}
+
 function policyObstacle(input: PlannerInput): Obstacle | null {
   const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
   const obstacle =
@@ -165,12 +171,25 @@ function lastBackupObstacle(input: PlannerInput): Obstacle | null {
     .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
     .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt))
     .at(-1);
-  if (last === undefined || last.status.state === 'Succeeded') return null;
-  return { reason: `LastBackup${last.status.state}`, message: `backup ${last.name}: ${last.status.message}` };
+  const state = last?.status.problem?.reason ?? last?.status.state;
+  if (last === undefined || state === 'Succeeded') return null;
+  return { reason: `LastBackup${state}`, message: `backup ${last.name}: ${last.status.message}` };
 }
 
 function pitrObstacle(input: PlannerInput): Obstacle | null {
   if (needsBase(input)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
+  const ended = renewalReason(input);
+  if (ended !== null) {
+    const next = nextRenewal(input.state);
+    const when =
+      next > input.now && unfinishedBackups(input).length === 0
+        ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`
+        : 'is being taken';
+    return {
+      reason: 'PitrRangeEnded',
+      message: `the restorable range has ended: ${ended}; a new base backup ${when}`,
+    };
+  }
   const { applied, job, idleSince } = backupState(input.state);
   if (pitrState(input) !== 'Starting' || job?.task.kind === 'backup') return null;
   return input.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START

@@ -16,8 +16,9 @@ import {
   unchanged,
 } from '../stepDefinition.ts';
 import type { State } from '../types.ts';
-import { backupsOf, goodBackups, storageOf } from './catalog.ts';
+import { backupsOf, storageOf, storedBackups } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
 import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';
@@ -72,7 +73,14 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
   createBackup: {
     ...COMMON,
     target: ({ schedule }) => schedule,
-    onSuccess: (state, { schedule }, _, { now }) => withBackupCreated(state, schedule, now),
+    onSuccess: (state, { schedule, renewal }, _, { now }) =>
+      renewal ? withRenewal(state, now) : withBackupCreated(state, schedule, now),
+  },
+  adoptBackup: {
+    ...COMMON,
+    target: ({ backup }) => backup.name,
+    onSuccess: (state, { storage, backup }) =>
+      withBackup(withUsedStorage(state, storage), { cataloguedUntil: backup.startedAt }),
   },
   expireBackup: {
     ...COMMON,
@@ -94,7 +102,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     onSuccess: (state, { storage }) =>
       withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
     describe: ({ storage }, cluster) => {
-      const names = goodBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
+      const names = storedBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
         .filter(({ status }) => status.storage === storage)
         .map(({ name }) => name);
       return {

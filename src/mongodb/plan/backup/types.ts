@@ -1,8 +1,11 @@
 import type { Millis } from '../../../base/units.ts';
-import type { Backup, BackupPolicy } from '../../../model/index.ts';
+import type { Backup, BackupPolicy, BackupStorage } from '../../../model/index.ts';
+import type { PbmBackup } from '../../../protocol/pbm.ts';
 import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
+
+export type StorageFinding = NonNullable<NonNullable<BackupStorage['status']>['findings']>[number];
 
 export interface DesiredBackup extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression'> {
   readonly pitr: boolean;
@@ -18,6 +21,8 @@ export interface BackupRequest {
   readonly status: Partial<BackupStatus>;
   readonly cancelRequested: boolean;
   readonly deleting: boolean;
+  /** Why the last drill could not restore it. */
+  readonly drillFailure?: string | undefined;
   /** The unfinished restore or clone that depends on it. */
   readonly neededBy: string | null;
 }
@@ -32,6 +37,7 @@ export interface ObservedStorage {
   readonly problem: Obstacle | null;
   /** Uids of the Backups whose files are gone. */
   readonly missing: readonly string[];
+  readonly findings?: readonly StorageFinding[];
 }
 
 export interface Obstacle {
@@ -134,6 +140,10 @@ export interface BackupState {
   /** The last restore that a successful backup has followed. */
   readonly coveredRestore: Millis | null;
   readonly oplogPrunedTo: Millis;
+  /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
+  readonly renewal?: { readonly at: Millis; readonly delay: Millis };
+  /** Every backup that PBM started up to this time has had a Backup object. */
+  readonly cataloguedUntil?: Millis;
 }
 
 export type BackupStep =
@@ -159,7 +169,10 @@ export type BackupStep =
       readonly schedule: string;
       readonly storage: string;
       readonly type: Backup['spec']['type'];
+      /** The restorable range has ended. */
+      readonly renewal?: true;
     }
+  | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: PbmBackup }
   | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
   /** Deletes the database's own folder on a storage, and the Backup objects in it. */
   | { readonly kind: 'purgeBackups'; readonly storage: string };

@@ -7,6 +7,7 @@ import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import type { PlannerInput } from '../planner.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import type { Desired, Observed, State } from '../types.ts';
+import { updateCatalogued } from './adoption.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { bypassesPbm } from './config.ts';
 import { followJob, withResult } from './jobs.ts';
@@ -22,6 +23,7 @@ const ABANDONED_RETRY: Millis = 5 * MINUTE;
 
 const UPDATES = [
   forgetOld,
+  updateCatalogued,
   followJob,
   updateGoalInputs,
   releaseConfig,

@@ -122,7 +122,12 @@ function begin(input: DrillInput): DrillAction {
   if (ahead !== null)
     return report(input, { state: 'Waiting', message: `drill ${ahead} is ahead in the queue` });
   const database = spec.mongodbResourceRef.name;
-  const chosen = selectBackup(input.backups, { database, uid: source?.uid, backup: spec.backup });
+  const chosen = selectBackup(input.backups, {
+    database,
+    uid: source?.uid,
+    backup: spec.backup,
+    retest: true,
+  });
   if (!chosen.ok) return fail(input, chosen.error);
   const { name, status } = chosen.value;
   return report(input, {
@@ -204,7 +209,13 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
   const ready = status.conditions?.find(({ type }) => type === 'Ready');
   // The scratch database's own message advises deleting "this database", which must not show in the source's status.
   if (input.restore.phase === 'Failed')
-    return fail(input, `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`);
+    return report(
+      input,
+      concluded(input, {
+        unrestorable: true,
+        failure: `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`,
+      }),
+    );
   if (ready?.reason === 'RestoreFailed' || ready?.reason === 'RestoreOutcomeUnknown')
     return report(input, { message: 'waiting for the result of the restore' });
   if (status.phase === 'Failed') return fail(input, `the scratch database failed: ${status.message}`);
@@ -236,7 +247,11 @@ export function withCheck(
 ): DrillStatus {
   const { query } = input.spec;
   if (state === 'running') return { ...input.status, message };
-  if (state === 'failed') return concluded(input, { failure: message });
+  if (state === 'failed')
+    return concluded(input, {
+      failure: message,
+      ...(input.status.stage === 'Validating' && { unrestorable: true }),
+    });
   if (query === undefined) return concluded(input, { collections, documents });
   if (input.status.stage === 'Validating')
     return {

@@ -5,7 +5,7 @@ import { groupsOf } from '../topology.ts';
 import type { Desired, State } from '../types.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
-type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces'>;
+type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
 
 export interface RestoreProblem {
   readonly field: 'undo' | 'previousData' | 'backup' | 'pointInTime' | 'namespaces';
@@ -25,7 +25,7 @@ export function restoreProblems(request: Request, desired: Desired, state: State
   const found = [
     ['backup', topologyProblem(source, desired)],
     ['backup', versionProblem(source, desired, state)],
-    ['pointInTime', time === null ? null : timeProblem(source, time)],
+    ['pointInTime', time === null || request.skipChecks ? null : timeProblem(source, time)],
     ['namespaces', selectionProblem(request, source, desired)],
   ] as const;
   return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
@@ -64,7 +64,13 @@ function versionProblem(source: RestoreSource, { name, version }: Desired, state
     : `backup ${source.name} has feature compatibility version ${source.fcv}, and ${name} has ${other}; clone it into a database with version "${source.fcv}"`;
 }
 
-function timeProblem({ name, restoreTo, restorableUntil }: RestoreSource, time: Millis): string | null {
+function timeProblem(
+  { name, restoreTo, restorableUntil, rangeEndReason }: RestoreSource,
+  time: Millis,
+): string | null {
+  const end = restorableUntil ?? restoreTo;
+  if (rangeEndReason !== undefined && time > end)
+    return `${formatTime(time)} is outside the range of backup ${name}, which ends at ${formatTime(end)}: ${rangeEndReason}; choose an earlier time, or a later backup`;
   if (restorableUntil === null || restorableUntil <= restoreTo)
     return `no oplog has been saved after backup ${name}; omit pointInTime to restore to ${formatTime(restoreTo)}`;
   if (time > restoreTo && time <= restorableUntil) return null;

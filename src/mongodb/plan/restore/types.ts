@@ -22,6 +22,7 @@ export interface RestoreSource {
   readonly restoreTo: Millis;
   /** The end of the oplog that follows this backup without a gap. */
   readonly restorableUntil: Millis | null;
+  readonly rangeEndReason?: string;
 }
 
 /** A Restore object that has not ended. */
@@ -37,6 +38,7 @@ export interface RestoreRequest {
   readonly undo?: string | undefined;
   readonly previousData?: 'Keep' | 'Backup' | 'Discard' | undefined;
   readonly keepForMillis?: Millis;
+  readonly skipChecks?: boolean;
   readonly createdAt?: Millis;
   readonly startWithinMillis?: Millis;
 }

@@ -37,6 +37,7 @@ import {
   type Disruption,
   memberTarget,
   NO_CONFLICTS,
+  NO_IMPACT,
   NO_STATE_UPDATES,
   nextStage,
   noImpact,
@@ -128,7 +129,11 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
       withWork(state, 'RaiseFCV', ({ told }) => ({ told: [...told, step.replicaSet], toldAt: now })),
     predict: (model, step) =>
       updateDatabases(model, model.state.members, () => ({ featureCompatibilityVersion: step.version })),
-    describe: noImpact,
+    describe: (_, { observed }) => ({
+      impact: observed.backup?.backups.length
+        ? `${NO_IMPACT}; earlier backups and oplog can then only be restored into a clone`
+        : NO_IMPACT,
+    }),
   },
   resizeOplog: {
     target: memberTarget,

@@ -1,0 +1,103 @@
+/** Finds the periods of the saved oplog that no restore can cross. The record is kept beside the oplog, so each chunk is read once. */
+import { z } from 'zod';
+import { MINUTE, SECOND } from '../../base/units.ts';
+import type { PbmRange } from '../../protocol/pbm.ts';
+import { DamagedFile, MissingFile } from '../storage/documents.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
+import { Discontinuity, entriesAfter } from './cursor.ts';
+import { RESTORED, startsRestore, unsupportedReason } from './operation.ts';
+
+export const OPLOG_CHECK_FILE = 'belay-oplog.json';
+
+const timestamp = z.string().regex(/^\d+$/);
+const schema = z.object({
+  /** By replica set: the end of the last chunk that was read, and its last entry. */
+  checked: z.record(z.string(), z.object({ end: timestamp, ts: timestamp, term: timestamp })),
+  /** A range ends at `from`. The next can begin with a backup that is consistent at `to` or later. */
+  breaks: z.array(z.object({ from: z.number(), to: z.number(), reason: z.string() })),
+  /** The keys and stored sizes of the latest chunks. */
+  sizes: z.array(z.tuple([z.string(), z.number()])),
+});
+export type OplogCheck = z.output<typeof schema>;
+type Break = OplogCheck['breaks'][number];
+
+export const UNCHECKED: OplogCheck = { checked: {}, breaks: [], sizes: [] };
+const GAP = 'the oplog has a gap, from a restore or from missing chunks';
+/** The record is rewritten after every chunk, so it must stay small. */
+const SIZES_KEPT = 2_000;
+
+export const readOplogCheck = async (files: StorageFiles, directory = ''): Promise<OplogCheck> =>
+  (await readParsed(files, directory + OPLOG_CHECK_FILE, (data) => schema.parse(JSON.parse(String(data))))) ??
+  UNCHECKED;
+
+/** The chunks of a replica set must be passed in order. */
+export async function checkChunk(
+  files: StorageFiles,
+  check: OplogCheck,
+  chunk: OplogFile,
+): Promise<OplogCheck> {
+  const [start, end] = [chunk.start_ts.toBigInt(), chunk.end_ts.toBigInt()];
+  const known = check.checked[chunk.rs];
+  const previous = known ? BigInt(known.end) : start;
+  const cursor = { ts: BigInt(known?.ts ?? 0), term: BigInt(known?.term ?? 0) };
+  const whole = { from: timeOf(previous), to: timeOf(end) };
+  const found: Break[] = previous < start ? [{ from: timeOf(previous), to: timeOf(start), reason: GAP }] : [];
+  let { sizes } = check;
+  let unsupported: Break | undefined;
+  try {
+    for await (const entry of entriesAfter(files, chunk, cursor)) {
+      if (startsRestore(entry)) found.push({ ...whole, reason: RESTORED });
+      const reason = unsupportedReason(entry);
+      if (reason !== null)
+        unsupported = { from: timeOf(cursor.ts), reason, ...unsupported, to: timeOf(cursor.ts) + SECOND };
+    }
+    const size = await files.size(chunk.key);
+    sizes = [...sizes.slice(1 - SIZES_KEPT), [chunk.key, size]];
+  } catch (error) {
+    if (!(error instanceof Discontinuity || error instanceof DamagedFile)) throw error;
+    // A new file may not be visible on this host yet. An old one may come back, and storage checks report it until then.
+    if (!(error instanceof MissingFile)) found.push({ ...whole, reason: error.message });
+    else if (Date.now() - whole.to < 5 * MINUTE) throw error;
+    cursor.ts = 0n;
+  }
+  return {
+    checked: {
+      ...check.checked,
+      [chunk.rs]: { end: String(end), ts: String(cursor.ts), term: String(cursor.term) },
+    },
+    sizes,
+    breaks: [...check.breaks, ...found, ...(unsupported ? [unsupported] : [])],
+  };
+}
+
+/** Adds a break for each chunk whose size has changed since it was read. */
+export function withChangedChunks(
+  check: OplogCheck,
+  sizeOf: (key: string) => number | undefined,
+): OplogCheck {
+  const changed = check.sizes.flatMap(([key, size]) => ((sizeOf(key) ?? size) === size ? [] : key));
+  const breaks = parseOplogFiles(changed).map(({ key, start_ts, end_ts }) => ({
+    from: start_ts.t * SECOND,
+    to: end_ts.t * SECOND,
+    reason: new DamagedFile(key).message,
+  }));
+  return { ...check, breaks: [...check.breaks, ...breaks] };
+}
+
+/** Removes the breaks from the ranges. Every range that can no longer grow gets a reason. */
+export function splitRanges(ranges: readonly PbmRange[], { breaks }: OplogCheck): readonly PbmRange[] {
+  const sorted = breaks.toSorted((a, b) => a.from - b.from);
+  return ranges.flatMap(({ start, end }, index) => {
+    const parts: PbmRange[] = [];
+    let next = start;
+    for (const { from, to, reason } of sorted) {
+      if (from > end || (to <= next && from < next)) continue;
+      if (from >= next) parts.push({ start: next, end: from, endReason: reason });
+      next = Math.max(next, to);
+    }
+    return next >= end && next > start
+      ? parts
+      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: GAP }) }];
+  });
+}

@@ -1,0 +1,45 @@
+/** Reads consecutive oplog files of one replica set, each entry once. */
+import { BSON } from 'mongodb';
+import { DamagedFile, documentsOf } from '../storage/documents.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import type { OplogFile } from '../storage/layout.ts';
+import { RawDocument } from './rawDocument.ts';
+
+/** The file comes from another history than the one before it. */
+export class Discontinuity extends Error {
+  constructor() {
+    super('the data was replaced, or writes were rolled back');
+  }
+}
+
+/** The last entry that was read; zero before the first. */
+export interface Cursor {
+  ts: bigint;
+  term: bigint;
+}
+
+/** Yields the entries after the cursor, and advances it. Files overlap by at least one entry, which proves continuity. */
+export async function* entriesAfter(
+  files: StorageFiles,
+  file: OplogFile,
+  cursor: Cursor,
+): AsyncGenerator<RawDocument> {
+  let connected = cursor.ts < file.start_ts.toBigInt();
+  let empty = true;
+  try {
+    for await (const bytes of documentsOf(files, file.key, file.suffix)) {
+      const entry = new RawDocument(bytes);
+      const [ts, term] = [entry.uint64('ts'), entry.uint64('t')];
+      empty = false;
+      connected ||= ts === cursor.ts && term === cursor.term;
+      if (ts <= cursor.ts) continue;
+      if (!connected) throw new Discontinuity();
+      cursor.ts = ts;
+      cursor.term = term;
+      yield entry;
+    }
+  } catch (error) {
+    throw BSON.BSONError.isBSONError(error) ? new DamagedFile(file.key) : error;
+  }
+  if (empty && !connected) throw new DamagedFile(file.key);
+}

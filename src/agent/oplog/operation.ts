@@ -1,0 +1,89 @@
+/** The parts of an oplog entry that describe what it changes, and which entries no restore can replay. */
+import type { RawDocument } from './rawDocument.ts';
+
+export interface Operation {
+  readonly entry: RawDocument;
+  readonly op: string;
+  /** Empty for a write to a document. */
+  readonly command: string;
+  readonly db: string;
+  /** For a rename, the old name. */
+  readonly collection: string;
+}
+
+export function splitNamespace(namespace: string): readonly [db: string, collection: string] {
+  const dot = namespace.indexOf('.');
+  return [namespace.slice(0, dot), namespace.slice(dot + 1)];
+}
+
+export function operationOf(entry: RawDocument): Operation {
+  const op = entry.text('op');
+  const [db, collection] = splitNamespace(entry.text('ns'));
+  if (op !== 'c') return { entry, op, command: '', db, collection };
+  const body = entry.document('o');
+  const [command = '?'] = body.names;
+  const target = body.text(command);
+  return {
+    entry,
+    op,
+    command,
+    db,
+    collection: command === 'renameCollection' ? splitNamespace(target)[1] : target,
+  };
+}
+
+export const isApplicationDatabase = (db: string): boolean => !['', 'admin', 'config', 'local'].includes(db);
+export const isBuckets = (collection: string): boolean => collection.startsWith('system.buckets.');
+/** The name by which clients and PBM know a collection, which differs for time series. */
+export const publicName = (collection: string): string => collection.replace(/^system\.buckets\./, '');
+/** Whether a logical backup copies the documents of an application's collection. */
+export const isDumped = (collection: string): boolean =>
+  !collection.startsWith('system.') || isBuckets(collection) || collection === 'system.js';
+
+export const INDEX_COMMANDS: ReadonlySet<string> = new Set([
+  'createIndexes',
+  'startIndexBuild',
+  'commitIndexBuild',
+  'abortIndexBuild',
+  'dropIndexes',
+]);
+
+const COMMANDS: ReadonlySet<string> = new Set([
+  ...INDEX_COMMANDS,
+  'create',
+  'drop',
+  'dropDatabase',
+  'renameCollection',
+  'collMod',
+  'dbCheck',
+  'commitTransaction',
+  'abortTransaction',
+]);
+
+/** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
+export function unsupportedReason(entry: RawDocument): string | null {
+  const { op, command, db, collection } = operationOf(entry);
+  if (op === 'n') return null;
+  if (command === 'applyOps')
+    return entry.document('o').documents(command).map(unsupportedReason).find(Boolean) ?? null;
+  if (db === 'config' && collection === 'shards' && op === 'i') return 'a shard was added';
+  if (db === 'config')
+    return collection === 'collections' && entry.document('o').has('timeseriesFields')
+      ? `time series collection ${entry.document('o').text('_id').replace('.system.buckets', '')} was sharded, which PBM cannot restore`
+      : null;
+  if (/^system\.(buckets\.)?resharding\./.test(collection))
+    return `a collection of ${db} was resharded or moved, which PBM cannot replay`;
+  if (
+    db === 'admin' &&
+    collection === 'system.version' &&
+    entry.document('o2').text('_id') === 'featureCompatibilityVersion'
+  )
+    return 'the feature compatibility version changed';
+  if (op === 'i' || op === 'u' || op === 'd' || COMMANDS.has(command)) return null;
+  return `PBM cannot replay the operation ${command || op} on database ${db}`;
+}
+
+/** PBM ends an oplog chunk before a restore, so the chunk with this entry also has the loss of the previous data. */
+export const startsRestore = (entry: RawDocument): boolean =>
+  entry.text('ns') === 'admin.pbmRestores' && entry.text('op') === 'i';
+export const RESTORED = 'the database was restored';

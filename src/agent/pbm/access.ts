@@ -1,0 +1,43 @@
+/** Direct access to the storages and replica sets that PBM is configured for. */
+import type { MongoClient } from 'mongodb';
+import { dropClient } from '../database/mongo.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { openStorage } from '../storage/run.ts';
+import type { PbmCollections } from './collections.ts';
+
+export interface PbmAccess {
+  withStorage<T>(work: (files: StorageFiles) => Promise<T>, profile?: string): Promise<T>;
+  withPrimary<T>(replicaSet: string, work: (client: MongoClient) => Promise<T>): Promise<T>;
+}
+
+interface Options {
+  readonly collections: PbmCollections;
+  readonly signal: AbortSignal;
+  readonly storageCaPem: () => string | undefined;
+  /** Logs in to `host:port` with the keyfile. */
+  readonly connect: (peer: string) => MongoClient;
+}
+
+export const pbmAccess = ({ collections, signal, storageCaPem, connect }: Options): PbmAccess => ({
+  async withStorage(work, profile) {
+    const caPem = storageCaPem();
+    const files = await openStorage(
+      { ...(await collections.storage(profile)), ...(caPem && { caPem }) },
+      signal,
+    );
+    return work(files).finally(() => files.close?.());
+  },
+  async withPrimary(replicaSet, work) {
+    const node = (await collections.nodes()).find(
+      (one) => one.replicaSet === replicaSet && one.alive && one.primary,
+    );
+    if (node === undefined) throw new Error(`replica set ${replicaSet} has no primary`);
+    const client = connect(node.host);
+    const close = (): void => dropClient(client);
+    signal.addEventListener('abort', close);
+    return work(client).finally(() => {
+      signal.removeEventListener('abort', close);
+      close();
+    });
+  },
+});

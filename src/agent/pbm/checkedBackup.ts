@@ -1,0 +1,108 @@
+/** Takes a backup, checks that it can be restored, and writes its manifest. */
+
+import type { MongoClient, Timestamp } from 'mongodb';
+import { MINUTE } from '../../base/units.ts';
+import { codeOf } from '../database/mongo.ts';
+import type { Corrections } from '../oplog/corrections.ts';
+import { inspectRestore, isRefusal, refuseSkipped } from '../oplog/inspect.ts';
+import { RawDocument } from '../oplog/rawDocument.ts';
+import { DamagedFile } from '../storage/documents.ts';
+import { repairDumpIndex } from '../storage/dumpIndex.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { readMetadata, sizesOf } from '../storage/layout.ts';
+import { type Manifest, readManifest, writeManifest } from '../storage/manifest.ts';
+import type { TransferJob } from './cli.ts';
+import { type JobContext, type JobResult, poll } from './context.ts';
+import { liveCollections, liveIndexes } from './liveCatalog.ts';
+import { runTransfer } from './transfer.ts';
+
+/** The index options that PBM leaves out of a logical backup. */
+const OMITTED = ['hidden', 'prepareUnique', 'originalSpec'];
+
+export async function runCheckedBackup(
+  context: JobContext,
+  job: Extract<TransferJob, { kind: 'backup' }>,
+): Promise<JobResult> {
+  const result = await runTransfer(context, job);
+  const { state, backup } = result;
+  if (state !== 'succeeded' || backup === undefined) return result;
+  context.progress('checking the backup');
+  // A backup without a manifest is still usable. It is checked in full before a restore.
+  const manifest = await poll(
+    context,
+    async () => ({
+      value: await context.access.withStorage((files) => record(context, files, backup.name), job.profile),
+    }),
+    MINUTE,
+  ).catch(() => null);
+  return manifest?.problem === undefined
+    ? result
+    : { ...result, backup: { ...backup, problem: manifest.problem } };
+}
+
+async function record(context: JobContext, files: StorageFiles, name: string): Promise<Manifest> {
+  const existing = await readManifest(files, name);
+  if (existing !== null) return existing;
+  const meta = await readMetadata(files, `${name}.pbm.json`);
+  if (meta === null) throw new DamagedFile(`${name}.pbm.json`);
+  const manifest: Manifest = { sizes: {}, indexOptions: {}, skipped: [] };
+  const sets = meta.type === 'logical' ? meta.replsets.map((set) => set.name) : [];
+  for (const set of sets) Object.assign(manifest.indexOptions, await indexOptions(context, set));
+  try {
+    for (const set of sets) await repairDumpIndex(files, name, set);
+    for (const set of sets) {
+      const contents = await inspectRestore(files, { meta }, set);
+      if (contents)
+        manifest.skipped.push(
+          ...(await context.access.withPrimary(set, (client) =>
+            skippedCollections(client, contents, meta.last_write_ts),
+          )),
+        );
+    }
+    refuseSkipped({ meta }, manifest.skipped);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    manifest.problem = error.message;
+  }
+  for (const [key, size] of await sizesOf(files, `${name}/`))
+    manifest.sizes[key.slice(name.length + 1)] = size;
+  await writeManifest(files, name, manifest);
+  return manifest;
+}
+
+/** PBM copies nothing from a collection whose estimated count is 0, which can be wrong after an unclean shutdown. */
+async function skippedCollections(
+  client: MongoClient,
+  { catalog, filled }: Corrections,
+  atClusterTime: Timestamp,
+): Promise<readonly string[]> {
+  const skipped: string[] = [];
+  for (const [uuid, { db, name, dump }] of catalog.collections) {
+    if (dump?.bytes !== 0 || filled.has(uuid)) continue;
+    const find = {
+      find: name,
+      limit: 1,
+      projection: { _id: 1 },
+      readConcern: { level: 'snapshot', atClusterTime },
+    };
+    // The server may no longer have that snapshot.
+    const reply = await client
+      .db(db)
+      .command(find, { timeoutMS: MINUTE })
+      .catch((error: unknown) => (codeOf(error) === null ? Promise.reject(error) : null));
+    if (reply?.['cursor'].firstBatch.length > 0) skipped.push(`${db}.${name}`);
+  }
+  return skipped;
+}
+
+const indexOptions = ({ access }: JobContext, set: string): Promise<Manifest['indexOptions']> =>
+  access.withPrimary(set, async (client) => {
+    const found: Manifest['indexOptions'] = {};
+    for await (const { db, name, uuid } of liveCollections(client))
+      for (const [index, spec] of await liveIndexes(client, db, name)) {
+        const options = new Map([...spec].filter(([field]) => OMITTED.includes(field)));
+        if (options.size > 0)
+          found[`${set}/${uuid}/${index}`] = RawDocument.from(options).bytes.toString('base64');
+      }
+    return found;
+  });

@@ -1,0 +1,81 @@
+/** Reads each new oplog chunk in the background, so that the reported ranges are those that a restore can replay. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { PbmInventory } from '../../protocol/pbm.ts';
+import {
+  checkChunk,
+  OPLOG_CHECK_FILE,
+  type OplogCheck,
+  readOplogCheck,
+  splitRanges,
+} from '../oplog/breaks.ts';
+import { parseOplogFiles } from '../storage/layout.ts';
+import type { PbmAccess } from './access.ts';
+import type { PbmCollections } from './collections.ts';
+
+const PROMPT: Millis = SECOND;
+const RETRY: Millis = 15 * SECOND;
+/** New oplog is withheld this long at most. A backlog must not prevent a restore, which checks its own oplog anyway. */
+const WITHHOLD_LIMIT: Millis = MINUTE;
+
+/** For one storage location, and only while this member reports the inventory. */
+export class RangeCheck {
+  readonly storage: string | null;
+  readonly #collections: PbmCollections;
+  readonly #access: PbmAccess;
+  readonly #failed: (error: unknown) => void;
+  #check: OplogCheck | null = null;
+  #checkedUntil: Millis | null = null;
+  #behindSince: Millis | null = null;
+  #nextScan: Millis = 0;
+  #writable = false;
+
+  constructor(
+    storage: string | null,
+    collections: PbmCollections,
+    access: PbmAccess,
+    failed: (error: unknown) => void,
+  ) {
+    this.storage = storage;
+    this.#collections = collections;
+    this.#access = access;
+    this.#failed = failed;
+  }
+
+  async apply(inventory: PbmInventory): Promise<PbmInventory> {
+    const { ranges, enabled } = inventory.pitr;
+    const [first, last] = [ranges[0], ranges.at(-1)];
+    if (first === undefined || last === undefined) return inventory;
+    // A clone reads its source's folder without ever saving oplog there.
+    this.#writable ||= enabled;
+    if (last.end !== this.#checkedUntil && Date.now() >= this.#nextScan)
+      await Promise.race([this.#scan(first.start, last.end), sleep(PROMPT, undefined, { ref: false })]);
+    const withheld = this.#behindSince !== null && Date.now() - this.#behindSince < WITHHOLD_LIMIT;
+    const limit = (withheld ? this.#checkedUntil : null) ?? last.end;
+    const shown = ranges
+      .filter(({ start }) => start <= limit)
+      .map(({ start, end }) => ({ start, end: Math.min(end, limit) }));
+    const pitr = this.#check === null ? { unchecked: true } : { ranges: splitRanges(shown, this.#check) };
+    return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
+  }
+
+  async #scan(oldest: Millis, until: Millis): Promise<void> {
+    this.#nextScan = Number.POSITIVE_INFINITY;
+    this.#behindSince ??= Date.now();
+    try {
+      await this.#access.withStorage(async (files) => {
+        this.#check ??= await readOplogCheck(files);
+        if (!this.#writable) return;
+        const chunks = parseOplogFiles(await this.#collections.chunkFiles(this.#check.checked));
+        for (const chunk of chunks.sort((a, b) => a.end_ts.compare(b.end_ts)))
+          this.#check = await checkChunk(files, this.#check, chunk);
+        this.#check = { ...this.#check, breaks: this.#check.breaks.filter(({ to }) => to >= oldest) };
+        if (chunks.length > 0) await files.write(OPLOG_CHECK_FILE, JSON.stringify(this.#check));
+      });
+      [this.#checkedUntil, this.#behindSince, this.#nextScan] = [until, null, 0];
+    } catch (error) {
+      this.#nextScan = Date.now() + RETRY;
+      this.#failed(error);
+    }
+  }
+}

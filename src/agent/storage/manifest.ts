@@ -1,0 +1,40 @@
+/** `NAME/belay.json` records what PBM does not: the stored size of each file, and some index options. Older backups have none. */
+import { z } from 'zod';
+import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
+import type { StorageFiles } from './files.ts';
+import { readParsed } from './layout.ts';
+
+const schema = z.object({
+  /** By key below the backup's directory. */
+  sizes: z.record(z.string(), z.number()),
+  /** BSON in base64, by `SET/UUID/INDEX`. */
+  indexOptions: z.record(z.string(), z.base64()),
+  /** The namespaces that had documents which PBM did not copy. */
+  skipped: z.array(z.string()).default([]),
+  /** Why a full restore would not equal the source. */
+  problem: z.string().optional(),
+});
+export type Manifest = z.output<typeof schema>;
+
+export const readManifest = (files: StorageFiles, backup: string): Promise<Manifest | null> =>
+  readParsed(files, `${backup}/belay.json`, (data) => schema.parse(JSON.parse(String(data))));
+
+export const writeManifest = (files: StorageFiles, backup: string, manifest: Manifest): Promise<void> =>
+  files.write(`${backup}/belay.json`, JSON.stringify(manifest));
+
+export const omittedOptions =
+  (manifest: Manifest | null, set: string) =>
+  (uuid: string, index: string): Fields => {
+    const options = manifest?.indexOptions[`${set}/${uuid}/${index}`];
+    return options === undefined ? new Map() : new RawDocument(Buffer.from(options, 'base64')).fields();
+  };
+
+/** The keys of the files whose size has changed. */
+export const changedFiles = (
+  manifest: Manifest | null,
+  backup: string,
+  sizes: ReadonlyMap<string, number>,
+): readonly string[] =>
+  Object.entries(manifest?.sizes ?? {}).flatMap(([file, size]) =>
+    sizes.get(`${backup}/${file}`) === size ? [] : `${backup}/${file}`,
+  );

@@ -1,0 +1,67 @@
+/** Records the application data of a database, and compares two records. It shares no code with the product. */
+import { createHash } from 'node:crypto';
+import { BSON, type Db, type Document, type MongoClient } from 'mongodb';
+
+/** One text for each property, such as `shop.orders documents`. */
+export type RecordedState = Readonly<Record<string, string>>;
+
+const text = (value: unknown): string => BSON.EJSON.stringify(value);
+const digest = (data: Uint8Array | string): string =>
+  createHash('sha256').update(data).digest('hex').slice(0, 12);
+const DEFAULTS: Document = {
+  validationLevel: 'strict',
+  validationAction: 'error',
+  hidden: false,
+  unique: false,
+};
+
+/** The order of options has no meaning, and neither has an option with its default value. */
+const optionsText = (options: Document): string =>
+  text(
+    Object.entries(options)
+      .filter(([name, value]) => DEFAULTS[name] !== value)
+      .map(([name, value]) => [name, name === 'collation' ? optionsText(value) : value])
+      .sort(),
+  );
+
+async function documentsText(db: Db, name: string, ordered: boolean): Promise<string> {
+  const hashes = await db
+    .collection(name)
+    .find({}, { raw: true })
+    .map((bytes) => digest(bytes as unknown as Uint8Array))
+    .toArray();
+  return `${hashes.length} ${digest((ordered ? hashes : hashes.sort()).join())}`;
+}
+
+/** Documents are compared byte for byte, and those of capped collections in order. */
+export async function recordState(client: MongoClient): Promise<RecordedState> {
+  const state: Record<string, string> = {};
+  const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
+  for (const { name: database } of databases.filter(
+    ({ name }) => !['admin', 'config', 'local'].includes(name),
+  )) {
+    const db = client.db(database);
+    for (const { name, type, options = {} } of await db.listCollections({}, { nameOnly: false }).toArray()) {
+      if (name.startsWith('system.') && name !== 'system.js') continue;
+      const namespace = `${database}.${name}`;
+      state[`${namespace} options`] = `${type} ${optionsText(options)}`;
+      if (type === 'view') continue;
+      state[`${namespace} documents`] = await documentsText(db, name, options['capped'] === true);
+      for (const index of await db.collection(name).indexes())
+        state[`${namespace} index ${index.name}`] = optionsText(index);
+    }
+  }
+  const admin = client.db('admin');
+  for (const kind of ['users', 'roles'])
+    for await (const account of admin.collection(`system.${kind}`).find({ db: { $ne: 'admin' } }))
+      state[`${kind} ${account._id}`] = digest(optionsText(account));
+  for await (const { _id, key, unique } of client.db('config').collection('collections').find())
+    if (!String(_id).startsWith('config.')) state[`${_id} shard key`] = text([key, unique]);
+  return state;
+}
+
+export const differences = (expected: RecordedState, actual: RecordedState): string[] =>
+  Object.keys({ ...expected, ...actual })
+    .filter((key) => expected[key] !== actual[key])
+    .sort()
+    .map((key) => `${key}: expected ${expected[key] ?? 'none'}, found ${actual[key] ?? 'none'}`);
