@@ -106,11 +106,14 @@ function repairWork(input: PlannerInput, members: readonly MemberView[], config:
       rowOf(config, member) !== undefined &&
       (member.resync?.phase === 'leaving' || (member.stage === 'removing' && member.lost)),
   );
+  const remove = (v: MemberView): Work => removal(v, config, v.member.resync ? 'Resyncing' : 'Replacing');
   const changes = [
-    ...leaving.map((v) => removal(v, config, v.member.resync ? 'Resyncing' : 'Replacing')),
+    ...leaving.filter((v) => !isHealthy(v, members)).map(remove),
     join(input, [...substitutes, ...rebuilt], config),
     ...substitutes.map((v) => replaceMember(input, members, config, v)),
     promote(input, rebuilt, config),
+    // The lock on a healthy member may need the votes that the changes above add.
+    ...leaving.filter((v) => isHealthy(v, members)).map(remove),
   ];
   const isSafe = (work: Work | null): boolean =>
     work !== null &&
