@@ -112,8 +112,8 @@ test.each(CASES)('C2.5 S13 writes continue after every granted lock: %j', async 
       const { state, reason, message } = await requestLock(member);
       const granted = state === 'performed';
       set.stop(member);
-      // A primary that has lost its majority steps down only after the election timeout.
-      await sleep(ELECTION_MILLIS);
+      // With an arbiter, a primary that has lost its majority may acknowledge writes until the election timeout.
+      if (generated.arbiter) await sleep(ELECTION_MILLIS);
       const writable = await set.acceptsWrites(
         granted ? 45_000 : secondaries.includes(member) ? 4000 : 10_000,
       );

@@ -3,12 +3,13 @@ import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Timing } from '../../model/kinds/timing.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { ReplicaSetModel } from './availability/check.ts';
-import { isHealthy, latestConfigOf, replicaSetOf, stateOf, view } from './interpret.ts';
+import { hasEnded, isHealthy, latestConfigOf, replicaSetOf, stateOf, view } from './interpret.ts';
 import { plannedMember } from './state.ts';
 
 export interface FreshHealth {
   readonly healthy: boolean;
   readonly primary: boolean;
+  /** No process exists. One that is starting, or that its agent cannot connect to, may be voting. */
   readonly stopped?: boolean;
   /** The member's replica set, if its configuration is known. */
   readonly replicaSet?: ReplicaSetModel;
@@ -44,7 +45,7 @@ export function freshHealth(
         {
           healthy: isHealthy(v, all),
           primary: stateOf(v) === 'PRIMARY',
-          ...(v.database === null && v.facts?.process.kind !== 'running' ? { stopped: true } : {}),
+          ...(hasEnded(v) ? { stopped: true } : {}),
           ...(latestConfigOf(v, all) === null ? {} : { replicaSet: replicaSetOf(v, all) }),
         },
       ]),

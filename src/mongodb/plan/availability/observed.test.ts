@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
+import { freshHealth } from '../freshHealth.ts';
 import { isHealthy, type MemberView, quorumOf, replicaSetOf, views } from '../interpret.ts';
 import { failedPeer } from '../pods/disruptions.ts';
 import { availabilityObstacle } from '../rollout/availability.ts';
@@ -94,4 +95,11 @@ test('the report of one secondary describes a replica set without managed member
   const set = observedReplicaSet([report], 'majority', 10_000);
   expect(checkAvailability(set, hosts.slice(0, 1)).problem).toBeNull();
   expect(checkAvailability(set, hosts.slice(0, 2)).problem).toBe('WouldLoseMajority');
+});
+
+test('only a member without a process is known to be stopped', () => {
+  const processes = [{ kind: 'absent' }, { kind: 'starting', pid: 1, since: 0 }] as const;
+  const facts = processes.map((process) => ({ ...observed.members[0]!.facts!, process, database: null }));
+  const health = freshHealth([{ name: 'a' }, { name: 'b' }, { name: 'c' }], [...facts, null]);
+  expect(['a', 'b', 'c'].filter((name) => health.get(name)?.stopped)).toEqual(['a']);
 });
