@@ -1,6 +1,14 @@
 import { formatBytes } from '../../../base/units.ts';
 import { findView } from '../cluster.ts';
-import { configOf, configRowOf, isOnlyElectable, type MemberView, primaryOf } from '../interpret.ts';
+import {
+  configOf,
+  configRowOf,
+  isHealthy,
+  isOnlyElectable,
+  type MemberView,
+  primaryOf,
+  quorumOf,
+} from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isDamaged, setMembers, withDamage } from '../repair/damage.ts';
 import { isBeingReplaced, isRouter } from '../topology.ts';
@@ -71,6 +79,8 @@ function refusal(input: PlannerInput, view: MemberView): string | null {
   const members = setMembers(input, member);
   if (members.length === 1)
     return `${name} is the only member, so there is nothing to copy from; restore a backup`;
+  if (isHealthy(view, members) && configRowOf(view, members)?.votes === 1 && quorumOf(members).voters === 2)
+    return `${name} is healthy and one of only two voting members; repair the other members first`;
   const [config, row] = [configOf(members), configRowOf(view, members)];
   return config !== null && row !== null && isOnlyElectable(config, row)
     ? `${name} is the only electable member; give another member a vote and a priority above 0 first`

@@ -16,6 +16,7 @@ import {
 import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
 import { pendingOf } from '../state.ts';
 import { isBeingReplaced } from '../topology.ts';
+import type { MemberState } from '../types.ts';
 import { frozenProcess, setMembers, UNRESPONSIVE_LIMIT } from './damage.ts';
 import { lostMemberDecision } from './lostHosts.ts';
 import { mayResetData } from './resync.ts';
@@ -68,10 +69,24 @@ export const planDamageReports: Planner = (input) =>
     false,
   );
 
+/** The member has no process to report, and its machine went away before it got one. */
+const isStranded = ({ observed }: PlannerInput, { activated, host, stage }: MemberState): boolean =>
+  activated === null &&
+  stage !== 'removing' &&
+  !observed.capabilities.schedulesMembers &&
+  observed.hosts.some(({ name, connected }) => name === host && !connected);
+
 function report(input: PlannerInput, view: MemberView): Decision | null {
   const { member, database } = view;
   const { name } = member;
   if (member.lost) return lostMemberDecision(input, member);
+  if (isStranded(input, member))
+    return wait(
+      'AgentNotConnected',
+      soon(input),
+      `${name} cannot start, because host ${member.host} is not connected`,
+      name,
+    );
   if (frozenProcess(input, view, input.now) !== null && killFrozen(input, view) === null)
     return blocked(
       'MemberUnresponsive',

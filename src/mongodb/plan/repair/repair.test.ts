@@ -304,3 +304,17 @@ test('automatic replacement never puts two members on one host', () => {
   expect(set.steps(90)).toEqual([]);
   expect(set.waits).toContain('no spare host');
 });
+
+test('a new member whose host vanishes before it starts names that host', () => {
+  const set = new Damaged();
+  set.declareLost('db2');
+  expect(set.pass()).toBe('import orders-3');
+  set.lose('db4');
+  expect(set.waits).toContain('host db4 is not connected');
+});
+
+test('a resync of one of two healthy voters is refused, because it would never get its lock', () => {
+  const set = new Damaged({}, 2);
+  set.request({ type: 'Resync', member: 'orders-1' });
+  expect([set.steps(3), set.results]).toEqual([[], ['op-1 Failed']]);
+});
