@@ -47,8 +47,16 @@ const hit = (
   ),
 ];
 
+const POSITIONS = ['first', 'second', 'third'];
+
+/** PBM slows a case down, so it runs only where it takes part. */
+const needsBackup = (damageCase: DamageCase): boolean =>
+  ['backup', 'restore'].includes(damageCase.during) ||
+  hit(damageCase, DESTRUCTIVE, POSITIONS).length === POSITIONS.length;
+
 /** Only the replica set to be damaged has three members. Every process gets its own host. */
-async function create(site: Site, { sharded, component }: DamageCase): Promise<Database> {
+async function create(site: Site, damageCase: DamageCase): Promise<Database> {
+  const { sharded, component } = damageCase;
   await site.addHosts(sharded ? 5 : 3);
   const folder = path.join(site.stack.dir, 'backups');
   mkdirSync(folder);
@@ -65,7 +73,7 @@ async function create(site: Site, { sharded, component }: DamageCase): Promise<D
   return Database.create(site.stack, 'shop', {
     ...topology,
     version: MONGODB_8,
-    backup: { storage: 'disk' },
+    ...(needsBackup(damageCase) && { backup: { storage: 'disk' } }),
   });
 }
 
@@ -161,8 +169,8 @@ for (const word of SEEDS) {
     const db = await create(site, damageCase);
     await write(db, 'backed up', 'majority');
     await Promise.all([
-      new Backups(db).take('first'),
-      site.addHosts(hit(damageCase, ['hostLost'], ['a', 'b', 'c']).length),
+      needsBackup(damageCase) && new Backups(db).take('first'),
+      site.addHosts(hit(damageCase, ['hostLost'], POSITIONS).length),
     ]);
     await write(db, 'replicated', damageCase.sharded && damageCase.component === 'config' ? 1 : 3);
     const { caPem } = await db.login();
