@@ -76,6 +76,11 @@ test('every command of the disaster-recovery page repairs its symptom, and is wh
   await follow('A member has lost its data');
   await expectData('backed up', 'later');
 
+  for (const host of ['db1', 'db2', 'db3']) wipe(host);
+  await follow('No member has the data');
+  await expectData('backed up');
+
+  await write('later');
   await withWrites((writes) => writes.deleteOne({ value: 'backed up' }));
   await follow('Data was deleted by mistake');
   await expectData('backed up');
@@ -83,18 +88,14 @@ test('every command of the disaster-recovery page repairs its symptom, and is wh
   await follow('A restore failed or was a mistake');
   await expectData('later');
 
-  for (const host of ['db1', 'db2', 'db3']) wipe(host);
-  await follow('No member has the data');
-  await expectData('backed up');
-
   await write('last');
   await killHost(stack, 'db3');
   await follow('A host is gone');
-  await expectData('backed up', 'last');
+  await expectData('last', 'later');
 
   await Promise.all([killHost(stack, 'db1'), killHost(stack, 'db2')]);
   await follow('Most members are gone');
-  await expectData('backed up', 'last');
+  await expectData('last', 'later');
 
   await killHost(stack, 'db4');
   await follow('A deletion does not finish');
