@@ -28,7 +28,7 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
     'A12.7 for a damaged replica set whose user follows the remedies, seed %i',
     (seed) => expectToPass(seed, 'damaged'),
   );
-  test.each([14, 35, 53, 100])(
+  test.each([14, 35, 53, 100, 371])(
     'A12.7 for a damaged sharded cluster whose user follows the remedies, seed %i',
     (seed) => expectToPass(seed, 'damagedSharded'),
   );

@@ -107,6 +107,18 @@ test('a restore is advised to the end of the saved oplog, in the namespace of th
   ]);
 });
 
+test('a restore that would be refused for its feature compatibility version is not advised', () => {
+  const fixture = backedUp();
+  fixture.backups = fixture.backups.map((backup) => ({
+    ...backup,
+    status: { ...backup.status, featureCompatibilityVersion: '7.0' },
+  }));
+  expect(remediesWith('wiped wiped wiped', fixture)).toEqual([]);
+  expect(fixture.plan().blocks[0]?.fix).toContain(
+    'clone backup nightly into a new database with version 7.0',
+  );
+});
+
 test('without a backup, the last resort keeps the files on the storage', () => {
   expect(remediesWith('wiped wiped wiped', new BackupFixture())).toMatchObject([
     { command: 'belay delete mongodb orders --keep-backups -n default' },

@@ -48,7 +48,7 @@ function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
   const { state, desired } = input;
   const view = findView(input, name);
-  if (view === undefined || desired.deleting !== null || exclusiveRestore(state) !== null) return [];
+  if (view === undefined || isDeletingOrRestoring(input)) return [];
   const { member } = view;
   const primary = primaryOf(viewsOfSet(input, member.replicaSet));
   if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
@@ -84,7 +84,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
 export function setRecovery(input: PlannerInput, set: string): readonly Remedy[] {
   const members = viewsOfSet(input, set);
   const copies = members.map((view) => copyOf(input, view));
-  if (copies.includes('returning') || isRecovering(input)) return [];
+  if (copies.includes('returning') || isDeletingOrRestoring(input)) return [];
   const lost = lostQuorum(members);
   if (lost === null)
     return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable') ? dataRecovery(input) : [];
@@ -102,13 +102,15 @@ const TIME_PRECISION: Millis = SECOND;
 const hasHeldData = ({ state }: PlannerInput, set: string): boolean =>
   state.replicaSets.some(({ name, stage }) => name === set && stage === 'ready');
 
-const isRecovering = ({ state, desired }: PlannerInput): boolean =>
+const isDeletingOrRestoring = ({ state, desired }: PlannerInput): boolean =>
   desired.deleting !== null || exclusiveRestore(state) !== null;
 
 interface RestorePoint {
   readonly backup: string;
   readonly time: Millis;
   readonly replaysOplog: boolean;
+  /** Absent for a physical backup, which brings its own. */
+  readonly fcv: string | undefined;
 }
 
 /** The latest state that a backup and its oplog can restore. A drill may have failed for reasons of its own. */
@@ -120,28 +122,38 @@ const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
     .map((backup) => {
       const taken = timeOf(backup.status.restoreTo);
       const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));
-      return { backup: backup.name, time, replaysOplog: time > taken };
+      const fcv = backup.spec.type === 'physical' ? undefined : backup.status.featureCompatibilityVersion;
+      return { backup: backup.name, time, replaysOplog: time > taken, fcv };
     })
     .sort((a, b) => a.time - b.time)
     .at(-1);
 
 export function dataRecovery(input: PlannerInput): readonly Remedy[] {
-  const [queued] = (input.observed.restores ?? []).filter(
-    ({ uid }) => !input.state.restore?.ended?.some((ended) => ended.uid === uid),
-  );
-  if (queued !== undefined) return [manual(`wait for restore ${queued.name}`)];
+  const { active, ended = [], hold } = input.state.restore ?? {};
+  // A restore with an outcome only cleans up, which may need the next restore.
+  const over = active?.outcome === undefined ? ended : [...ended, active];
+  const open = input.observed.restores?.find(({ uid }) => over.every((restore) => restore.uid !== uid));
+  if (open !== undefined) return [manual(`wait for restore ${open.name}`)];
   const point = restorePoint(input);
   if (point === undefined)
     return [
-      manual('import a backup from its storage, and restore it'),
+      manual('restore a backup of another database, or one imported from its storage'),
       {
         action: 'DeleteDatabase',
         keepBackups: true,
         description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
       },
     ];
+  const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
+  if (fcv !== undefined && point.fcv !== undefined && point.fcv !== fcv)
+    return [
+      manual(
+        `clone backup ${point.backup} into a new database with version ${point.fcv}, because it predates feature compatibility version ${fcv}`,
+      ),
+    ];
   const time = formatMoment(point.time);
   return [
+    ...(hold?.namespaces.length ? [manual(`restore only ${hold.namespaces.join(', ')} again`)] : []),
     {
       action: 'RestoreBackup',
       backup: point.backup,
