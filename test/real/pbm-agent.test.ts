@@ -221,7 +221,7 @@ test('a backup with a missing file fails verification and can be deleted', async
     message: expect.stringContaining('shop.items'),
   });
   await run('delete', { kind: 'deleteBackup', name: base });
-  expect(await s3.keys()).toEqual(['team/orders/.pbm.init']);
+  expect(await s3.keys()).toEqual(['team/orders/.pbm.init', 'team/orders/belay-oplog.json']);
 });
 
 test('A12.5 secrets stay out of arguments, facts and the log', () => {

@@ -1,5 +1,7 @@
 /** Direct access to the storages and replica sets that PBM is configured for. */
+
 import type { MongoClient } from 'mongodb';
+import { MINUTE } from '../../base/units.ts';
 import { dropClient } from '../database/mongo.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { openStorage } from '../storage/run.ts';
@@ -35,7 +37,15 @@ export const pbmAccess = ({ collections, signal, storageCaPem, connect }: Option
     const client = connect(node.host);
     const close = (): void => dropClient(client);
     signal.addEventListener('abort', close);
+    // An index build has no time limit, so a second connection notices a frozen server.
+    const ping = (): unknown =>
+      client
+        .db('admin')
+        .command({ ping: 1 }, { timeoutMS: 2 * MINUTE })
+        .catch(close);
+    const watchdog = setInterval(ping, MINUTE).unref();
     return work(client).finally(() => {
+      clearInterval(watchdog);
       signal.removeEventListener('abort', close);
       close();
     });

@@ -1,7 +1,7 @@
 /** Reads each new oplog chunk in the background, so that the reported ranges are those that a restore can replay. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmInventory } from '../../protocol/pbm.ts';
+import { type PbmInventory, storageLocation } from '../../protocol/pbm.ts';
 import {
   checkChunk,
   OPLOG_CHECK_FILE,
@@ -64,6 +64,8 @@ export class RangeCheck {
     this.#behindSince ??= Date.now();
     try {
       await this.#access.withStorage(async (files) => {
+        // A restore may have pointed PBM at another database's folder since the inventory was read.
+        if (storageLocation(await this.#collections.storage()) !== this.storage) return;
         this.#check ??= await readOplogCheck(files);
         if (!this.#writable) return;
         const chunks = parseOplogFiles(await this.#collections.chunkFiles(this.#check.checked));
