@@ -99,7 +99,9 @@ export class Corrections {
     const unlisted = collection === undefined && command !== 'create' && uuid !== '';
     if (unlisted) this.incomplete.set(uuid, `${db}.${name}`);
     if (command !== '') this.#followNames(operation, origin, uuid);
-    if (unlisted) return [];
+    // Buckets are replayed by name. If they were listed under a later name, the dump has this change.
+    const outdated = isBuckets(name) && command !== 'create' && (collection?.name ?? name) !== name;
+    if (unlisted || outdated) return [];
     if (origin.duringBackup && op === 'u' && isBuckets(name) && this.superseded.has(entry, origin.ts))
       return [];
     if (isBuckets(name)) this.series.add(`${db}.${publicName(name)}`);
@@ -111,7 +113,7 @@ export class Corrections {
     this.#readyForWrites.delete(uuid);
     return [
       ...this.#forgetIndexes(operation, origin),
-      ...withoutIndexChanges({ ...operation, entry: portable }, origin),
+      ...correctCommand({ ...operation, entry: portable }, origin),
     ];
   }
 
@@ -171,14 +173,16 @@ export class Corrections {
   }
 }
 
-function withoutIndexChanges(
-  { entry, command, collection }: Operation,
-  origin: Origin,
-): readonly RawDocument[] {
+function correctCommand({ entry, command, collection }: Operation, origin: Origin): readonly RawDocument[] {
   if (INDEX_COMMANDS.has(command)) return [];
   // After creating buckets, PBM ignores UUIDs until it sees another namespace.
   if (command === 'create' && isBuckets(collection))
     return [entry, commandEntry(origin, 'admin', { applyOps: [] })];
+  // MongoDB would keep a target with another UUID under a temporary name, on which 7.0 crashes.
+  if (command === 'renameCollection' && isBuckets(collection)) {
+    const [db, drop] = splitNamespace(entry.document('o').text('to'));
+    return [commandEntry(origin, db, { drop }), entry.with('o', entry.document('o').without('dropTarget'))];
+  }
   if (command !== 'collMod') return [entry];
   const body = entry.document('o').without('index');
   return body.names.length === 1 ? [] : [entry.with('o', body).without('o2')];
