@@ -31,6 +31,7 @@ import { takeLock } from './host/lock.ts';
 import { openJournal } from './host/operationJournal.ts';
 import { Operations } from './host/operations.ts';
 import { keepReserve } from './host/reserve.ts';
+import { productionWarnings } from './host/productionNotes.ts';
 import type { Installer } from './install/installer.ts';
 import { obtainPbm, type PbmBuild } from './install/pbm.ts';
 import { type Layout, openLayout } from './layout.ts';
@@ -314,6 +315,8 @@ class Agent implements LocalAgent {
       },
       installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
       bindIp: this.#options.bindIp ?? null,
+      beforeStart: () => this.#routes.filterMemberPorts(),
+      warningsChanged: () => this.#refreshHost(),
       clock: this.#clock,
       log: this.#log,
       changed: (id) => {
@@ -399,13 +402,17 @@ class Agent implements LocalAgent {
           this.#log.warn('housekeeping', { error: asBelayError(failure).message });
         }
       }
-      void this.#readHost().catch((failure) =>
-        this.#log.warn('failed to collect host information', { error: String(failure) }),
-      );
+      this.#refreshHost();
       void this.#routes.refresh();
       this.#probe();
       this.#tick();
     });
+  }
+
+  #refreshHost(): void {
+    this.#readHost().catch((failure) =>
+      this.#log.warn('failed to collect host information', { error: String(failure) }),
+    );
   }
 
   async #readHost(): Promise<void> {
@@ -422,9 +429,12 @@ class Agent implements LocalAgent {
       },
       this.#host,
     );
+    const startup = [...this.#members.values()].flatMap((member) => member.startupWarnings);
     const host: HostFacts = {
       ...read,
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
+      confinesPbm: true,
+      warnings: [...this.#routes.warnings, ...productionWarnings(this.#layout.volumes, startup)],
       ...this.#routes.hostFacts,
       ...(this.#membership && { identity: identityFacts(this.#membership) }),
     };

@@ -30,6 +30,7 @@ import { ClientPool, clientCertificate } from './database/mongo.ts';
 import { Observer } from './database/observer.ts';
 import { withProbedPeers } from './database/peers.ts';
 import { printOf, servedCertificate } from './database/served.ts';
+import { readStartupWarnings, type StartupWarning } from './database/startupWarnings.ts';
 import { redirectSecondaries } from './database/syncSources.ts';
 import {
   atomicWrite,
@@ -49,8 +50,8 @@ import { MemberData } from './memberData.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
-import { readEnforced } from './process/enforced.ts';
-import { signal } from './process/launch.ts';
+import { hasLimits, readEnforced } from './process/enforced.ts';
+import { serviceManager, signal } from './process/launch.ts';
 import { localProcess } from './process/localProcess.ts';
 import { rotateLog } from './process/logRotation.ts';
 import { listenerFor, portHolder } from './process/procfs.ts';
@@ -68,12 +69,15 @@ export interface MemberOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: (serviceId: string) => void;
+  readonly beforeStart?: () => Promise<void>;
+  readonly warningsChanged?: () => void;
 }
 
 export class Member {
   readonly sampler: Sampler;
   /** From the latest config or deployment; undefined for the default. */
   shutdownTimeoutMillis: Millis | undefined;
+  startupWarnings: readonly StartupWarning[] = [];
   readonly #options: MemberOptions;
   readonly #supervisor: Supervisor;
   readonly #observer: Observer;
@@ -91,6 +95,7 @@ export class Member {
   #enforced: MemberFacts['enforced'];
   #observedPid: number | null = null;
   #observedVersion = 0;
+  #inspectedPid: number | null = null;
   #identified: string | null = null;
   #newestRun: string | null = null;
   #usedBytes: Bytes | null = null;
@@ -337,6 +342,7 @@ export class Member {
       ...runOf(snapshot, version),
       environment: record.environment,
       prepare: async () => {
+        await this.#options.beforeStart?.();
         const executable = await this.#options.executables.find(snapshot.product, version);
         await this.#prepareData(snapshot);
         if (this.#pbm.ownsMongod)
@@ -402,7 +408,8 @@ export class Member {
     const snapshot = this.#snapshot;
     if (pid !== this.#observedPid) {
       this.#observedPid = pid;
-      this.#enforced = pid === null ? undefined : readEnforced(this.#options.paths.config);
+      this.#enforced =
+        pid === null ? undefined : readEnforced(this.#options.paths.config, serviceManager() !== null);
       this.#clients.clear();
       if (pid === null || !snapshot) this.#observer.stop();
       else this.#observer.start(snapshot, this.#isAdopted);
@@ -437,10 +444,26 @@ export class Member {
     this.#report();
   }
 
+  /** Once for each process, when it answers: by then systemd has moved it into its scope. */
+  #inspect(): void {
+    const [pid, client, snapshot] = [this.pid, this.#observer.client, this.#snapshot];
+    if (pid === null || pid === this.#inspectedPid || !client || !snapshot) return;
+    this.#inspectedPid = pid;
+    this.#enforced &&= { ...this.#enforced, resourceLimits: hasLimits(pid, snapshot.limits) };
+    readStartupWarnings(client).then(
+      (warnings) => {
+        this.startupWarnings = warnings;
+        this.#options.warningsChanged?.();
+      },
+      (error: unknown) => this.#options.log.debug('cannot read startup warnings', { error: String(error) }),
+    );
+  }
+
   #databaseChanged(): void {
     const database = this.#observer.facts;
     const snapshot = this.#snapshot;
     if (database?.kind === 'reachable') this.#noteRun(database.binaryVersion);
+    if (database?.kind === 'reachable') this.#inspect();
     if (database?.kind === 'reachable' && database.setName !== null && snapshot) {
       if (database.setName !== snapshot.replicaSet) {
         this.#refuseData(`the data directory belongs to another replica set (${database.setName})`);

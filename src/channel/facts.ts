@@ -144,6 +144,8 @@ const host = object({
   fingerprint: text.nullable(),
   executables: z.record(text, list(text)),
   backups: z.enum(['supported', 'simulated']).exactOptional(),
+  confinesPbm: flag.exactOptional(),
+  warnings: list(object({ code: text, message: text, fix: text })).exactOptional(),
   installable: list(text).nullable().exactOptional(),
   labels: z.record(text, text),
   identity: object({ notAfter: number, issuer: text.nullable(), trust: text }).exactOptional(),

@@ -21,6 +21,7 @@ export const pbmGoal: z.ZodType<PbmGoal> = object({
   login,
   nextLogin: login.exactOptional(),
   storageCaPem: optionalText,
+  storagePaths: list(text.startsWith('/')).exactOptional(),
   physicalRestore: flag.exactOptional(),
 });
 
@@ -118,6 +119,7 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
   agent: z.enum(['stopped', 'installing', 'starting', 'running', 'failed']),
   message: text,
   version: text.nullable(),
+  unconfined: optionalText,
   requests: list(
     object({
       id: text,

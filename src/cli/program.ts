@@ -27,6 +27,7 @@ import {
   text,
   timeOption,
 } from './definitions/options.ts';
+import { setupCommands } from './definitions/setup.ts';
 import { withZeropsFlags } from './definitions/zeropsFlags.ts';
 import { type Io, realIo } from './io.ts';
 
@@ -107,6 +108,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   program.commandsGroup('Run:');
   processVerbs(program, io);
   operatorCommand(program);
+  setupCommands(program, io);
   for (const group of program.commands) pointToGroup(group);
   return program;
 }
@@ -321,8 +323,10 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
 function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
   const host = program.command('host').description('add, drain and give up hosts');
   verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
-    (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number),
-  ).addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
+    (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
+  )
+    .option('--setup', 'print a command that installs the agent as a systemd service')
+    .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
   drainCommand(host, verb);
   lostHostCommand(host, verb);
   certificateCommand(program, verb);

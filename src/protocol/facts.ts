@@ -274,9 +274,20 @@ export interface HostFacts {
   readonly installable?: readonly string[] | null;
   /** Absent for older agents, which know no PBM or storage commands. */
   readonly backups?: 'supported' | 'simulated';
+  /** The agent knows `PbmGoal.storagePaths`. */
+  readonly confinesPbm?: boolean;
+  readonly warnings?: readonly HostWarning[];
   readonly labels: Readonly<Record<string, string>>;
   /** The agent's certificate and CA bundle. Absent for older agents. */
   readonly identity?: HostIdentity;
+}
+
+/** A setting of the host that its administrator should change. */
+export interface HostWarning {
+  /** With `PublicRoutes`, the host cannot serve exposed databases. */
+  readonly code: string;
+  readonly message: string;
+  readonly fix: string;
 }
 
 export interface HostIdentity {

@@ -13,6 +13,8 @@ export interface PbmGoal {
   readonly nextLogin?: PbmLogin;
   /** The CAs of all S3 storages in use, trusted in addition to the system's. */
   readonly storageCaPem?: string;
+  /** The only backup directories that pbm-agent may see. Absent: it is not confined. */
+  readonly storagePaths?: readonly string[];
   /** A physical restore: neither mongod nor pbm-agent is started again after it exits. */
   readonly physicalRestore?: boolean;
 }
@@ -179,6 +181,8 @@ export interface PbmFacts {
   /** Installation progress, or why pbm-agent is not running. The agent keeps retrying. */
   readonly message: string;
   readonly version: string | null;
+  /** Why pbm-agent could not be confined to its goal's `storagePaths`. */
+  readonly unconfined?: string;
   /** This member's latest requests, oldest first. */
   readonly requests: readonly PbmRequest[];
   /** Reported by the primary of the replica set or of the config servers. Null elsewhere, and when it cannot be read. */

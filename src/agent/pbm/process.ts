@@ -1,7 +1,7 @@
 /** One member's pbm-agent process, and the CLI with the same connection settings. The process outlives the agent. */
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { appendFileSync, renameSync, statSync, truncateSync } from 'node:fs';
+import { appendFileSync, realpathSync, renameSync, statSync, truncateSync } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoff } from '../../base/backoff.ts';
@@ -17,6 +17,7 @@ import type { PbmBuild } from '../install/pbm.ts';
 import { launch, signal } from '../process/launch.ts';
 import { findByConfig, identify, isAlive, type ProcessIdentity } from '../process/procfs.ts';
 import { runPbm } from './cli.ts';
+import { Confinement } from './confinement.ts';
 import type { Redactor } from './redact.ts';
 
 const STOP_TIMEOUT: Millis = 5 * SECOND;
@@ -28,6 +29,15 @@ const LISTENING = 'listening for the commands';
 /** The host's cloud identity and proxy. PBM fails with AWS_CA_BUNDLE set. */
 const INHERITED = /^(AWS_(?!CA_BUNDLE)\w+|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY)$/i;
 
+/** The files that the inherited variables name. A token file is replaced when it is renewed, so its directory is needed. */
+const credentialFiles = (): readonly string[] => [
+  join(process.env['HOME'] ?? '/', '.aws'),
+  ...Object.entries(process.env).flatMap(([name, value = '']) => {
+    if (!INHERITED.test(name) || !/_(FILE|DIR)$/.test(name)) return [];
+    return name.endsWith('TOKEN_FILE') ? dirname(value) : value.split(delimiter);
+  }),
+];
+
 /** A change restarts pbm-agent, which reads all of these once. */
 interface Settings {
   readonly endpoint: Endpoint;
@@ -36,6 +46,8 @@ interface Settings {
   readonly login: Login;
   readonly storageCaPem: string;
   readonly mongodVersion: string;
+  /** Only their presence needs a restart. */
+  readonly storagePaths?: readonly string[] | undefined;
 }
 
 interface Run {
@@ -43,6 +55,7 @@ interface Run {
   readonly build: PbmBuild;
   readonly since: Millis;
   readonly listening: boolean;
+  readonly unconfined?: string;
 }
 
 export interface PbmProcessOptions {
@@ -56,6 +69,7 @@ export class PbmProcess {
   status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
   readonly #options: PbmProcessOptions;
   readonly #redactor: Redactor;
+  readonly #confinement: Confinement;
   readonly #signal: AbortSignal;
   #process: ProcessIdentity | null;
   #run: Run | null;
@@ -70,6 +84,7 @@ export class PbmProcess {
   constructor(options: PbmProcessOptions, redactor: Redactor, closed: AbortSignal) {
     this.#options = options;
     this.#redactor = redactor;
+    this.#confinement = new Confinement(options.directory);
     this.#signal = closed;
     const config = this.#path('pbm-agent.yaml');
     this.#process = findByConfig(new Set([config])).get(config) ?? null;
@@ -82,6 +97,10 @@ export class PbmProcess {
 
   get version(): string | null {
     return this.#run?.build.version ?? null;
+  }
+
+  get confinementFacts(): Pick<PbmFacts, 'unconfined'> {
+    return this.#run?.unconfined === undefined ? {} : { unconfined: this.#run.unconfined };
   }
 
   get ready(): boolean {
@@ -113,11 +132,17 @@ export class PbmProcess {
   /** Takes one step towards a listening pbm-agent with these settings. */
   async converge(settings: Settings): Promise<void> {
     this.#mongodVersion = settings.mongodVersion;
+    const { storagePaths } = settings;
     const hash = createHash('sha256')
-      .update(JSON.stringify([settings, settings.login.password.reveal()]))
+      .update(
+        JSON.stringify([{ ...settings, storagePaths: storagePaths && [] }, settings.login.password.reveal()]),
+      )
       .digest('hex');
     if (this.#process !== null && this.#run?.hash === hash) {
-      if (this.#run.listening) this.status = { agent: 'running', message: '' };
+      if (!this.#run.listening) return;
+      if (storagePaths && this.#run.unconfined === undefined)
+        await this.#confinement.update(this.#process.pid, storagePaths);
+      this.status = { agent: 'running', message: '' };
       return;
     }
     if (this.#process !== null) {
@@ -154,13 +179,21 @@ export class PbmProcess {
   }
 
   async #start(
-    { endpoint, login, storageCaPem, host = '127.0.0.1' }: Settings,
+    { endpoint, login, storageCaPem, storagePaths, host = '127.0.0.1' }: Settings,
     hash: string,
     build: PbmBuild,
   ): Promise<void> {
     // Each start looks for the executable again, since it may have been upgraded or removed.
     this.#installed = null;
-    const PATH = [dirname(await this.#options.mongod()), process.env['PATH']].filter(Boolean).join(delimiter);
+    const bin = dirname(realpathSync(await this.#options.mongod()));
+    const PATH = [bin, process.env['PATH']].filter(Boolean).join(delimiter);
+    const program = realpathSync(join(build.directory, 'pbm-agent'));
+    const files = [program, bin, join(bin, '../lib'), ...credentialFiles()];
+    const unconfined = storagePaths && (await this.#confinement.prepare(files, storagePaths));
+    const [executable = program, ...args] = [
+      ...(unconfined === null ? this.#confinement.command : []),
+      program,
+    ];
     this.#signal.throwIfAborted();
     const [user, password, db, ca, client] = [
       login.user,
@@ -176,10 +209,10 @@ export class PbmProcess {
     derivedWrite(this.#path('client.pem'), endpoint.clientPem ?? '', PRIVATE);
     derivedWrite(this.#path('storage-ca.pem'), storageCaPem);
     writeJson(this.#path('pbm-agent.yaml'), { 'mongodb-uri': uri }, PRIVATE, 'file');
-    this.#record({ hash, build, since: Date.now(), listening: false });
+    this.#record({ hash, build, since: Date.now(), listening: false, ...(unconfined ? { unconfined } : {}) });
     const child = launch({
-      executable: join(build.directory, 'pbm-agent'),
-      args: ['--config', this.#path('pbm-agent.yaml')],
+      executable,
+      args: [...args, '--config', this.#path('pbm-agent.yaml')],
       output: this.#path('output'),
       environment: { ...this.#environment(), PATH },
       limits: { memoryBytes: null, cpus: null },

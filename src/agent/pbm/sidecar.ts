@@ -100,6 +100,7 @@ export class Sidecar {
       acknowledged: this.#acknowledged,
       ...this.#process.status,
       version: this.#process.version,
+      ...this.#process.confinementFacts,
       requests: this.#journal.requests,
       inventory: this.#reportsInventory ? this.#inventory : null,
     };
@@ -162,6 +163,7 @@ export class Sidecar {
         storageCaPem: goal.storageCaPem ?? '',
         mongodVersion,
         host: config.certificateName,
+        storagePaths: goal.storagePaths,
       });
       if (process.ready) this.#acknowledged = goal.version;
     } else if (!process.ready) {

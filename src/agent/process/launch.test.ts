@@ -35,12 +35,22 @@ test('A1.4, S8 a database process gets no telemetry, and nothing of our environm
 test('with systemd a member is a scope of its own with its limits, so that the agent’s end does not reach it', () => {
   expect(scoped(spec, 'system')).toEqual([
     ...['systemd-run', '--scope', '--quiet', '--collect', '--unit=belay-member-s1'],
-    ...['-p', 'MemoryMax=2147483648', '-p', 'CPUQuota=150%', '--'],
+    ...[
+      '-p',
+      'MemoryMax=2147483648',
+      '-p',
+      'CPUQuota=150%',
+      '-p',
+      'TasksMax=infinity',
+      '-p',
+      'TimeoutStopSec=10min',
+      '--',
+    ],
     ...['/usr/bin/mongod', '--config', '/x/mongod.conf'],
   ]);
   const free = { ...spec, limits: { memoryBytes: null, cpus: null } };
   expect(scoped(free, 'user').slice(0, 3)).toEqual(['systemd-run', '--user', '--scope']);
-  expect(scoped(free, 'user')).not.toContain('-p');
+  expect(scoped(free, 'user').join(' ')).not.toMatch(/MemoryMax|CPUQuota/);
 });
 
 test('systemd is asked only where it runs the machine and would listen to this user', () => {

@@ -1,7 +1,9 @@
 /** Starting and ending one process so that it outlives this one. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
+import { release } from 'node:os';
 import type { Bytes } from '../../base/units.ts';
+import { readKernelFile } from './procfs.ts';
 
 export interface LaunchSpec {
   readonly executable: string;
@@ -14,6 +16,9 @@ export interface LaunchSpec {
   readonly unit: string;
 }
 
+const CAP_NET_ADMIN = 1n << 12n;
+const SETPRIV = '/usr/bin/setpriv';
+
 /** Names of this process's environment that a database process gets; anything else could be a secret of ours (S8). */
 const PASSED_ON =
   /^(PATH|HOME|LANG|LC_\w+|TZ|TMPDIR|XDG_CACHE_HOME|XDG_RUNTIME_DIR|NODE_COMPILE_CACHE|BELAY_SIM_\w+)$/;
@@ -22,10 +27,15 @@ const PASSED_ON =
 export function processEnvironment(
   extra: Readonly<Record<string, string>>,
   own: NodeJS.ProcessEnv = process.env,
+  kernel: string = release(),
 ): Record<string, string> {
   const passed = Object.entries(own).filter(
     (entry): entry is [string, string] => PASSED_ON.test(entry[0]) && entry[1] !== undefined,
   );
+  // MongoDB 8.0 advises glibc.pthread.rseq=0, but refuses to start with it on Linux 6.19 and later.
+  const tunables = own['GLIBC_TUNABLES'];
+  const [major = 0, minor = 0] = kernel.split(/\D/).map(Number);
+  if (tunables && (major < 6 || (major === 6 && minor < 19))) passed.push(['GLIBC_TUNABLES', tunables]);
   return { ...Object.fromEntries(passed), ...extra, PERCONA_TELEMETRY_DISABLE: '1' };
 }
 
@@ -50,7 +60,8 @@ export function serviceManager(
  * `systemd-run --scope` replaces itself by the program, so the number of the process stays.
  */
 export function launch(spec: LaunchSpec, manager: Manager = serviceManager()): ChildProcess {
-  const [program, ...args] = manager === null ? [spec.executable, ...spec.args] : scoped(spec, manager);
+  const command = manager === null ? [spec.executable, ...spec.args] : scoped(spec, manager);
+  const [program, ...args] = [...withoutCapabilities(), ...command];
   // Append mode lets the agent truncate the file while the process writes to it.
   const { O_WRONLY, O_CREAT, O_TRUNC, O_APPEND } = constants;
   const output = openSync(spec.output, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0o600);
@@ -68,12 +79,24 @@ export function launch(spec: LaunchSpec, manager: Manager = serviceManager()): C
   }
 }
 
+/** The agent may have CAP_NET_ADMIN for nftables, which its children would inherit. */
+function withoutCapabilities(): readonly string[] {
+  const ambient = BigInt(
+    `0x${/^CapAmb:\s*(\w+)/m.exec(readKernelFile('/proc/self/status') ?? '')?.[1] ?? 0}`,
+  );
+  const inherits = (ambient & CAP_NET_ADMIN) !== 0n && existsSync(SETPRIV);
+  return inherits ? [SETPRIV, '--inh-caps=-net_admin', '--ambient-caps=-net_admin', '--'] : [];
+}
+
 /** The command under systemd: limits as properties of a transient scope. */
 export function scoped(spec: LaunchSpec, manager: 'system' | 'user'): readonly string[] {
   const { memoryBytes, cpus } = spec.limits;
   const properties = [
     ...(memoryBytes === null ? [] : [`MemoryMax=${memoryBytes}`]),
-    ...(cpus === null ? [] : [`CPUQuota=${Math.round(cpus * 100)}%`]),
+    ...(cpus === null ? [] : [`CPUQuota=${Math.max(1, Math.round(cpus * 100))}%`]),
+    // mongod has a thread for each connection.
+    'TasksMax=infinity',
+    'TimeoutStopSec=10min',
   ];
   return [
     'systemd-run',

@@ -9,7 +9,8 @@ export interface ProcessIdentity {
   readonly bootId: string;
 }
 
-const read = (path: string): string | null => {
+/** Null if the file is missing or unreadable. */
+export const readKernelFile = (path: string): string | null => {
   try {
     return readFileSync(path, 'utf8');
   } catch {
@@ -19,13 +20,13 @@ const read = (path: string): string | null => {
 
 let boot: string | null = null;
 function bootId(): string {
-  boot ??= (read('/proc/sys/kernel/random/boot_id') ?? '').trim();
+  boot ??= (readKernelFile('/proc/sys/kernel/random/boot_id') ?? '').trim();
   return boot;
 }
 
 /** The identity of a living process; null for one that is gone or only waits to be reaped. */
 export function identify(pid: number): ProcessIdentity | null {
-  const stat = read(`/proc/${pid}/stat`);
+  const stat = readKernelFile(`/proc/${pid}/stat`);
   if (stat === null) return null;
   // The name in parentheses may hold blanks and parentheses; fields count from behind it (state is field 3).
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -35,7 +36,7 @@ export function identify(pid: number): ProcessIdentity | null {
 }
 
 function parentOf(pid: number): number {
-  const stat = read(`/proc/${pid}/stat`) ?? '';
+  const stat = readKernelFile(`/proc/${pid}/stat`) ?? '';
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1] ?? 0);
 }
 
@@ -47,7 +48,7 @@ export function isAlive(process: ProcessIdentity): boolean {
 
 /** The arguments of a process; empty when it is gone or not ours to read. */
 export function commandLine(pid: number): readonly string[] {
-  return (read(`/proc/${pid}/cmdline`) ?? '').split('\0').filter((part) => part !== '');
+  return (readKernelFile(`/proc/${pid}/cmdline`) ?? '').split('\0').filter((part) => part !== '');
 }
 
 const pids = (): readonly number[] => {
@@ -185,7 +186,7 @@ function listeningIn(table: string): readonly Socket[] {
   return socketsOf(text).filter(({ state }) => state === LISTEN);
 }
 
-const socketsIn = (table: string): readonly Socket[] => socketsOf(read(table) ?? '');
+const socketsIn = (table: string): readonly Socket[] => socketsOf(readKernelFile(table) ?? '');
 
 const socketsOf = (text: string): readonly Socket[] =>
   [...text.matchAll(SOCKET)].map(([, port, state, inode]) => ({

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { hostPort } from '../../base/address.ts';
 import { SECOND } from '../../base/units.ts';
 import { atomicWrite, readText } from '../files.ts';
-import { familyOf, rangesFor } from './settings.ts';
+import { familyOf, type PublicSettings, rangesFor } from './settings.ts';
 
 export interface Forward {
   readonly ip: string;
@@ -14,6 +14,8 @@ export interface Forward {
   readonly cidrs: readonly string[];
   readonly to: { readonly host: string; readonly port: number };
 }
+
+type Addresses = Pick<PublicSettings, 'ips' | 'privateCidrs'>;
 
 const NFT_TIMEOUT = 30 * SECOND;
 
@@ -34,7 +36,7 @@ const protocol = (ip: string): string => (familyOf(ip) === 'ipv6' ? 'ip6' : 'ip'
 function ruleset(
   table: string,
   forwards: readonly Forward[],
-  ips: readonly string[],
+  { ips, privateCidrs }: Addresses,
   memberPorts: readonly number[],
 ): string {
   const translated = (ip: string): string => `ct status dnat ct original ${protocol(ip)} daddr ${ip}`;
@@ -54,6 +56,15 @@ function ruleset(
   const rejects = (memberPorts.length === 0 ? [] : ips).map(
     (ip) => `${translated(ip)} tcp dport { ${memberPorts.join(', ')} } reject with tcp reset`,
   );
+  const direct = (privateCidrs === undefined || memberPorts.length === 0 ? [] : ips).flatMap((ip) => {
+    const toMember = `${protocol(ip)} daddr ${ip} tcp dport { ${memberPorts.join(', ')} }`;
+    return [
+      ...rangesFor(ip, privateCidrs ?? []).map(
+        (range) => `${toMember} ${protocol(ip)} saddr ${range.join('/')} accept`,
+      ),
+      `${toMember} iifname != "lo" reject with tcp reset`,
+    ];
+  });
   return `add table ${table}
 flush table ${table}
 table ${table} {
@@ -65,7 +76,11 @@ table ${table} {
   }
   chain prerouting { type nat hook prerouting priority -100; jump routes; }
   chain output { type nat hook output priority -100; jump routes; }
-  chain input { type filter hook input priority 0; ct status dnat ct direction original jump allowlist; }
+  chain input {
+    type filter hook input priority 0;
+    ct status dnat ct direction original jump allowlist
+    ${direct.join('\n')}
+  }
 }
 `;
 }
@@ -88,17 +103,17 @@ export class NftTable {
 
   /** Tests the privilege and the kernel's support without changing anything. */
   check(ips: readonly string[]): Promise<string | null> {
-    return nft(ruleset(this.#table, [], ips, [1]), '--check');
+    return nft(ruleset(this.#table, [], { ips }, [1]), '--check');
   }
 
   /** A failure removes the table, so that an outdated allowlist does not stay in effect. */
   async apply(
     forwards: readonly Forward[],
-    ips: readonly string[],
+    addresses: Addresses,
     memberPorts: readonly number[],
   ): Promise<string | null> {
     if (!this.mayExist) atomicWrite(this.#marker, this.#boot);
-    const error = await nft(ruleset(this.#table, forwards, ips, memberPorts));
+    const error = await nft(ruleset(this.#table, forwards, addresses, memberPorts));
     return error === null ? null : ((await this.remove()) ?? error);
   }
 

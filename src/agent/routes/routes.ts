@@ -7,14 +7,14 @@ import type { Log } from '../../base/log.ts';
 import type { HostOperation } from '../../channel/agents.ts';
 import type { MemberItem } from '../../channel/index.ts';
 import type { ExposureFacts } from '../../protocol/exposure.ts';
-import type { HostFacts, MemberFacts } from '../../protocol/facts.ts';
+import type { HostFacts, HostWarning, MemberFacts } from '../../protocol/facts.ts';
 import { readText } from '../files.ts';
 import type { Inventory, ServiceRecord } from '../host/inventory.ts';
 import type { Layout } from '../layout.ts';
 import { type Forward, NftTable } from './nftables.ts';
 import { PortProxy } from './proxy.ts';
 import { type Reservation, Reservations } from './reservations.ts';
-import { familyOf, isLoopbackIp, isWildcard, type PublicSettings } from './settings.ts';
+import { familyOf, isLoopbackIp, isWildcard, networkWarnings, type PublicSettings } from './settings.ts';
 
 interface RoutesOptions {
   /** Undefined on a host without a public address. */
@@ -43,6 +43,8 @@ export class Routes {
   #nftProblem: string | null | undefined;
   #updating: Promise<unknown> = Promise.resolve();
   #closed = false;
+  /** Why `privateCidrs` are not enforced. */
+  #filterProblem: string | null = null;
 
   constructor(options: RoutesOptions) {
     this.#options = options;
@@ -59,6 +61,28 @@ export class Routes {
     return settings === undefined
       ? {}
       : { publicAddresses: [...new Set([settings.address, ...settings.ips])] };
+  }
+
+  get warnings(): readonly HostWarning[] {
+    const code = 'PublicRoutes';
+    const missing = networkWarnings({ publicIp: this.#options.settings?.ips ?? [] });
+    return [
+      ...(this.#filterProblem === null
+        ? []
+        : [
+            {
+              code,
+              message: `--private-cidr is not enforced, so external clients can reach the members' ports: ${this.#filterProblem}`,
+              fix: 'install nftables and give the agent CAP_NET_ADMIN, as belay setup agent does',
+            },
+          ]),
+      ...missing.map((message) => ({ code, message, fix: 'assign the address, or correct --public-ip' })),
+    ];
+  }
+
+  /** A member's port must be filtered before it opens. A failure is reported, and does not keep the member down. */
+  async filterMemberPorts(): Promise<void> {
+    if (this.#options.settings?.privateCidrs !== undefined) await this.refresh();
   }
 
   withFacts(item: MemberItem): MemberItem {
@@ -137,7 +161,11 @@ export class Routes {
     const services = this.#options.inventory.services();
     const needed: Needed = { proxies: new Set(), forwards: [] };
     const facts = new Map<string, ExposureFacts>();
-    for (const service of services) facts.set(service.id, await this.#expose(settings, service, needed));
+    const filters = settings.privateCidrs !== undefined;
+    if (filters && this.#nftProblem !== null) this.#nftProblem = await this.#table.check(settings.ips);
+    const filtering = filters && this.#nftProblem === null;
+    for (const service of services)
+      facts.set(service.id, await this.#expose(settings, service, needed, filtering));
     for (const [key, proxy] of this.#proxies) {
       if (needed.proxies.has(proxy)) continue;
       proxy.close();
@@ -145,30 +173,37 @@ export class Routes {
     }
     // After the last route is closed, the table is still needed to reset its connections.
     const keep =
+      filtering ||
       needed.forwards.length > 0 ||
       (this.#nftProblem === null && this.#table.mayExist && services.length > 0);
     const ports = services.map(({ port }) => port);
-    const error = await (keep
-      ? this.#table.apply(needed.forwards, settings.ips, ports)
-      : this.#table.remove());
-    for (const [id, { route, listensPublicly }] of facts)
-      if (route !== null && error !== null) facts.set(id, { listensPublicly, route: { ...route, error } });
+    const error = await (keep ? this.#table.apply(needed.forwards, settings, ports) : this.#table.remove());
+    if (filters) this.#filterProblem = this.#nftProblem ?? error;
+    for (const [id, { route, listensPublicly }] of error === null ? [] : facts)
+      facts.set(id, { listensPublicly: listensPublicly || filters, route: route && { ...route, error } });
     const changed = [...facts.keys()].filter((id) => !isDeepStrictEqual(facts.get(id), this.#facts.get(id)));
     this.#facts = facts;
     for (const id of changed) this.#options.changed(id);
     return error;
   }
 
-  async #expose(settings: PublicSettings, service: ServiceRecord, needed: Needed): Promise<ExposureFacts> {
+  async #expose(
+    settings: PublicSettings,
+    service: ServiceRecord,
+    needed: Needed,
+    filtering: boolean,
+  ): Promise<ExposureFacts> {
     const config = readText(this.#options.layout.service(service.id).config) ?? '';
     const bound = /^ {2}bindIp: ["']?([^\s"']+)/m.exec(config)?.[1]?.split(',') ?? [];
-    const listensPublicly = bound.some((ip) => isWildcard(ip) || settings.ips.includes(ip));
+    const listensPublicly = !filtering && bound.some((ip) => isWildcard(ip) || settings.ips.includes(ip));
     const reservation = this.#reservations.of(service.id);
     if (reservation === undefined) return { listensPublicly, route: null };
     const route = { port: reservation.port, cidrs: reservation.cidrs };
     try {
       if (listensPublicly) throw new Error('the member listens on the public address');
-      const hosts = bound.filter((ip) => !isLoopbackIp(ip));
+      const hosts = bound
+        .flatMap((ip) => (isWildcard(ip) ? settings.ips.filter((own) => familyOf(own) === familyOf(ip)) : ip))
+        .filter((ip) => !isLoopbackIp(ip));
       const mode = await this.#modeFor(settings, hosts);
       for (const ip of settings.ips) {
         const host = hosts.find((one) => familyOf(one) === familyOf(ip)) ?? hosts[0] ?? '127.0.0.1';

@@ -10,6 +10,7 @@ import type { ApiList } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
+import { hostFindings } from './hostFindings.ts';
 import { switchedOff, tasksOf } from './maintenance.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
 import { type HostRow, inMaintenance } from './taskText.ts';
@@ -157,6 +158,7 @@ async function server(context: Context): Promise<readonly Finding[]> {
       });
     return [
       ...findings,
+      ...hostFindings(hosts),
       ...taskFindings(await tasksOf(context), context.now()),
       ...(await awayHosts(
         context,

@@ -14,6 +14,7 @@ export async function hostToken(
   context: Context,
   host: string | undefined,
   ttlMillis: number,
+  setup: boolean,
 ): Promise<void> {
   const invitation = await context.client.request<Invitation>('POST', '/api/v1/join-tokens', {
     body: { ...(host === undefined ? {} : { host }), ttlSeconds: Math.round(ttlMillis / 1000) },
@@ -23,10 +24,13 @@ export async function hostToken(
     context.terminal.out(await asText(invitation, format));
     return;
   }
+  const command = setup
+    ? 'sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent'
+    : 'belay agent --data /var/lib/belay/agent';
   const name = host === undefined ? '' : ` --name ${host}`;
   context.terminal.err(`single-use token, valid until ${invitation.expiresAt}; on the host, run:`);
   context.terminal.out(
-    `BELAY_JOIN_TOKEN=${invitation.token} belay agent --data /var/lib/belay/agent --server ${invitation.urls.join(' ')} --ca-fingerprint ${invitation.caFingerprint}${name}`,
+    `BELAY_JOIN_TOKEN=${invitation.token} ${command} --server ${invitation.urls.join(' ')} --ca-fingerprint ${invitation.caFingerprint}${name}`,
   );
 }
 

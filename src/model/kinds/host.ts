@@ -61,6 +61,16 @@ const hostStatus = z.strictObject({
     .nullable()
     .optional()
     .describe('MongoDB versions that the agent can install; null while it first queries its sources.'),
+  findings: z
+    .array(
+      z.strictObject({
+        code: z.string().describe('Kind of finding, such as KernelSetting or StartupWarning.'),
+        message: z.string().describe('What the agent found.'),
+        fix: z.string().describe('How to correct it.'),
+      }),
+    )
+    .optional()
+    .describe("Deviations from MongoDB's production notes, and the members' startup warnings."),
   members: z.array(z.string()).default([]).describe('Members on this host, as namespace/name.'),
   maintenance: z
     .strictObject({

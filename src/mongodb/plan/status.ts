@@ -22,6 +22,7 @@ import {
 import { ELECTION_GRACE, HEARTBEAT_GRACE } from './limits.ts';
 import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
+import { memoryStatusWarnings } from './memory.ts';
 import { operationSummaries } from './operations/summary.ts';
 import { pbmVersionWarnings } from './pbmVersions.ts';
 import { withoutElapsedTime } from './planner.ts';
@@ -89,6 +90,7 @@ export function status(input: StatusInput): MongoDBStatus {
       ...placementWarnings(input),
       ...driftWarnings(state, all),
       ...overcommitWarnings(all, input.observed),
+      ...memoryStatusWarnings(desired, state, input.observed),
       ...cleanupWarnings(input),
       ...pbmVersionWarnings({ desired, all }),
       ...dataAccessWarnings(state),

@@ -581,6 +581,10 @@ export interface ObservedHost {
   readonly failureDomains?: Readonly<Record<string, string>>;
   /** The name or IP address that external clients use, then any other addresses of the host's routes. */
   readonly publicAddresses?: readonly string[];
+  /** Why the host cannot open routes or enforce allowlists. */
+  readonly routeProblem?: { readonly message: string; readonly fix: string };
+  /** Absent where each member has its own runtime. */
+  readonly memoryBytes?: Bytes;
   /** Identifies the underlying machine. */
   readonly fingerprint: string | null;
   /** The maintenance task that has locked the whole host. */

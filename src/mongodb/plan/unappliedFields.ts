@@ -42,7 +42,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.resourceLimits === false
   )
     warnings.push(
-      'spec.resources: CPU and memory are not limited on hosts without systemd; memory still sizes the cache',
+      'spec.resources: CPU and memory are not limited on hosts without systemd, or where it lacks their cgroup controllers; memory still sizes the cache',
     );
   if (
     upToDate &&
@@ -52,6 +52,10 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
   )
     warnings.push(
       `spec.security.authentication.requireClientTLSAuthentication: is not enforced on members that an older agent started; upgrade the agent, then run ${belay(desired.namespace, 'restart', desired.name)}`,
+    );
+  if (facts?.pbm?.unconfined !== undefined && state.backup?.storagePaths?.length)
+    warnings.push(
+      `spec.backup: the host cannot confine pbm-agent (${facts.pbm.unconfined}), so administrators of other databases on it can read this one's filesystem backups; allow unprivileged user namespaces, or use S3`,
     );
   const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
   if (obstacle !== null)

@@ -77,12 +77,15 @@ function reported(
     .filter((service) => service.port !== null && service.owner?.clusterUid !== clusterUid)
     .map((service) => ({ port: service.port as number, by: service.hostname }));
   const maintenance = placing?.maintenance(name) ?? null;
+  const routeProblem = facts.warnings?.find(({ code }) => code === 'PublicRoutes');
   return {
     ...declared(informer, name, facts.address),
     // A host that failed to list its services counts as unreachable.
     connected: connected && (services?.has(name) ?? true),
     fingerprint: facts.fingerprint,
     executables: facts.executables,
+    memoryBytes: facts.memoryBytes,
+    ...(routeProblem && { routeProblem }),
     memberCount: runtimes.length,
     portsTaken: [...inUse, ...(placing?.reservedPorts(name) ?? [])],
     ...(facts.installable === undefined ? {} : { installable: facts.installable }),

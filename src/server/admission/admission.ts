@@ -24,6 +24,7 @@ import {
 } from '../../mongodb/effects/names.ts';
 import { fieldChangeWarnings, fieldWarnings } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
+import { memoryProblems } from './memory.ts';
 import { secretProblems } from './secretDocuments.ts';
 import { revise } from './specRevision.ts';
 
@@ -113,7 +114,11 @@ function warningsFor(spec: MongoDBSpec, current: StoredObject | null): readonly 
 
 /** Checks beyond the schema: supported features and times. */
 function furtherProblems(read: Loose, current: StoredObject | null, now: Millis): readonly Problem[] {
-  return [...unsupported(read), ...(read['kind'] === 'Topology' ? lateStarts(read, current, now) : [])];
+  return [
+    ...unsupported(read),
+    ...memoryProblems(read, current),
+    ...(read['kind'] === 'Topology' ? lateStarts(read, current, now) : []),
+  ];
 }
 
 function admitted(

@@ -25,6 +25,7 @@ import { refuseInUse } from './inUse.ts';
 import { lostHostProblems } from './lostHosts.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblems } from './managed.ts';
+import { hostMemoryWarnings } from './memory.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
@@ -269,7 +270,7 @@ async function withNames(
   return more.length === 0 ? admitted : { ...admitted, warnings: [...admitted.warnings, ...more] };
 }
 
-/** Disk warnings are transient and not stored. */
+/** Disk and memory warnings are transient and not stored. */
 function withDisks(
   deps: ApiDeps,
   { key, spec }: AdmittedObject,
@@ -277,7 +278,9 @@ function withDisks(
   applied: Applied,
 ): Applied {
   if (key.kind !== 'MongoDB') return applied;
-  const more = diskWarnings(deps, spec as MongoDBSpec, current);
+  const more = [diskWarnings, hostMemoryWarnings].flatMap((check) =>
+    check(deps, spec as MongoDBSpec, current),
+  );
   return { ...applied, warnings: [...applied.warnings, ...more] };
 }
 

@@ -106,6 +106,7 @@ export function presentHost(
       diskFreeBytes: facts.diskFreeBytes,
       ...(facts.fingerprint === null ? {} : { fingerprint: facts.fingerprint }),
       executables: facts.executables,
+      ...(facts.warnings === undefined ? {} : { findings: facts.warnings }),
       ...(facts.installable === undefined ? {} : { installable: facts.installable }),
       members,
       agentKeys: agentKeysOf(object),

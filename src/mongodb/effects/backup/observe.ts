@@ -19,6 +19,7 @@ import {
   sourceKeyOf,
   storageNamesOf,
 } from './objects.ts';
+import { storagePathsOf } from './storagePaths.ts';
 import { folderOf, type Storages, storageSpecOf, storageStatusOf } from './storages.ts';
 
 export interface BackupDeps {
@@ -74,6 +75,7 @@ export async function observeBackups(
       backups,
       storages,
       caPem: [...new Set(cas)].sort().join('\n'),
+      ...storagePathsOf(deps, state, own),
       unsupportedHosts: hosts.filter((host) => host.backups !== 'supported').map(({ name }) => name),
       waitingTask:
         deps.gate?.waitingForBackup?.(

@@ -31,7 +31,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
 
 async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
   const { state, credentials } = work;
-  const { rotation, caPem } = backupState(state);
+  const { rotation, caPem, storagePaths } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
   return {
     version,
@@ -40,6 +40,7 @@ async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<
     ...(leavesMongodToPbm(state) ? { physicalRestore: true } : {}),
     ...(nextLogin === null ? {} : { nextLogin }),
     ...(caPem === '' ? {} : { storageCaPem: caPem }),
+    ...(storagePaths && { storagePaths }),
   };
 }
 

@@ -18,8 +18,16 @@ const shouldRun = ({ desired, state }: PlannerInput): boolean =>
 
 function goalHash(input: PlannerInput): number {
   if (!shouldRun(input)) return 0;
-  const { rotation, caPem } = backupState(input.state);
-  return hash(stable([rotation, caPem, recoveryLogin(input.state), leavesMongodToPbm(input.state)]));
+  const { rotation, caPem, storagePaths } = backupState(input.state);
+  return hash(
+    stable([
+      rotation,
+      caPem,
+      recoveryLogin(input.state),
+      leavesMongodToPbm(input.state),
+      ...(storagePaths ? [storagePaths] : []),
+    ]),
+  );
 }
 
 /** pbm-agent needs the system users, and on a shard the address of the config servers. */

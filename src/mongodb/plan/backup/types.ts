@@ -51,6 +51,8 @@ export interface ObservedBackups {
   readonly storages: ReadonlyMap<string, ObservedStorage>;
   /** The CAs of all storages that the database reads or writes. */
   readonly caPem: string;
+  /** As in `PbmGoal`. */
+  readonly storagePaths?: readonly string[];
   /** Hosts whose agents cannot run PBM. */
   readonly unsupportedHosts: readonly string[];
   /** A maintenance task that was refused because of a backup and still waits. */
@@ -121,7 +123,8 @@ export interface BackupState {
   /** The last rotation of the backup user's password. */
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
   readonly caPem: string;
-  /** The active restore, during which `caPem` stays fixed. */
+  readonly storagePaths?: readonly string[];
+  /** The active restore, during which `caPem` and `storagePaths` stay fixed. */
   readonly restoreUid: string | null;
   /** A restore has taken over PBM. */
   readonly restoring: boolean;

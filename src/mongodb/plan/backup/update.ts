@@ -5,7 +5,7 @@ import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
 import { views } from '../interpret.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import type { PlannerInput } from '../planner.ts';
-import { restoreOwnsPbm } from '../restore/state.ts';
+import { leavesMongodToPbm, restoreOwnsPbm } from '../restore/state.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { updateCatalogued } from './adoption.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
@@ -62,8 +62,11 @@ function updateGoalInputs({ state, observed, now }: PlannerInput): State {
       : before.rotation && { ...before.rotation, staged: false };
   const restoring = restoreOwnsPbm(state);
   const restoreUid = state.restore?.active?.uid ?? null;
+  const reading = restoreUid === null ? leavesMongodToPbm(state) : restoreUid === before.restoreUid;
+  const storagePaths = reading ? undefined : observed.backup?.storagePaths;
   return withBackup(state, {
     rotation,
+    ...(storagePaths && { storagePaths }),
     restoreUid,
     restoring,
     // Another CA restarts pbm-agent, which would interrupt the restore.

@@ -135,6 +135,8 @@ function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
   if (member.stage === 'removing') return null;
+  if (host?.routeProblem && (facts?.listensPublicly || facts?.route?.error))
+    return block(`host ${host.name}: ${host.routeProblem.message}`, manual(host.routeProblem.fix));
   if (facts?.listensPublicly && state.operation?.work.kind === 'Restart') return null;
   if (facts?.listensPublicly)
     return block(

@@ -162,7 +162,8 @@ function chooseHost(
   }
   const inDomain = peersInDomain(input, peers);
   const exposed = input.desired.allowlist !== undefined && (isRouter(member) || member.role === 'replicaSet');
-  const noRoute = (h: Machine): number => Number(exposed && h.publicAddresses === undefined);
+  const noRoute = (h: Machine): number =>
+    Number(exposed && (h.publicAddresses === undefined || h.routeProblem !== undefined));
   // Sharing a host for its public address could cost the majority, so separate hosts come first.
   const best = spread(
     candidates,

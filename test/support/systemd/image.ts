@@ -1,0 +1,85 @@
+/** Builds the disk of a Debian guest with the packed Belay package, MongoDB and PBM. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { cacheDirectory } from '../../../src/agent/install/settings.ts';
+import { run } from '../kubernetes/tools.ts';
+import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { pbmBuild } from '../pbm.ts';
+
+const CHECKOUT = path.resolve(import.meta.dirname, '../../..');
+const CACHE = path.join(cacheDirectory(process.env), 'test-systemd');
+const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl';
+/** The guest has no udev, so a unit that needs a device would delay the boot. */
+const MASKED = ['serial-getty@.service', 'getty.target', 'timers.target', 'e2scrub_reap.service'];
+
+/** Runs each line of the second serial port as a base64-encoded script, and answers with its status and output. */
+const SHELL = `exec </dev/ttyS1 >/dev/ttyS1
+stty raw -echo
+echo 0
+while read -r script; do
+  bash -ec "$(echo "$script" | base64 -d)" </dev/null >/run/test-output 2>&1
+  echo "$? $(base64 -w0 /run/test-output)"
+done
+`;
+
+/** The cloud kernel has NVMe and ext4 built in, so it is only unpacked and gets no initrd. */
+const KERNEL = `apt-get download $(apt-cache depends linux-image-cloud-amd64 | sed -n 's/ *Depends: //p')
+dpkg --fsys-tarfile linux-image-*.deb | tar -x --keep-directory-symlink
+rm linux-image-*.deb
+chroot . depmod $(ls lib/modules)`;
+
+/** Cached between runs. */
+export async function debianRoot(): Promise<string> {
+  const root = path.join(CACHE, 'bookworm');
+  if (fs.existsSync(`${root}.complete`)) return root;
+  fs.rmSync(root, { recursive: true, force: true });
+  fs.mkdirSync(root, { recursive: true });
+  // In its own mount namespace, an interrupted debootstrap leaves nothing mounted.
+  const options = ['--variant=minbase', `--include=${PACKAGES}`];
+  await run('unshare', ['--mount', 'debootstrap', ...options, 'bookworm', root]);
+  await run('sh', ['-ec', KERNEL], { cwd: root });
+  fs.rmSync(path.join(root, 'var/cache/apt'), { recursive: true });
+  fs.writeFileSync(`${root}.complete`, '');
+  return root;
+}
+
+export interface Image {
+  readonly kernel: string;
+  readonly disk: string;
+}
+
+export async function buildImage(scratch: string): Promise<Image> {
+  const [debian, root] = [await debianRoot(), path.join(scratch, 'root')];
+  await run('cp', ['-a', debian, root]);
+  const at = (file: string): string => {
+    fs.mkdirSync(path.dirname(path.join(root, file)), { recursive: true });
+    return path.join(root, file);
+  };
+  fs.writeFileSync(at('etc/hostname'), 'db1\n');
+  fs.writeFileSync(at('etc/hosts'), '127.0.0.1 localhost db1\n');
+  fs.writeFileSync(at('etc/resolv.conf'), '');
+  fs.writeFileSync(at('opt/test-shell'), SHELL);
+  fs.writeFileSync(
+    at('etc/systemd/system/test-shell.service'),
+    '[Service]\nUser=root\nExecStart=/bin/sh /opt/test-shell\n',
+  );
+  for (const unit of MASKED) fs.symlinkSync('/dev/null', at(`etc/systemd/system/${unit}`));
+
+  // The guest has no network, so npm runs outside it.
+  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: CHECKOUT });
+  const install = ['install', '--global', '--prefer-offline', '--no-audit', '--prefix', at('usr')];
+  await run('npm', [...install, ...fs.globSync(`${scratch}/*.tgz`)], { cwd: scratch });
+
+  const build = fs.realpathSync(path.join(MONGODB_DIR, MONGODB_8));
+  const mongod = path.join(build, 'bin/mongod');
+  for (const file of [mongod, ...((await run('ldd', [mongod])).match(/\/\S+(?= \(0x)/g) ?? [])])
+    if (file.startsWith(build)) fs.copyFileSync(file, at(file.replace(build, `opt/mongodb/${MONGODB_8}`)));
+  const pbm = await pbmBuild();
+  for (const name of ['pbm', 'pbm-agent'])
+    fs.copyFileSync(path.join(pbm.directory, name), at(`usr/local/bin/${name}`));
+
+  const disk = path.join(scratch, 'disk.img');
+  await run('mke2fs', ['-q', '-t', 'ext4', '-d', root, disk, '16G']);
+  fs.rmSync(root, { recursive: true });
+  return { kernel: fs.globSync(`${debian}/boot/vmlinuz-*`)[0] ?? '', disk };
+}
