@@ -130,7 +130,7 @@ export class Confinement {
         this.#busy.add(path);
         try {
           this.#addMountPoint(path, true);
-          if (storages.includes(path)) await mkdir(path, { recursive: true });
+          if (storages.includes(path)) await mkdir(path, { recursive: true, mode: 0o700 });
           await mount(path);
         } finally {
           this.#busy.delete(path);
