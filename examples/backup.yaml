@@ -15,6 +15,8 @@ metadata:
 spec:
   type: Standalone
   version: "8.0"
+  resources:
+    memory: 2Gi
   maintenance:
     interruption: Allowed
   backup:

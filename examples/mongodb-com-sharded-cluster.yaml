@@ -15,3 +15,7 @@ spec:
       name: my-project
   credentials: my-credentials
   persistent: true
+  shardPodSpec:
+    memory: 1Gi
+  configSrvPodSpec:
+    memory: 1Gi

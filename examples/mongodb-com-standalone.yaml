@@ -11,3 +11,5 @@ spec:
       name: my-project
   credentials: my-credentials
   persistent: true
+  podSpec:
+    memory: 2Gi

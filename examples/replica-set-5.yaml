@@ -13,5 +13,7 @@ spec:
       mode: requireTLS
     authentication:
       modes: [SCRAM-SHA-256]
+  resources:
+    memory: 2Gi
   storage:
     size: 10Gi

@@ -14,5 +14,7 @@ spec:
       mode: requireTLS
     authentication:
       modes: [SCRAM-SHA-256]
+  resources:
+    memory: 2Gi
   storage:
     size: 10Gi

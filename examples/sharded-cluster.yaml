@@ -12,3 +12,5 @@ spec:
   mongodsPerShardCount: 3
   configServerCount: 3
   mongosCount: 2
+  resources:
+    memory: 1Gi

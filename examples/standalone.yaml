@@ -7,5 +7,7 @@ metadata:
 spec:
   type: Standalone
   version: "8.0"
+  resources:
+    memory: 2Gi
   maintenance:
     interruption: Allowed

@@ -34,6 +34,7 @@ export const MODULES: readonly Module[] = [
     imports: ['base', 'model', 'protocol', 'mongodb/plan'],
     pure: true,
   },
+  { name: 'net', purpose: 'HTTP requests through a proxy', imports: [] },
   { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
   { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: WITHOUT_PLANNERS },
   {
@@ -45,7 +46,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'platforms',
     purpose: 'placement, runtimes and volumes of members',
-    imports: CORE,
+    imports: [...CORE, 'net'],
     interfaces: ['channel/agents.ts', 'channel/dedicatedHosts.ts'],
   },
   {
@@ -68,7 +69,16 @@ export const MODULES: readonly Module[] = [
   {
     name: 'server',
     purpose: 'REST and gRPC APIs, and the composition root',
-    imports: [...CORE, 'store', 'security', 'channel', 'platforms', 'maintenance/service', 'mongodb/effects'],
+    imports: [
+      ...CORE,
+      'store',
+      'security',
+      'channel',
+      'platforms',
+      'maintenance/service',
+      'mongodb/effects',
+      'net',
+    ],
   },
   {
     name: 'web',
@@ -79,7 +89,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'agent',
     purpose: 'process supervision and MongoDB commands',
-    imports: [...WITHOUT_PLANNERS, 'channel'],
+    imports: [...WITHOUT_PLANNERS, 'channel', 'net'],
   },
   { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
   {

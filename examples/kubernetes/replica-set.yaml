@@ -16,6 +16,7 @@ spec:
       enabled: true
       modes: [SCRAM]
   podSpec:
+    memory: 2Gi
     persistence:
       single:
         storage: 10Gi

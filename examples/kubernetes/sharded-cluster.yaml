@@ -19,6 +19,7 @@ spec:
       enabled: true
       modes: [SCRAM]
   shardPodSpec:
+    memory: 1Gi
     persistence:
       single:
         storage: 10Gi

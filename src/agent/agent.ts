@@ -30,9 +30,9 @@ import { Inventory } from './host/inventory.ts';
 import { takeLock } from './host/lock.ts';
 import { openJournal } from './host/operationJournal.ts';
 import { Operations } from './host/operations.ts';
-import { keepReserve } from './host/reserve.ts';
 import { productionWarnings } from './host/productionNotes.ts';
-import type { Installer } from './install/installer.ts';
+import { keepReserve } from './host/reserve.ts';
+import { type Installer, UNUSABLE_FIX } from './install/installer.ts';
 import { obtainPbm, type PbmBuild } from './install/pbm.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
@@ -356,8 +356,8 @@ class Agent implements LocalAgent {
   ): Promise<void> {
     const { installer } = this.#options;
     if (!installer?.sources.length || (await this.#executables.found())[product]?.includes(version)) return;
-    this.#log.info('installed', { version, directory: await installer.install(version, progress) });
-    await this.#readHost();
+    const directory = await installer.install(version, progress).finally(() => this.#readHost());
+    this.#log.info('installed', { version, directory });
   }
 
   async #installPbm(mongodVersion: string, progress: (message: string) => void): Promise<PbmBuild> {
@@ -430,11 +430,21 @@ class Agent implements LocalAgent {
       this.#host,
     );
     const startup = [...this.#members.values()].flatMap((member) => member.startupWarnings);
+    const unusable = [...(installer?.unusable ?? [])];
     const host: HostFacts = {
       ...read,
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
       confinesPbm: true,
-      warnings: [...this.#routes.warnings, ...productionWarnings(this.#layout.volumes, startup)],
+      unusable: unusable.map(([version]) => version),
+      warnings: [
+        ...this.#routes.warnings,
+        ...unusable.map(([version, problem]) => ({
+          code: 'UnusableBuild',
+          message: `MongoDB ${version}: ${problem}`,
+          fix: UNUSABLE_FIX,
+        })),
+        ...productionWarnings(this.#layout.volumes, startup),
+      ],
       ...this.#routes.hostFacts,
       ...(this.#membership && { identity: identityFacts(this.#membership) }),
     };

@@ -144,6 +144,7 @@ const host = object({
   fingerprint: text.nullable(),
   executables: z.record(text, list(text)),
   backups: z.enum(['supported', 'simulated']).exactOptional(),
+  unusable: list(text).exactOptional(),
   confinesPbm: flag.exactOptional(),
   warnings: list(object({ code: text, message: text, fix: text })).exactOptional(),
   installable: list(text).nullable().exactOptional(),

@@ -33,6 +33,7 @@ const storage = union<PbmStorage, 'type'>('type', {
     prefix: text,
     endpointUrl: optionalText,
     forcePathStyle: flag,
+    client: z.literal('minio').exactOptional(),
     insecureSkipTLSVerify: flag.exactOptional(),
     caPem: optionalText,
     credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),

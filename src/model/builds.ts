@@ -7,6 +7,7 @@ export interface HostBuilds {
   readonly installed: readonly string[];
   /** Null while the agent is still querying its installation sources. */
   readonly installable: readonly string[] | null;
+  readonly unusable?: readonly string[] | undefined;
 }
 
 export interface BuildRequest {
@@ -22,8 +23,9 @@ export type BuildChoice =
   | { readonly kind: 'probing' | 'none' };
 
 /**
- * Ranks the builds of a series: offered by the most hosts, preferred, same distribution as now, the Percona pin, any Percona
- * build, already installed, newest. Waits for hosts that are probing their sources, unless that cannot change the result.
+ * Ranks the builds of a series: not known to fail on a host, offered by the most hosts, preferred, same distribution as now,
+ * the Percona pin, any Percona build, already installed, newest.
+ * Waits for hosts that are probing their sources, unless that cannot change the result.
  */
 export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[]): BuildChoice {
   const pin = newestOfSeries(request.series)?.version;
@@ -32,6 +34,7 @@ export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[])
     distributionOf(version) === distributionOf(request.current ?? '');
   const rank = (version: string): readonly number[] =>
     [
+      !hosts.some(({ unusable }) => unusable?.includes(version)),
       offers.filter((offer) => offer.includes(version)).length,
       version === request.preferred,
       sameDistribution(version),
@@ -45,7 +48,7 @@ export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[])
     .filter((version) => isSupported(version) || !isSupported(request.series) || sameDistribution(version))
     .map((version) => ({ version, rank: rank(version) }))
     .sort((a, b) => compareRanks(b.rank, a.rank) || compareVersions(b.version, a.version));
-  const isFinal = best?.version === (request.preferred ?? pin) && best?.rank[0] === hosts.length;
+  const isFinal = best?.version === (request.preferred ?? pin) && best?.rank[1] === hosts.length;
   if (!isFinal && hosts.some(({ installable }) => installable === null)) return { kind: 'probing' };
   return best === undefined ? { kind: 'none' } : { kind: 'chosen', version: best.version };
 }

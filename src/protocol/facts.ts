@@ -274,6 +274,8 @@ export interface HostFacts {
   readonly installable?: readonly string[] | null;
   /** Absent for older agents, which know no PBM or storage commands. */
   readonly backups?: 'supported' | 'simulated';
+  /** Versions that were downloaded and do not run here. */
+  readonly unusable?: readonly string[];
   /** The agent knows `PbmGoal.storagePaths`. */
   readonly confinesPbm?: boolean;
   readonly warnings?: readonly HostWarning[];

@@ -35,6 +35,7 @@ export type PbmStorage =
       readonly prefix: string;
       readonly endpointUrl?: string;
       readonly forcePathStyle: boolean;
+      readonly client?: 'minio';
       readonly insecureSkipTLSVerify?: boolean;
       readonly caPem?: string;
       /** Absent: the identity of the host. */

@@ -98,7 +98,8 @@ export class Machine {
       agentVersion: '0',
       os: 'linux',
       cpus: 8,
-      memoryBytes: 32 * GIB,
+      // Memory is not simulated.
+      memoryBytes: 0,
       diskTotalBytes: 100 * GIB,
       diskFreeBytes: this.diskFull ? 0 : 90 * GIB,
       fingerprint: this.name,

@@ -4,6 +4,7 @@ import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import { VERSION_TIMEOUT } from '../limits.ts';
+import { processEnvironment } from '../process/launch.ts';
 
 /** A version as `--version` prints it: `db version v8.0.32-14`. */
 export const VERSION_LINE = /(?:db|mongos) version v(\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/;
@@ -30,10 +31,11 @@ export function openExecutables(
   caches: readonly string[] = [],
 ): Executables {
   const versions = new Map<string, Promise<string | null>>();
+  const failures = new Map<string, string>();
   const versionOf = (file: string): Promise<string | null> => {
     const { mtimeMs, size } = statSync(file);
     const key = `${file} ${mtimeMs} ${size}`;
-    const known = versions.get(key) ?? askVersion(file);
+    const known = versions.get(key) ?? askVersion(file, failures);
     versions.set(key, known);
     // No answer is no fact about the file: a busy machine may have been too slow, a library may come yet.
     void known.then((version) => version === null && versions.delete(key));
@@ -68,10 +70,15 @@ export function openExecutables(
       const file = byVersion.get(version);
       if (file !== undefined) return file;
       const there = [...byVersion.keys()].sort().join(', ') || 'none';
-      throw new BelayError('NoExecutables', `no ${product} ${version} on this host (found: ${there})`, {
-        retry: 'never',
-        fix: `Run belay install ${version}, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
-      });
+      const broken = candidates(product).flatMap((candidate) => failures.get(candidate) ?? []);
+      throw new BelayError(
+        'NoExecutables',
+        [`no ${product} ${version} on this host (found: ${there})`, ...broken].join('; '),
+        {
+          retry: 'never',
+          fix: `Run belay install ${version}, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
+        },
+      );
     },
   };
 }
@@ -103,10 +110,22 @@ function isExecutable(file: string): boolean {
   }
 }
 
-function askVersion(file: string): Promise<string | null> {
+/** Uses a member's environment. Records in `failures` why a file does not run. */
+function askVersion(file: string, failures: Map<string, string>): Promise<string | null> {
   return new Promise((resolve) => {
-    execFile(file, ['--version'], { timeout: VERSION_TIMEOUT }, (_error, stdout) => {
-      resolve(VERSION_LINE.exec(stdout)?.[1] ?? null);
-    });
+    execFile(
+      file,
+      ['--version'],
+      { timeout: VERSION_TIMEOUT, env: processEnvironment({}) },
+      (error, stdout, stderr) => {
+        if (error === null) failures.delete(file);
+        else
+          failures.set(
+            file,
+            `${file} does not run: ${(stderr || stdout).trim().slice(-300) || error.signal || error.code}`,
+          );
+        resolve(VERSION_LINE.exec(stdout)?.[1] ?? null);
+      },
+    );
   });
 }

@@ -6,10 +6,14 @@ import { basename } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
 import { pipeline } from 'node:stream/promises';
 import { formatBytes, GIB, MIB, SECOND } from '../../base/units.ts';
+import { proxiedFetch } from '../../net/proxy.ts';
 import type { InstallJob } from './source.ts';
 
 const MAX_ARCHIVE = 4 * GIB;
 const STALL_TIMEOUT = 30 * SECOND;
+
+/** The site answers, but does not serve the file. */
+export class NotPublished extends Error {}
 
 /** Reads a URL in chunks. Its credentials are sent as basic authentication and never appear in an error. */
 async function* read(
@@ -36,7 +40,9 @@ async function* read(
   } catch (error) {
     const { message, cause } = error as Error;
     const reason = (cause instanceof Error && cause.message) || message;
-    throw new Error(`cannot read ${url.host}${url.pathname}: ${reason}`);
+    throw new (error instanceof NotPublished ? NotPublished : Error)(
+      `cannot read ${url.host}${url.pathname}: ${reason}`,
+    );
   } finally {
     clearTimeout(timer);
     request.abort();
@@ -50,7 +56,9 @@ async function open(
   if (url.protocol === 'file:') return { body: createReadStream(url, { signal }), size: 0 };
   const login = Buffer.from(percentDecode(`${url.username}:${url.password}`)).toString('base64');
   const headers = url.username + url.password === '' ? {} : { authorization: `Basic ${login}` };
-  const response = await fetch(`${url.origin}${url.pathname}`, { headers, signal });
+  const response = await proxiedFetch(`${url.origin}${url.pathname}`, { headers, signal });
+  // Object stores answer 403 for a missing file.
+  if ([403, 404].includes(response.status)) throw new NotPublished(`HTTP ${response.status}`);
   if (!response.ok || response.body === null) throw new Error(`HTTP ${response.status}`);
   return { body: response.body, size: Number(response.headers.get('content-length')) };
 }

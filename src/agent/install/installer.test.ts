@@ -6,7 +6,7 @@ import { checksumLine, releaseArchive, type Site, startSite } from '../../../tes
 import { DEFAULT_VERSION } from '../../model/index.ts';
 import { Installer } from './installer.ts';
 import { type InstallFlags, MONGODB, mongodbInstaller } from './mongodb.ts';
-import { communitySource, perconaPlatform, perconaSource } from './vendor.ts';
+import { communitySource, perconaSource } from './vendor.ts';
 
 const NAME = 'mongodb-linux-x86_64-debian12-8.0.5.tgz';
 let folder: Scratch;
@@ -55,7 +55,6 @@ test.each<[string, () => unknown]>([
   ['contains no SHA-256', () => site.files.set('/SHA256SUMS', '<html>')],
   ['cannot unpack', () => publish(archive.subarray(0, 60))],
   ['has version 8.0.4', async () => publish(await release('8.0.4'))],
-  ['libcurl', async () => publish(await releaseArchive(() => 'echo no libcurl >&2; exit 127'))],
 ])('a failure (%s) leaves nothing behind and can be retried', async (reason, damage) => {
   await damage();
   const one = installer();
@@ -156,11 +155,10 @@ test('both vendors offer and install what their sites have', async () => {
     MONGODB,
     [cache],
     [
-      perconaSource(site.url, () => 'x86_64.noble'),
-      communitySource({
+      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
+      communitySource(() => ['debian13', 'debian12'], {
         cachePath: join(cache, '.list'),
         versionListUrl: `${site.url}/full.json`,
-        distro: 'debian12',
       }),
     ],
   );
@@ -176,11 +174,10 @@ test('a vendor that cannot be queried offers nothing and gives the reason', asyn
     MONGODB,
     [cache],
     [
-      perconaSource(site.url, () => 'x86_64.noble'),
-      communitySource({
+      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
+      communitySource(() => ['debian13', 'debian12'], {
         cachePath: join(cache, '.list'),
         versionListUrl: `${site.url}/full.json`,
-        distro: 'debian12',
       }),
     ],
   );
@@ -189,10 +186,16 @@ test('a vendor that cannot be queried offers nothing and gives the reason', asyn
   expect(one.problems.join()).toMatch(/Percona.*HTTP 404.*Community.*Not Found/);
 });
 
-test('the Percona platform comes from os-release', () => {
-  expect(perconaPlatform('ID=debian\nVERSION_CODENAME=bookworm', 'x64')).toBe('x86_64.bookworm');
-  expect(perconaPlatform('ID="rocky"\nPLATFORM_ID="platform:el9"', 'x64')).toBe('x86_64.ol9');
-  expect(() => perconaPlatform('ID=alpine', 'x64')).toThrow('alpine');
+test('a build that does not run is withdrawn and downloaded once, until another process installs it', async () => {
+  publish(await releaseArchive(() => 'echo no libcurl >&2; exit 127'));
+  const one = installer();
+  await one.probe();
+  await expect(one.install('8.0.5')).rejects.toThrow('libcurl');
+  await expect(one.install('8.0.5')).rejects.toThrow('libcurl');
+  expect([one.installable, downloads(), contents()]).toEqual([[], 1, ['.builds']]);
+  publish(archive);
+  await installer().install('8.0.5');
+  expect(one.installable).toEqual(['8.0.5']);
 });
 
 test('invalid settings and versions are refused', async () => {

@@ -2,13 +2,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { formatDuration, MINUTE, type Millis } from '../../base/units.ts';
+import { formatDuration, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { addBuild, isWritable, lockVersion } from './cache.ts';
-import type { InstallJob, Software, Source } from './source.ts';
+import { type InstallJob, type Software, type Source, UnusableBuild } from './source.ts';
 
 export const INSTALL_TIMEOUT: Millis = 30 * MINUTE;
 const PROBE_TIMEOUT: Millis = 2 * MINUTE;
 const PROBE_RETRY: Millis = 5 * MINUTE;
+const UNUSABLE_RETRY: Millis = 6 * HOUR;
 
 type Progress = InstallJob['progress'];
 
@@ -26,6 +27,7 @@ export class Installer {
   readonly #abort = new AbortController();
   readonly #offers = new Map<Source, Offer>();
   readonly #running = new Map<string, { readonly done: Promise<string>; readonly listeners: Progress[] }>();
+  readonly #unusable = new Map<string, { readonly problem: string; readonly expires: Millis }>();
   #probing: Promise<unknown> | null = null;
 
   constructor(software: Software, directories: readonly string[], sources: readonly Source[]) {
@@ -37,7 +39,17 @@ export class Installer {
   /** Versions that the sources offer. Null until the first probe has ended. */
   get installable(): readonly string[] | null {
     if (this.#offers.size < this.sources.length) return null;
-    return [...new Set([...this.#offers.values()].flatMap((offer) => offer.versions))].sort();
+    const { unusable } = this;
+    const offered = [...this.#offers.values()].flatMap((offer) => offer.versions);
+    return [...new Set(offered)].filter((version) => !unusable.has(version)).sort();
+  }
+
+  /** Versions that were downloaded and did not run, with the reason. They are neither offered nor downloaded for a while. */
+  get unusable(): ReadonlyMap<string, string> {
+    for (const [version, { expires }] of this.#unusable)
+      if (expires <= Date.now() || this.directories.some((directory) => existsSync(join(directory, version))))
+        this.#unusable.delete(version);
+    return new Map([...this.#unusable].map(([version, { problem }]) => [version, problem]));
   }
 
   /** Why sources offered nothing at the last probe. */
@@ -107,6 +119,8 @@ export class Installer {
     if (!this.#software.supports(job.version)) throw new Error('this is not a supported release');
     const cached = await this.#cached(job.version);
     if (cached !== null) return cached;
+    const problem = this.unusable.get(job.version);
+    if (problem !== undefined) throw unusableError(problem);
     if (this.sources.length === 0)
       throw new BelayError('InstallFailed', 'installation is turned off', {
         fix: 'specify a source with --install-sources',
@@ -138,6 +152,7 @@ export class Installer {
 
   async #fromSources(directory: string, job: Omit<InstallJob, 'target'>): Promise<string> {
     const problems: string[] = [];
+    let unusable = false;
     for (const source of this.sources) {
       job.signal.throwIfAborted();
       try {
@@ -149,9 +164,13 @@ export class Installer {
         return join(directory, job.version);
       } catch (error) {
         problems.push(problemOf(source, error));
+        unusable ||= error instanceof UnusableBuild;
       }
     }
-    throw new Error(problems.join('; '));
+    const problem = problems.join('; ');
+    if (!unusable) throw new Error(problem);
+    this.#unusable.set(job.version, { problem, expires: Date.now() + UNUSABLE_RETRY });
+    throw unusableError(problem);
   }
 
   async #within<T>(limit: Millis, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -170,6 +189,12 @@ export class Installer {
     await Promise.allSettled([this.#probing, ...[...this.#running.values()].map(({ done }) => done)]);
   }
 }
+
+export const UNUSABLE_FIX =
+  'install the system packages that it needs and restart the agent, or choose another version';
+
+const unusableError = (problem: string): BelayError =>
+  new BelayError('InstallFailed', problem, { fix: UNUSABLE_FIX });
 
 const problemOf = (source: Source, error: unknown): string =>
   `${source.name}: ${asBelayError(error).message}`;

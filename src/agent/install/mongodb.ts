@@ -8,9 +8,10 @@ import { PRODUCTS, VERSION_LINE } from '../host/executables.ts';
 import { processEnvironment } from '../process/launch.ts';
 import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
+import { type ArchiveTargets, archiveTargets } from './distributions.ts';
 import { Installer } from './installer.ts';
 import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
-import type { Software } from './source.ts';
+import { type Software, UnusableBuild } from './source.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
 export type { InstallFlags };
@@ -26,12 +27,14 @@ export const MONGODB: Software = {
         ['--version'],
         options,
       ).catch((error) => {
-        if (error.code === 'ENOENT') throw new Error(`bin/${product} is missing or built for another system`);
+        if (error.killed) throw new Error(`${product} --version timed out`);
+        if (error.code === 'ENOENT')
+          throw new UnusableBuild(`bin/${product} is missing or built for another system`);
         const reason =
           error.signal === 'SIGILL'
             ? 'the processor lacks AVX or ARMv8.2-A'
             : error.stderr?.trim().slice(-300) || error.signal || error.code;
-        throw new Error(`${product} does not run on this host: ${reason}`);
+        throw new UnusableBuild(`${product} does not run on this host: ${reason}`);
       });
       const actual = VERSION_LINE.exec(stdout)?.[1] ?? 'unknown';
       if (actual !== version) throw new Error(`${product} has version ${actual}, not ${version}`);
@@ -49,9 +52,13 @@ export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, da
   const cache = resolve(env['BELAY_INSTALL_DIR'] || join(cacheDirectory(env), 'mongodb'));
   const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'mongodb')])])];
   const directory = directories.find(isWritable) ?? cache;
+  const targets = (): ArchiveTargets => archiveTargets(env['BELAY_INSTALL_OS']);
   const sources = chooseSources(flags, env, versionOf, {
     conda: [condaSource('mongodb', env, join(directory, '.conda'))],
-    vendor: [perconaSource(), communitySource({ cachePath: join(directory, '.releases.json.gz') })],
+    vendor: [
+      perconaSource(() => targets().percona),
+      communitySource(() => targets().community, { cachePath: join(directory, '.releases.json.gz') }),
+    ],
     go: [],
   });
   return new Installer(MONGODB, directories, sources);

@@ -23,3 +23,6 @@ export interface Software {
   /** Throws unless the directory holds a build of this version that runs on this host. */
   verify(directory: string, version: string): Promise<void>;
 }
+
+/** From `verify`: the build does not run on this host, so downloading it again would not help. */
+export class UnusableBuild extends Error {}

@@ -1,24 +1,33 @@
 /** The release archives of Percona Server for MongoDB and MongoDB Community, with their published checksums. */
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { extname } from 'node:path';
-import { parseEnv } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { HOUR, MINUTE } from '../../base/units.ts';
 import { CATALOG, distributionOf, SERIES, seriesOf } from '../../model/index.ts';
-import { installArchive, readChecksums } from './archive.ts';
+import { installArchive, NotPublished, readChecksums } from './archive.ts';
 import type { Source } from './source.ts';
 
 /** Percona publishes no index: the pinned builds are probed, and any other release is found by its URL. */
 export function perconaSource(
+  targets: () => readonly string[],
   site = 'https://downloads.percona.com/downloads',
-  platform = (): string => perconaPlatform(readFileSync('/etc/os-release', 'utf8'), process.arch),
+  arch: string = process.arch,
 ): Source {
   const locate = async (version: string, signal: AbortSignal): Promise<readonly [URL, string]> => {
+    if (arch !== 'x64') throw new Error(`no archives are published for ${arch}`);
     const release = `percona-server-mongodb-${version}`;
-    const url = `${site}/percona-server-mongodb-${seriesOf(version)}/${release}/binary/tarball/${release}-${platform()}-minimal.tar.gz`;
-    const [{ sha256 }] = await readChecksums(new URL(`${url}.sha256sum`), signal);
-    return [new URL(url), sha256];
+    let missing: unknown;
+    for (const target of targets()) {
+      const url = `${site}/percona-server-mongodb-${seriesOf(version)}/${release}/binary/tarball/${release}-x86_64.${target}-minimal.tar.gz`;
+      try {
+        const [{ sha256 }] = await readChecksums(new URL(`${url}.sha256sum`), signal);
+        return [new URL(url), sha256];
+      } catch (error) {
+        if (!(error instanceof NotPublished)) throw error;
+        missing ??= error;
+      }
+    }
+    throw missing;
   };
   return {
     name: 'vendor (Percona)',
@@ -37,28 +46,20 @@ export function perconaSource(
   };
 }
 
-/** The platform in Percona's file names, such as `x86_64.noble`, from the text of `/etc/os-release`. */
-export function perconaPlatform(osRelease: string, arch: string): string {
-  if (arch !== 'x64') throw new Error(`no archives are published for ${arch}`);
-  const { ID = 'this system', PLATFORM_ID = '', UBUNTU_CODENAME, VERSION_CODENAME } = parseEnv(osRelease);
-  const enterpriseLinux = /^platform:el(\d+)$/.exec(PLATFORM_ID)?.[1];
-  const system = enterpriseLinux === undefined ? UBUNTU_CODENAME || VERSION_CODENAME : `ol${enterpriseLinux}`;
-  if (!system) throw new Error(`no archives are known for ${ID}`);
-  return `x86_64.${system}`;
-}
-
 /** The options are those of `mongodb-download-url`. */
-export function communitySource(options: {
-  readonly cachePath: string;
-  readonly versionListUrl?: string;
-  readonly distro?: string;
-}): Source {
+export function communitySource(
+  targets: () => readonly string[],
+  options: {
+    readonly cachePath: string;
+    readonly versionListUrl?: string;
+  },
+): Source {
   const lookUp = async (
     versions: readonly string[],
     signal: AbortSignal,
   ): Promise<readonly { version: string; url: string }[]> => {
     const script = new URL(`./communityWorker${extname(import.meta.url)}`, import.meta.url);
-    const worker = new Worker(script, { workerData: { ...options, versions } });
+    const worker = new Worker(script, { workerData: { ...options, versions, targets: targets() } });
     // An error after a timeout must not end the agent.
     worker.on('error', () => {});
     const timeout = AbortSignal.timeout(MINUTE);
@@ -83,7 +84,7 @@ export function communitySource(options: {
     install: async (job) => {
       if (distributionOf(job.version) !== 'community') throw new Error('not a Community version');
       const [download] = await lookUp([job.version], job.signal);
-      if (download === undefined) throw new Error(`no archive of ${job.version} for this platform`);
+      if (download === undefined) throw new Error(`no archive of ${job.version} for ${targets().join(', ')}`);
       const [{ sha256 }] = await readChecksums(new URL(`${download.url}.sha256`), job.signal);
       await installArchive(new URL(download.url), sha256, job);
     },

@@ -2,11 +2,9 @@
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import type { Document } from 'mongodb';
-import { secret } from '../../base/secret.ts';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { compareVersions } from '../../model/series.ts';
-import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
+import type { PbmJob } from '../../protocol/pbm.ts';
 import type { PbmBuild } from '../install/pbm.ts';
 import { processEnvironment } from '../process/launch.ts';
 
@@ -36,69 +34,6 @@ export function errorText(stdout: string, stderr: string): string {
   } catch {
     return (/^Error: (.*?)(?:\nUsage:|$(?!.))/ms.exec(stderr)?.[1] ?? stderr).trim();
   }
-}
-
-/** Only fields that all supported versions know: PBM rejects unknown ones. */
-export function storageConfig(storage: PbmStorage): object {
-  if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };
-  const {
-    region,
-    endpointUrl,
-    forcePathStyle,
-    bucket,
-    prefix,
-    insecureSkipTLSVerify,
-    credentials,
-    serverSideEncryption: sse,
-  } = storage;
-  return {
-    type: 's3',
-    s3: {
-      region,
-      endpointUrl,
-      forcePathStyle,
-      bucket,
-      prefix,
-      insecureSkipTLSVerify,
-      credentials: credentials && {
-        'access-key-id': credentials.accessKeyId.reveal(),
-        'secret-access-key': credentials.secretAccessKey.reveal(),
-      },
-      serverSideEncryption: sse && { sseAlgorithm: sse.algorithm, kmsKeyID: sse.kmsKeyId },
-    },
-  };
-}
-
-/** The inverse of `storageConfig`. */
-export function storageFromConfig({ filesystem, s3, minio }: Document): PbmStorage {
-  if (!s3 && !minio) return { type: 'filesystem', path: filesystem.path };
-  const {
-    region,
-    bucket,
-    prefix = '',
-    forcePathStyle = true,
-    insecureSkipTLSVerify,
-    credentials: keys,
-    serverSideEncryption: sse,
-  } = s3 ?? minio;
-  return {
-    type: 's3',
-    region,
-    bucket,
-    prefix,
-    forcePathStyle,
-    insecureSkipTLSVerify,
-    endpointUrl: s3 ? s3.endpointUrl : `${minio.secure ? 'https' : 'http'}://${minio.endpoint}`,
-    ...(keys?.['access-key-id'] && {
-      credentials: {
-        accessKeyId: secret(keys['access-key-id']),
-        secretAccessKey: secret(keys['secret-access-key']),
-      },
-    }),
-    ...(sse?.sseAlgorithm && {
-      serverSideEncryption: { algorithm: sse.sseAlgorithm, kmsKeyId: sse.kmsKeyID || undefined },
-    }),
-  };
 }
 
 /** UTC, without the trailing Z that PBM rejects. */

@@ -7,9 +7,9 @@ import { type Document, type FindOptions, type MongoClient, type ObjectId, Times
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { type PbmBackup, type PbmInventory, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
-import { storageFromConfig } from './cli.ts';
 import { backupMetadata, backupOf, type Chunk, isStale, mergeChunks, rangesOf } from './metadata.ts';
 import type { Redactor } from './redact.ts';
+import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
 const BOUNDED = { timeoutMS: 10 * SECOND };
 const MAJORITY = { ...BOUNDED, writeConcern: { w: 'majority' } } as const;
@@ -40,16 +40,13 @@ interface Config {
   readonly profile?: boolean;
   readonly epoch?: Timestamp;
   readonly pitr?: { readonly enabled?: boolean };
-  readonly storage?: {
-    readonly filesystem?: { readonly path: string };
-    readonly s3?: { readonly bucket: string; readonly credentials?: Readonly<Record<string, string>> };
-  };
+  readonly storage?: StoredConfig;
 }
 
 type Node = PbmInventory['nodes'][number] & { readonly alive: boolean; readonly primary: boolean };
 
 function locationOf(config: Config | undefined): string | null {
-  const storage = config?.storage?.s3 ?? config?.storage?.filesystem;
+  const storage = bucketOf(config?.storage) ?? config?.storage?.filesystem;
   return storage ? storageLocation(storage) : null;
 }
 
@@ -90,14 +87,14 @@ export class PbmCollections {
   async #configs(): Promise<readonly Config[]> {
     const configs = await this.#find<Config>('pbmConfig');
     for (const { storage } of configs)
-      this.#redactor.add(Object.values(storage?.s3?.credentials ?? {}).map(secret));
+      this.#redactor.add(Object.values(bucketOf(storage)?.credentials ?? {}).map(secret));
     return configs;
   }
 
   /** Whether this is the main storage already, with the same keys. */
   async usesStorage(storage: PbmStorage): Promise<boolean> {
     const main = (await this.#configs()).find(({ profile }) => !profile);
-    const stored = main?.storage?.s3?.credentials;
+    const stored = bucketOf(main?.storage)?.credentials;
     const wanted = storage.type === 's3' ? storage.credentials : undefined;
     return (
       locationOf(main) === storageLocation(storage) &&
@@ -221,7 +218,7 @@ export class PbmCollections {
 
   async backups(filter: { readonly name?: string } = {}): Promise<readonly PbmBackup[]> {
     const now = await this.#now();
-    const projection = { conditions: 0, n: 0, 'store.s3': 0, 'replsets.conditions': 0, 'replsets.files': 0 };
+    const projection = { conditions: 0, n: 0, 'store.s3': 0, 'store.minio': 0, 'replsets.conditions': 0, 'replsets.files': 0 };
     const found = await this.#find(
       'pbmBackups',
       { name: { $not: ALIAS }, ...filter },

@@ -2,8 +2,9 @@
 import { mkdir } from 'node:fs/promises';
 import { MINUTE } from '../../base/units.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
-import { pbmTime, storageConfig, type TransferJob } from './cli.ts';
+import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
+import { storageConfig } from './storageConfig.ts';
 
 const RESYNC = ['config', '--force-resync'];
 
@@ -19,7 +20,7 @@ export async function runRepeatable(
       return job.enabled || slicingStopped(context);
     case 'addProfile':
       await removeProfile(context, job.name);
-      await send(context, ['profile', 'add', job.name], { storage: await prepare(job.storage) });
+      await send(context, ['profile', 'add', job.name], { storage: await prepare(context, job.storage) });
       return send(context, ['profile', 'sync', job.name]);
     case 'removeProfile':
       return removeProfile(context, job.name);
@@ -39,16 +40,19 @@ export async function runRepeatable(
 async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'configure' }>): Promise<void> {
   const unchanged = await context.collections.usesStorage(job.storage);
   const { enabled, oplogSpanMin, compression } = job.pitr;
-  const config = { storage: await prepare(job.storage), pitr: { enabled, oplogSpanMin, compression } };
+  const config = {
+    storage: await prepare(context, job.storage),
+    pitr: { enabled, oplogSpanMin, compression },
+  };
   const resynced = await send(context, ['config', '--file'], config);
   // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
   if (!resynced && (job.resync || context.retry || !unchanged)) await send(context, RESYNC);
 }
 
 /** PBM writes world-readable files, so a new directory is made private. */
-async function prepare(storage: PbmStorage): Promise<object> {
+async function prepare({ process }: JobContext, storage: PbmStorage): Promise<object> {
   if (storage.type === 'filesystem') await mkdir(storage.path, { recursive: true, mode: 0o700 });
-  return storageConfig(storage);
+  return storageConfig(storage, (await process.build()).version);
 }
 
 async function removeProfile(context: JobContext, name: string): Promise<void> {

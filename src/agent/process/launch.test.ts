@@ -87,3 +87,14 @@ test('the agent’s unit ends only the agent: members are adopted by the next on
   );
   expect(unit).toMatch(/^KillMode=process$/m);
 });
+
+test.each([
+  ['5.15.0-91', true],
+  ['6.18.2', true],
+  ['6.19.0', false],
+  ['7.3.0', false],
+])('members on Linux %s get GLIBC_TUNABLES: %s', (kernel, passed) => {
+  expect('GLIBC_TUNABLES' in processEnvironment({}, { GLIBC_TUNABLES: 'glibc.pthread.rseq=0' }, kernel)).toBe(
+    passed,
+  );
+});

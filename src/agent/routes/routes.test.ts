@@ -95,6 +95,9 @@ test.each([
   [{ publicIp: ['192.0.2.1'], bindIp: ['::ffff:192.0.2.1'] }, 'not a plain IP address'],
   [{ publicIp: ['192.0.2.1'], bindIp: ['10.0.0.1'], publicAddress: 'DB1' }, 'other than --address'],
   [{ publicAddress: 'db1.example.com' }, 'need --public-ip'],
+  [{ privateCidr: ['10.0.0.0/8'] }, 'need --public-ip'],
+  [{ publicIp: ['10.0.0.5'], privateCidr: ['0.0.0.0/0'] }, 'excludes external clients'],
+  [{ publicIp: ['10.0.0.5'], privateCidr: ['10.1.0.0/16'] }, 'does not contain 10.0.0.5'],
   [{ bindIp: ['eth0'] }, 'not a plain IP address'],
 ])('the agent refuses %j', (flags, message) => {
   expect(() => networkOptions(flags, 'db1')).toThrow(message);

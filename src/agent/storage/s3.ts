@@ -1,15 +1,18 @@
 /** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
 
+import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
+import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import type { StorageFiles } from './files.ts';
 
 type S3Storage = Extract<PbmStorage, { type: 's3' }>;
 
 export function s3Client({
+  bucket,
   region,
   endpointUrl,
   forcePathStyle,
@@ -20,6 +23,9 @@ export function s3Client({
   const trusted = endpointUrl?.startsWith('http:')
     ? []
     : [...getCACertificates(), ...getCACertificates('system')];
+  const target = new URL(endpointUrl ?? `https://s3.${region}.amazonaws.com`);
+  if (!forcePathStyle) target.hostname = `${bucket}.${target.hostname}`;
+  const proxy = agentProxy(target);
   return new S3({
     region,
     forcePathStyle,
@@ -34,7 +40,9 @@ export function s3Client({
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
+      httpAgent: proxy,
       httpsAgent: {
+        ...proxy,
         secureContext: createSecureContext({ ca: caPem ? [...trusted, caPem] : trusted }),
         rejectUnauthorized: !insecureSkipTLSVerify,
       },
@@ -77,7 +85,9 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,
         SSEKMSKeyId: sse.kmsKeyId,
       };
-      await client.putObject({ Bucket, Key: root + key, Body, ...encryption }, options);
+      // A bucket with Object Lock refuses uploads without a checksum.
+      const ContentMD5 = createHash('md5').update(Body).digest('base64');
+      await client.putObject({ Bucket, Key: root + key, Body, ContentMD5, ...encryption }, options);
     },
     remove: async (key) => {
       await client.deleteObject({ Bucket, Key: root + key }, options);

@@ -14,7 +14,10 @@ export const signInFlags = (command: Command): Command =>
     .option('--oidc-client-id <id>', 'client ID; set its secret in BELAY_OIDC_CLIENT_SECRET')
     .option('--oidc-group <mapping...>', 'GROUP=ROLE, or GROUP=ROLE:NAMESPACE,NAMESPACE')
     .option('--oidc-groups-claim <claim>', 'claim that lists the groups (default: groups)')
-    .option('--oidc-scopes <scopes>', 'scopes to request (default: "openid email groups")');
+    .option(
+      '--oidc-scopes <scopes>',
+      'scopes to request (default: openid, email and, if the provider supports it, groups)',
+    );
 
 export function accessCommands(program: Command, verb: MakeVerb): void {
   verb(program, 'console', 'print a single-use link that signs you in to the web console', async (context) =>

@@ -80,13 +80,7 @@ export function signInOf(flags: SignInFlags, env: NodeJS.ProcessEnv): SignInOpti
 
 function oidcOf(flags: SignInFlags, secret: string | undefined): OidcOptions | undefined {
   if (!Object.keys(flags).some((name) => name.startsWith('oidc'))) return undefined;
-  const {
-    oidcIssuer,
-    oidcClientId,
-    oidcGroup,
-    oidcGroupsClaim = 'groups',
-    oidcScopes = 'email groups',
-  } = flags;
+  const { oidcIssuer, oidcClientId, oidcGroup, oidcGroupsClaim = 'groups', oidcScopes } = flags;
   if (!oidcIssuer || !oidcClientId || !oidcGroup)
     throw usage('OIDC needs --oidc-issuer, --oidc-client-id and --oidc-group', 'pass all three');
   if (flags.consoleUrl === undefined && !isLoopback(parseAddress(flags.listen).host))
@@ -95,7 +89,10 @@ function oidcOf(flags: SignInFlags, secret: string | undefined): OidcOptions | u
     issuer: secureUrl('--oidc-issuer', oidcIssuer).href,
     clientId: oidcClientId,
     clientSecret: secret ? new Secret(secret) : null,
-    scopes: [...new Set(['openid', ...(oidcScopes.match(/[^\s,]+/g) ?? [])])].join(' '),
+    scopes:
+      oidcScopes === undefined
+        ? null
+        : [...new Set(['openid', ...(oidcScopes.match(/[^\s,]+/g) ?? [])])].join(' '),
     groupsClaim: oidcGroupsClaim,
     groups: oidcGroup.map(parseGroup),
   };

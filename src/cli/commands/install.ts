@@ -36,12 +36,31 @@ export async function install(wanted: string, flags: InstallFlags, io: Io): Prom
       terminal.out(build.directory);
       return;
     }
-    const version = parsed.kind === 'exact' ? wanted : await bestBuild(installer, wanted);
+    const version = parsed.kind === 'exact' ? wanted : await installSeries(installer, wanted, terminal.err);
     const directory = await installer.install(version, terminal.err);
     terminal.err(`MongoDB ${version} is installed`);
     terminal.out(path.join(directory, 'bin'));
   } catch (error) {
     throw interrupted.aborted ? new Exit(EXIT.interrupted) : error;
+  }
+}
+
+/** Installs the best build of the series that runs on this host, and returns its version. */
+async function installSeries(
+  installer: Installer,
+  series: string,
+  progress: (message: string) => void,
+): Promise<string> {
+  for (;;) {
+    const version = await bestBuild(installer, series);
+    const wasUnusable = installer.unusable.has(version);
+    try {
+      await installer.install(version, progress);
+      return version;
+    } catch (error) {
+      if (wasUnusable || !installer.unusable.has(version)) throw error;
+      progress((error as Error).message);
+    }
   }
 }
 
@@ -55,7 +74,7 @@ async function bestBuild(installer: Installer, series: string): Promise<string> 
   if (cached.kind === 'chosen') return cached.version;
   throw new BelayError(
     'InstallFailed',
-    [`no source offers MongoDB ${series}`, ...installer.problems].join('; '),
+    [`no source offers MongoDB ${series}`, ...installer.unusable.values(), ...installer.problems].join('; '),
     {
       fix: 'put micromamba on PATH, or provide a release archive with --archive or --install-mirror',
     },

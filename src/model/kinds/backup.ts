@@ -47,6 +47,12 @@ const s3Schema = z.strictObject({
   region: z.string().default('us-east-1').describe('Region of the bucket.'),
   endpointUrl: url.optional().describe('URL of an S3-compatible service. Defaults to Amazon S3.'),
   prefix: prefix.default('').describe('Key prefix in the bucket. Each cluster uses its own path under it.'),
+  client: z
+    .enum(['aws', 'minio'])
+    .optional()
+    .describe(
+      "PBM's S3 client: aws (the default), or minio for a service that rejects the AWS client's uploads. PBM before 2.12 always uses aws.",
+    ),
   forcePathStyle: z
     .boolean()
     .default(true)

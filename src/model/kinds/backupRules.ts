@@ -42,9 +42,26 @@ export function backupRules(document: Loose): Found {
   };
 }
 
+function minioProblems(spec: Loose): readonly Problem[] {
+  if (spec['client'] !== 'minio') return [];
+  const rules = [
+    [
+      'endpointUrl',
+      /^https?:\/\/[^/?#]+\/*$/.test(textAt(spec, 'endpointUrl') ?? ''),
+      'must be a URL without a path',
+    ],
+    ['credentialsSecretRef', spec['credentialsSecretRef'] !== undefined, 'is required'],
+    ['serverSideEncryption', spec['serverSideEncryption'] === undefined, 'must be set on the bucket instead'],
+  ] as const;
+  return rules
+    .filter(([, holds]) => !holds)
+    .map(([field, , rule]) => ({ path: `spec.${field}`, message: `${rule} when spec.client is minio` }));
+}
+
 export function backupStorageRules(document: Loose): Found {
   const found: Found = { problems: [], warnings: [] };
   const spec = mapAt(document, 'spec');
+  found.problems.push(...minioProblems(spec));
   const unverified = spec['insecureSkipTLSVerify'] === true;
   const plain = /^http:/i.test(textAt(spec, 'endpointUrl') ?? '');
   if (unverified) {

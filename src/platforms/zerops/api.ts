@@ -6,6 +6,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { isLoopback } from '../../model/network.ts';
+import { proxiedFetch } from '../../net/proxy.ts';
 import { failureSchema } from './schemas.ts';
 
 const PAGE_SIZE = 1000;
@@ -191,7 +192,7 @@ export class Api {
     const timeout = AbortSignal.timeout(limit);
     try {
       const signal = AbortSignal.any([this.#options.signal, timeout]);
-      const response = await fetch(url, { ...init, redirect: 'error', signal });
+      const response = await proxiedFetch(url, { ...init, redirect: 'error', signal });
       return [response, await response.text()];
     } catch (error) {
       this.#options.signal.throwIfAborted();

@@ -71,7 +71,11 @@ export class Inventory {
     const items: ServiceFacts[] = [];
     if (runtime && ofRuntime) {
       // Without a port the planner repeats the import, which completes the pair, instead of adopting it.
-      const complete = isUsable(runtime) && volume !== null && isUsable(volume) && ofVolume?.marked;
+      const complete =
+        isUsable(runtime) &&
+        volume !== null &&
+        (runtime.activeAppVersion ? !isChanging(volume) : isUsable(volume)) &&
+        ofVolume?.marked;
       const port = complete ? ofRuntime.port : null;
       const withoutMember = await this.#lacksMember(host, runtime.id);
       items.push({

@@ -8,10 +8,13 @@ import { dataDirectory, runtimeName, volumeName } from './names.ts';
 import { encodeMarker, OWNER_VARIABLE, PORT_VARIABLE } from './ownership.ts';
 
 const BASE = 'ubuntu@24.04';
+/** The smallest Local Storage. */
+const MIN_VOLUME_GB = 5;
 const toYaml = (document: unknown): string => stringify(document, { version: '1.1', lineWidth: 0 });
 const roundUp = (bytes: Bytes, stepGb: number): number => Math.ceil(bytes / GIB / stepGb) * stepGb;
 
-export const diskGb = (bytes: Bytes | null): number => Math.max(1, roundUp(bytes ?? 10 * GIB, 0.5));
+export const diskGb = (bytes: Bytes | null): number =>
+  Math.max(MIN_VOLUME_GB, roundUp(bytes ?? 10 * GIB, 0.5));
 
 /** A value in the spec is fixed. Without one, Zerops scales within a small range. */
 export function limitsOf({
@@ -35,7 +38,7 @@ export function importYaml(spec: MemberSpec, port: number, names: readonly strin
       type: 'local-storage:single@1',
       priority: 20,
       // A router stores only its configuration and logs.
-      verticalAutoscaling: { minDisk: spec.product === 'mongos' ? 1 : maxDisk, maxDisk },
+      verticalAutoscaling: { minDisk: spec.product === 'mongos' ? MIN_VOLUME_GB : maxDisk, maxDisk },
       vault: marker,
     },
     {
@@ -73,7 +76,8 @@ export function deployYaml(
   const deploy = {
     // Two containers must never open the same data files.
     temporaryShutdown: true,
-    readinessCheck: { exec: { command: '/var/www/ready' }, failureTimeout: 300, retryPeriod: 5 },
+    // Unlike its published schema, the API requires durations with a unit, from 10 s to 1 h.
+    readinessCheck: { exec: { command: '/var/www/ready' }, failureTimeout: '300s', retryPeriod: '10s' },
   };
   const run = {
     base: BASE,

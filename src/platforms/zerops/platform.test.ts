@@ -296,3 +296,22 @@ test("another project's listing does not prove that a member is gone", async () 
   });
   expect(listing).toMatchObject({ usable: false, error: expect.stringContaining('another Zerops project') });
 });
+
+test('a volume that is FAILED after a refused deletion is used again, and never deleted', async () => {
+  const { runtime, volume } = await deployed();
+  expect(await member.outcome(platform.deleteVolume(volume, attempt()))).toMatchObject(failed('mounted'));
+  await member.succeeds(platform.deleteRuntime(runtime, attempt()));
+  const reused = { result: { volumeId: volume.id } };
+  expect(await create()).toMatchObject(reused);
+  fake.processes.clear();
+  expect(await create()).toMatchObject(failed('may hold data'));
+  expect(await create(volume.id)).toMatchObject(reused);
+  expect(fake.service(volume.id).status).toBe('SERVICE_FAILED');
+});
+
+test('a volume whose creation failed is created again', async () => {
+  fake.processFaults.push([/create .*v$/, 'error']);
+  expect(await create()).toMatchObject(failed('no capacity'));
+  const { volume } = await member.create();
+  expect(fake.service(volume.id).status).toBe('ACTIVE');
+});

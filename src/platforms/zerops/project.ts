@@ -73,6 +73,16 @@ export class Project {
     });
   }
 
+  /** The outcome of the process that created the service, if Zerops still lists it. */
+  async creation({ id }: Service): Promise<'succeeded' | 'failed' | 'unknown'> {
+    const processes = await this.api.list(`/service-stack/${id}/process`, processSchema);
+    const ended = processes.filter(
+      ({ actionName, status }) => actionName === 'stack.create' && ENDED.test(status),
+    );
+    if (ended.length === 0) return 'unknown';
+    return ended.some(({ status }) => /^(FINISHED|DONE)$/.test(status)) ? 'succeeded' : 'failed';
+  }
+
   /** Throws if the process fails or is cancelled. Zerops may forget a process, so callers must also check its effect. */
   async finish({ id }: Process): Promise<void> {
     const process = await this.api.until(`Zerops process ${id}`, PROCESS_LIMIT, async () => {

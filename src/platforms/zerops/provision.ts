@@ -50,23 +50,44 @@ export async function claimServices(
   return { runtime, volume };
 }
 
+/** A working volume also has the status FAILED, after Zerops has refused to delete it. */
+async function volumeCreationFailed(
+  project: Project,
+  spec: MemberSpec,
+  { runtime, volume }: Record<'runtime' | 'volume', Service | null>,
+): Promise<boolean> {
+  if (volume?.status !== 'FAILED' || volume.id === spec.volume.id || runtime?.activeAppVersion) return false;
+  const creation = await project.creation(volume);
+  if (creation !== 'unknown') return creation === 'failed';
+  throw new BelayError(
+    'PlatformFailed',
+    `Zerops volume ${volume.name} is FAILED and may hold data; check it, then delete it in Zerops`,
+  );
+}
+
 export async function createServices(project: Project, spec: MemberSpec, port: number): Promise<JobResult> {
   const name = runtimeName(spec.hostname);
   const before = await claimServices(project, spec);
+  const broken = await volumeCreationFailed(project, spec, before);
   const missing: string[] = [];
   for (const [wanted, service] of [
     [name, before.runtime],
     [volumeName(name), before.volume],
   ] as const) {
-    // A volume holds no data until its id is recorded and its runtime deployed.
     const unused =
-      service?.status === 'FAILED' && service.id !== spec.volume.id && !before.runtime?.activeAppVersion;
+      service?.status === 'FAILED' &&
+      (service === before.volume ? broken : !before.runtime?.activeAppVersion);
     if (unused) await project.delete(service);
     if (unused || service === null) missing.push(wanted);
   }
   const { runtime, volume } =
     missing.length === 0 ? before : await importServices(project, spec, importYaml(spec, port, missing));
-  if (runtime === null || volume === null || !isUsable(runtime) || !isUsable(volume))
+  if (
+    runtime === null ||
+    volume === null ||
+    !isUsable(runtime) ||
+    (volume.id !== before.volume?.id && !isUsable(volume))
+  )
     throw new BelayError(
       'PlatformFailed',
       `Zerops service ${name} is ${runtime?.status ?? 'missing'}, and its volume is ${volume?.status ?? 'missing'}`,

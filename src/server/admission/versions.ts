@@ -32,6 +32,8 @@ import { matchesSelector } from './hostSelector.ts';
 
 /** The version of the last `mongodb.com/v1` document. It tells a re-applied document from one with a new version. */
 const REQUESTED_VERSION = 'belay.dev/requested-version';
+/** The first build, if Belay chose it before all hosts had it. It is chosen again if it turns out not to run. */
+const UNTRIED_VERSION = 'belay.dev/untried-version';
 /** How long admission waits for agents that are querying their installation sources. Shorter than the CLI's request timeout. */
 const PROBE_WAIT: Millis = 20 * SECOND;
 const RETRY_DELAY: Millis = 250;
@@ -72,9 +74,24 @@ export async function withExactVersion(
     document: { ...document, spec: { ...spec, version: version ?? series } },
     problems: version === undefined ? unresolvedProblems(request, spec) : [],
     warnings: preferred === undefined || version === given ? [] : [{ path: PATH, message }],
-    annotations: preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred },
+    annotations: {
+      ...(preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred }),
+      ...(chosen !== undefined && request.current === undefined
+        ? untried(chosen, hostBuilds(deps, spec, current))
+        : {}),
+    },
   };
 }
+
+const untried = (version: string, hosts: readonly HostBuilds[]): Record<string, string> =>
+  hosts.every(({ installed }) => installed.includes(version)) ? {} : { [UNTRIED_VERSION]: version };
+
+/** Belay chose the build, and no member has run yet. */
+const isUntried = ({ metadata, spec, status }: StoredObject): boolean =>
+  metadata.annotations[UNTRIED_VERSION] === textAt(spec, 'version') &&
+  knownStatus(status)?.members.every(
+    ({ newestRun, stage }) => newestRun === undefined && stage !== 'active',
+  ) === true;
 
 /** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
 function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
@@ -149,12 +166,18 @@ function hostBuilds(
     .hosts()
     .filter(({ connected, facts }) => connected && counts(facts.name))
     .filter(({ facts }) => used.length > 0 || matchesSelector(informer, spec, facts.name))
-    .map(({ facts: { executables, installable = [] } }) => ({
+    .map(({ facts: { executables, installable = [], unusable } }) => ({
       installed: (executables['mongod'] ?? []).filter(
         (version) => spec['type'] !== 'ShardedCluster' || executables['mongos']?.includes(version),
       ),
       installable,
+      unusable,
     }));
+}
+
+interface Resolution {
+  readonly hosts: readonly HostBuilds[];
+  readonly choice: BuildChoice;
 }
 
 interface ResolverDeps extends Deps {
@@ -163,16 +186,17 @@ interface ResolverDeps extends Deps {
   readonly log: Log;
 }
 
-/** Resolves stored databases whose version is still a series. Call it before the informer opens. Returns a function that stops it. */
+/** Resolves stored databases whose version is a series or does not run. Call it before the informer opens. Returns a function that stops it. */
 export function resolveStoredVersions(deps: ResolverDeps): () => void {
   const unresolved = new Map<string, StoredObject>();
   let cancel: (() => void) | null = null;
   let running = Promise.resolve();
   const resolveAll = async (): Promise<void> => {
     cancel = null;
-    const choices = new Map<string, BuildChoice>();
+    const choices = new Map<string, Resolution>();
+    const failed = new Set(deps.agents.hosts().flatMap(({ facts }) => facts.unusable ?? []));
     for (const object of [...unresolved.values()])
-      if (!(await record(deps, object, choices))) schedule(5 * SECOND);
+      if (!(await record(deps, object, choices, failed))) schedule(5 * SECOND);
   };
   const schedule = (delay: Millis): void => {
     if (unresolved.size === 0) return;
@@ -184,7 +208,7 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
     if (before !== null) unresolved.delete(before.metadata.uid);
     if (after?.kind === 'Host') schedule(RETRY_DELAY);
     if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null) return;
-    if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series') return;
+    if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series' && !isUntried(after)) return;
     unresolved.set(after.metadata.uid, after);
     schedule(RETRY_DELAY);
   });
@@ -201,20 +225,41 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
 async function record(
   deps: ResolverDeps,
   object: StoredObject,
-  choices: Map<string, BuildChoice>,
+  choices: Map<string, Resolution>,
+  failed: ReadonlySet<string>,
 ): Promise<boolean> {
   const { store, log } = deps;
   const { name, annotations, resourceVersion } = object.metadata;
   const spec = mapAt(object, 'spec');
-  const request = { series: String(spec['version']), preferred: annotations[REQUESTED_VERSION] };
+  const version = String(spec['version']);
+  const isExact = resolveVersion(version).kind === 'exact';
+  if (isExact && !failed.has(version)) return true;
+  const request = { series: seriesOf(version) ?? version, preferred: annotations[REQUESTED_VERSION] };
   const { type, platform, placement, kubernetes } = spec;
-  // A choice scans every host, so databases with the same constraints share one. These have no members yet.
-  const constraints = JSON.stringify([request, type, platform, placement, kubernetes]);
-  const choice = choices.get(constraints) ?? chooseBuild(request, hostBuilds(deps, spec, object));
-  choices.set(constraints, choice);
-  if (choice.kind !== 'chosen') return true;
+  // A choice scans every host, so databases with the same constraints share one. An untried build depends on the members' hosts.
+  const constraints = JSON.stringify([
+    request,
+    type,
+    platform,
+    placement,
+    kubernetes,
+    isExact && object.metadata.uid,
+  ]);
+  const known = choices.get(constraints);
+  const hosts = known?.hosts ?? hostBuilds(deps, spec, object);
+  const choice = known?.choice ?? chooseBuild(request, hosts);
+  choices.set(constraints, { hosts, choice });
+  if (choice.kind !== 'chosen' || choice.version === version) return true;
+  if (isExact && !hosts.some(({ unusable }) => unusable?.includes(version))) return true;
   try {
-    await store.update(keyOf(object), { spec: { ...spec, version: choice.version } }, resourceVersion);
+    await store.update(
+      keyOf(object),
+      {
+        spec: { ...spec, version: choice.version },
+        annotations: { ...annotations, ...untried(choice.version, hosts) },
+      },
+      resourceVersion,
+    );
     return true;
   } catch (error) {
     if (error instanceof BelayError && ['Conflict', 'NotFound'].includes(error.code)) return true;

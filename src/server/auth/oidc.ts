@@ -3,6 +3,7 @@ import type { Configuration } from 'openid-client';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { valueAt } from '../../model/paths.ts';
+import { proxiedFetch } from '../../net/proxy.ts';
 import { type Grants, mergeGrants } from '../../security/grants.ts';
 
 export interface OidcOptions {
@@ -10,7 +11,8 @@ export interface OidcOptions {
   readonly clientId: string;
   /** Null for a public client. */
   readonly clientSecret: Secret<string> | null;
-  readonly scopes: string;
+  /** Null: `openid email`, and `groups` unless the provider's list of scopes omits it. */
+  readonly scopes: string | null;
   /** A claim's name, or a dotted path. */
   readonly groupsClaim: string;
   readonly groups: readonly { readonly group: string; readonly grants: Grants }[];
@@ -41,9 +43,11 @@ export class OidcClient {
       client.randomNonce(),
       client.randomPKCECodeVerifier(),
     ];
-    const url = client.buildAuthorizationUrl(await this.#discover(), {
+    const configuration = await this.#discover();
+    const hasGroups = configuration.serverMetadata().scopes_supported?.includes('groups') ?? true;
+    const url = client.buildAuthorizationUrl(configuration, {
       redirect_uri: redirectUri,
-      scope: this.#options.scopes,
+      scope: this.#options.scopes ?? (hasGroups ? 'openid email groups' : 'openid email'),
       state,
       nonce,
       code_challenge: await client.calculatePKCECodeChallenge(verifier),
@@ -65,6 +69,7 @@ export class OidcClient {
 
   #groupsIn(claims: unknown): unknown {
     const { groupsClaim } = this.#options;
+    if (groupsClaim === 'email' && valueAt(claims, ['email_verified']) === false) return [];
     return valueAt(claims, [groupsClaim]) ?? valueAt(claims, groupsClaim.split('.'));
   }
 
@@ -103,6 +108,7 @@ export class OidcClient {
         clientSecret === null ? client.None() : client.ClientSecretBasic(clientSecret.reveal()),
         {
           timeout: TIMEOUT_SECONDS,
+          [client.customFetch]: (to, init) => proxiedFetch(to, init as RequestInit),
           execute: [
             client.enableNonRepudiationChecks,
             ...(url.protocol === 'http:' ? [client.allowInsecureRequests] : []),
@@ -119,8 +125,13 @@ export class OidcClient {
   }
 }
 
-/** Only messages and the OAuth error code: other fields can hold tokens. */
+/** Only messages and the OAuth error: other fields can hold tokens. */
 function reasonOf(failure: unknown): string {
-  const { message, error, cause } = failure as Error & { readonly error?: string };
-  return [message, error, cause instanceof Error && cause.message].filter(Boolean).join(': ');
+  const { message, error, error_description, cause } = failure as Error & {
+    readonly error?: string;
+    readonly error_description?: string;
+  };
+  return [message, error, error_description?.slice(0, 300), cause instanceof Error && cause.message]
+    .filter(Boolean)
+    .join(': ');
 }

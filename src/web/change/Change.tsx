@@ -39,7 +39,7 @@ export function NewDatabase(): ReactNode {
   const blank = documentOf(
     'MongoDB',
     { name: '', namespace },
-    { type: 'ReplicaSet', version: DEFAULT_SERIES, members: 3 },
+    { type: 'ReplicaSet', version: DEFAULT_SERIES, members: 3, resources: { memory: '2Gi' } },
   );
   return (
     <>

@@ -88,7 +88,17 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
       </div>
       <Divider label="Resources per member" labelPosition="left" />
       <div className="fields">
-        <TextInput label="Memory" placeholder="such as 4Gi" {...bind('spec.resources.memory')} />
+        <TextInput
+          label="Memory"
+          placeholder="such as 4Gi"
+          list="memory"
+          {...bind('spec.resources.memory')}
+        />
+        <datalist id="memory">
+          {[1, 2, 4, 8, 16, 32, 64].map((size) => (
+            <option key={size} value={`${size}Gi`} />
+          ))}
+        </datalist>
         <TextInput label="Volume size" placeholder="10Gi" {...bind('spec.storage.size')} />
       </div>
       <Divider label="Backups" labelPosition="left" />

@@ -47,7 +47,13 @@ export const endpoints = (project: FakeProject): Endpoints => ({
     id === project.id ? { id, ...project.addresses } : reject('projectNotFound'),
   'GET /process/*': ({ id }) =>
     project.processes.get(id)?.forgotten === false ? project.processes.get(id) : reject('processNotFound'),
-  'GET /service-stack/*/process': ({ id, url }) => page(project.running(project.service(id)), url),
+  'GET /service-stack/*/process': ({ id, url }) =>
+    page(
+      url.searchParams.has('statuses')
+        ? project.running(project.service(id))
+        : [...project.processes.values()].filter((one) => one.serviceStackId === id && !one.forgotten),
+      url,
+    ),
   ...services(project),
   ...variables(project),
   ...deployments(project),
@@ -85,7 +91,12 @@ const services = (project: FakeProject): Endpoints => ({
     if (
       [...project.services.values()].some(({ active }) => active?.setup?.run.volume.hostname === service.name)
     )
-      reject('invalidUserInput', 'the volume is mounted');
+      return project.start(
+        'stack.delete',
+        service,
+        () => reject('volumeStillMounted', 'the volume is mounted'),
+        () => Object.assign(service, { status: 'SERVICE_FAILED' }),
+      );
     return project.start('stack.delete', service, () => project.remove(service));
   },
   'PUT /service-stack/*/autoscaling': ({ id, body }) => {

@@ -12,6 +12,10 @@ const disk = z.number().min(1).max(250).multipleOf(0.5);
 const count = z.int().min(1).max(10);
 const port = z.int().min(10).max(65_435);
 const cpuMode = z.enum(['SHARED', 'DEDICATED']);
+const probeDuration = text
+  .regex(/^\d+s$/)
+  .transform(Number.parseFloat)
+  .pipe(z.number().min(10).max(3600));
 const absolute = text.startsWith('/');
 
 export const importBody = object({ yaml: text, recipeSource: z.null(), recipeSourceUrl: z.null() });
@@ -34,7 +38,10 @@ const importedService = object({
     .partial()
     .optional(),
   vault: z.record(key, content).optional(),
-});
+}).refine(
+  ({ type, verticalAutoscaling }) => type === 'ubuntu@24.04' || (verticalAutoscaling?.minDisk ?? 5) >= 5,
+  'a Local Storage has at least 5 GB',
+);
 export type ImportedService = z.output<typeof importedService>;
 export const importYaml = object({ services: z.array(importedService).min(1) });
 
@@ -46,8 +53,8 @@ const setup = object({
     temporaryShutdown: z.literal(true),
     readinessCheck: object({
       exec: object({ command: absolute }),
-      failureTimeout: z.int(),
-      retryPeriod: z.int(),
+      failureTimeout: probeDuration,
+      retryPeriod: probeDuration,
     }),
   }),
   run: object({

@@ -111,6 +111,8 @@ function s3Spec(s3: Field, isMinio: boolean): Loose {
     prefix: prefix.derive([...folders, prefix.text()].filter(Boolean).join('/') || undefined),
     region: s3.at('region'),
     endpointUrl: endpointOf(s3, isMinio),
+    // Belay needs keys for the MinIO client; without them it uses the host's identity.
+    client: isMinio && secret.isSet ? 'minio' : undefined,
     forcePathStyle: s3.at('forcePathStyle'),
     insecureSkipTLSVerify: s3.at('insecureSkipTLSVerify'),
     credentialsSecretRef: secret.isSet

@@ -39,6 +39,7 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
     prefix: path.posix.resolve('/', spec.prefix, folder).slice(1),
     forcePathStyle,
     insecureSkipTLSVerify,
+    ...(spec.client === 'minio' ? { client: spec.client } : {}),
     ...(endpointUrl === undefined ? {} : { endpointUrl }),
     ...(caBundle === undefined ? {} : { caPem: caBundle }),
     ...(sse && {
