@@ -1,5 +1,5 @@
 /** A host with one address behind one-to-one NAT, on which the preferred build lacks a library. */
-import { writeFileSync } from 'node:fs';
+import { globSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DEFAULT_VERSION } from '../../src/model/index.ts';
@@ -20,7 +20,8 @@ import {
 import { killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { isolated, onHost } from '../support/namespaces.ts';
-import type { Stack } from '../support/stack.ts';
+import { pbmEnvironment } from '../support/pbm.ts';
+import { commandOf, type Stack } from '../support/stack.ts';
 
 const [PUBLIC] = publicIps('db1');
 const [PRIVATE] = privateIps('db1');
@@ -39,10 +40,15 @@ function addNat() {
   );
 }
 
-const startHost = (...prefix: string[]) =>
+const startHost = async (...prefix: string[]) =>
   stack.startAgent('db1', {
     address: 'db1',
-    prefix: [...onHost('db1'), ...prefix],
+    prefix: [
+      ...onHost('db1'),
+      'env',
+      `BELAY_PBM_DIR=${(await pbmEnvironment())['BELAY_PBM_DIR']}`,
+      ...prefix,
+    ],
     flags: [
       ...['--public-ip', PRIVATE, '--public-address', publicName('db1'), '--private-cidr', '192.0.2.0/24'],
       ...['--install-sources', 'mirror', '--install-mirror', stack.dir],
@@ -75,6 +81,38 @@ isolated('a cloud host with one address', import.meta.filename, () => {
     expect(await stack.run('describe', 'mongodb', 'orders')).toMatch(
       /memory: is not set.*set it to \d+[GM]i/s,
     );
+  });
+
+  test("a clone's pbm-agent sees the source's backups only during the restore", async () => {
+    const root = path.join(stack.dir, 'backups');
+    const file = path.join(stack.dir, 'storage.json');
+    writeFileSync(
+      file,
+      JSON.stringify({
+        apiVersion: 'belay.dev/v1',
+        kind: 'BackupStorage',
+        metadata: { name: 'local' },
+        spec: { type: 'Filesystem', path: root },
+      }),
+    );
+    await stack.run('apply', '-f', file);
+    const backup = { storage: 'local' };
+    await orders.change({ backup });
+    await stack.run('backup', 'create', 'orders', '--name', 'first', '--timeout', '2m');
+    await Database.create(stack, 'copy', {
+      type: 'Standalone',
+      version: MONGODB_8,
+      backup,
+      dataSource: { backup: 'first' },
+    });
+    const visible = () =>
+      readdirSync('/proc')
+        .filter((pid) => commandOf(Number(pid))[0]?.endsWith('/pbm-agent'))
+        .map((pid) =>
+          globSync('*', { cwd: `/proc/${pid}/root${root}/default` }).map((name) => name.split('-')[0]),
+        )
+        .sort();
+    await expect.poll(visible).toEqual([['copy'], ['orders']]);
   });
 
   test("only allowed clients reach the route, and only private ones the member's port, with or without the agent", async () => {

@@ -4,9 +4,9 @@ import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import { bounded, systemClock } from '../clock.ts';
 import { directoryFiles } from '../storage/files.ts';
-import { storageConfig } from './cli.ts';
 import type { JobContext, JobResult, Polled } from './context.ts';
 import { stateOf } from './metadata.ts';
+import { storageConfig } from './storageConfig.ts';
 
 const INTERVAL: Millis = 2 * SECOND;
 /** PBM writes a heartbeat every two minutes. */
@@ -29,7 +29,7 @@ export function physicalRestoreCheck(
     const early = await context.collections.progress('restore', opid).catch(() => undefined);
     if (early?.status === 'error') return { value: { state: 'failed', message: early.error ?? '' } };
     const output = await context.process.cli(['describe-restore', name, '--config'], {
-      storage: storageConfig(storage),
+      storage: storageConfig(storage, (await context.process.build()).version),
     });
     const { status, error } = JSON.parse(output) as { status?: string; error?: string };
     if (!status) throw new Error('the storage has no record of the restore');
