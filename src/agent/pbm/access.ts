@@ -16,17 +16,25 @@ interface Options {
   readonly collections: PbmCollections;
   readonly signal: AbortSignal;
   readonly storageCaPem: () => string | undefined;
+  readonly storagePaths: () => readonly string[] | undefined;
   /** Logs in to `host:port` with the keyfile. */
   readonly connect: (peer: string) => MongoClient;
 }
 
-export const pbmAccess = ({ collections, signal, storageCaPem, connect }: Options): PbmAccess => ({
+export const pbmAccess = ({
+  collections,
+  signal,
+  storageCaPem,
+  storagePaths,
+  connect,
+}: Options): PbmAccess => ({
   async withStorage(work, profile) {
+    const storage = await collections.storage(profile);
+    // A database's administrator can edit PBM's configuration, and this process is not confined.
+    if (storage.type === 'filesystem' && storagePaths()?.includes(storage.path) === false)
+      throw new Error(`PBM is configured for ${storage.path}, which is not a storage of this database`);
     const caPem = storageCaPem();
-    const files = await openStorage(
-      { ...(await collections.storage(profile)), ...(caPem && { caPem }) },
-      signal,
-    );
+    const files = await openStorage({ ...storage, ...(caPem && { caPem }) }, signal);
     return work(files).finally(() => files.close?.());
   },
   async withPrimary(replicaSet, work) {

@@ -218,7 +218,14 @@ export class PbmCollections {
 
   async backups(filter: { readonly name?: string } = {}): Promise<readonly PbmBackup[]> {
     const now = await this.#now();
-    const projection = { conditions: 0, n: 0, 'store.s3': 0, 'store.minio': 0, 'replsets.conditions': 0, 'replsets.files': 0 };
+    const projection = {
+      conditions: 0,
+      n: 0,
+      'store.s3': 0,
+      'store.minio': 0,
+      'replsets.conditions': 0,
+      'replsets.files': 0,
+    };
     const found = await this.#find(
       'pbmBackups',
       { name: { $not: ALIAS }, ...filter },

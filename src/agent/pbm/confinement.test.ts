@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
+import { pbmAccess } from './access.ts';
 import { Confinement } from './confinement.ts';
 
 const unavailable =
@@ -54,4 +55,19 @@ test('a host that cannot confine a process gives the reason', async () => {
   const { own, confinement } = site();
   vi.stubEnv('PATH', own);
   expect(await confinement.prepare([], [own])).toBe('cannot run unshare (ENOENT)');
+});
+
+test("the agent itself follows PBM's configuration only into the database's storages", async () => {
+  const { own, other } = site();
+  const read = (path: string, key: string) =>
+    pbmAccess({
+      collections: { storage: async () => ({ type: 'filesystem', path }) } as never,
+      signal: new AbortController().signal,
+      storageCaPem: () => undefined,
+      storagePaths: () => [own],
+      connect: vi.fn(),
+    }).withStorage((files) => files.read(key));
+  expect(await read(own, 'file')).toEqual(Buffer.alloc(0));
+  await expect(read(own, '../other/file')).rejects.toThrow('outside the storage');
+  await expect(read(other, 'file')).rejects.toThrow('not a storage of this database');
 });

@@ -79,6 +79,7 @@ export class Sidecar {
       collections: this.#collections,
       signal,
       storageCaPem: () => this.#goal.storageCaPem,
+      storagePaths: () => this.#goal.storagePaths,
       connect: (peer) => this.#connect(peer),
     });
     this.queue = new PbmQueue({

@@ -1,8 +1,9 @@
 /** A storage in PBM's configuration. PBM rejects fields that its version does not know. */
-import { compareVersions } from '../../model/index.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
+
 import type { Document } from 'mongodb';
 import { secret } from '../../base/secret.ts';
+import { compareVersions } from '../../model/index.ts';
+import type { PbmStorage } from '../../protocol/pbm.ts';
 
 export function storageConfig(storage: PbmStorage, pbmVersion: string): object {
   if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };
