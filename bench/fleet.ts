@@ -6,6 +6,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
 import { statusOf } from '../src/cli/display/rows.ts';
+import { LEASE_PARTITIONS } from '../src/engine/limits.ts';
 import { type Server, Stack } from '../test/support/stack.ts';
 import {
   clusterName,
@@ -47,7 +48,7 @@ export interface FleetOptions {
   /** Each steady state. */
   readonly seconds: number;
   readonly changes: number;
-  /** With a PostgreSQL store a second control plane stands by, and the first is killed instead of restarted. */
+  /** With a PostgreSQL store a second control plane shares the work, and the first is killed instead of restarted. */
   readonly storeUrl?: string;
 }
 
@@ -75,11 +76,13 @@ export async function playFleet({
     const fleet = await fill(stack, size, storeUrl);
     const first = await startServer(stack);
     const args = ['--master-key-file', path.join(stack.dir, 'server', 'master.key')];
-    const standby = storeUrl === undefined ? null : await stack.startServer('standby', { args });
-    const urls = standby === null ? fleet.urls : [...fleet.urls, standby.agentUrl];
+    const second = storeUrl === undefined ? null : await stack.startServer('second', { args });
+    if (second !== null) peers.set(stack, second);
+    const urls = second === null ? fleet.urls : [...fleet.urls, second.agentUrl];
     player = new Player(writeFleet(stack.dir, { ...fleet, urls }));
     const begun = await converged(stack, size, first);
     say(`converged after ${begun.millis} ms`);
+    if (second !== null) await balanced(stack, size);
     await atRest(stack);
     const still = await watch(stack, seconds);
     player.report((size.clusters * MEMBERS) / REPORT_EVERY_SECONDS);
@@ -88,7 +91,7 @@ export async function playFleet({
     const ways = await change(stack, player, size, changes);
     await settled(stack, size, ways.clusters);
     player.report(0);
-    const again = standby === null ? await restart(stack, size) : await takeOver(stack, size, standby);
+    const again = second === null ? await restart(stack, size) : await takeOver(stack, size, second);
     const context = { ...size, members: size.clusters * MEMBERS, users: size.clusters, scale, load: load() };
     return [
       measured('fleet: CPU of the control plane, all quiet', still.cpu, '% of a core', {
@@ -138,7 +141,7 @@ export async function playFleet({
         detail: { changes, most: round(Math.max(...ways.millis)), ...context },
       }),
       measured(
-        `fleet: all converged after a ${standby === null ? 'new start of the control plane' : 'takeover'}`,
+        `fleet: all converged after a ${second === null ? 'new start of the control plane' : 'takeover'}`,
         again.millis / 1_000,
         's',
         {
@@ -182,7 +185,16 @@ async function startServer(stack: Stack): Promise<number> {
   return started;
 }
 
-const numbers = (stack: Stack): Promise<ControlPlaneMetrics> => metricsOf(stack.server);
+const peers = new WeakMap<Stack, Server>();
+
+/** The first control plane's metrics. Converged databases and the writes of reconciles are summed over both. */
+async function numbers(stack: Stack): Promise<ControlPlaneMetrics> {
+  const own = await metricsOf(stack.server);
+  const peer = peers.get(stack);
+  if (peer === undefined || peer === stack.server) return own;
+  const { converged, passWrites } = await metricsOf(peer);
+  return { ...own, converged: own.converged + converged, passWrites: own.passWrites + passWrites };
+}
 
 interface Convergence {
   readonly millis: number;
@@ -216,6 +228,13 @@ async function converged(stack: Stack, size: FleetSize, started: number): Promis
   const millis = Math.round(performance.now() - started);
   const { passes, passWrites } = last;
   return { millis, connectedMillis, cpuMillis: Math.round(cpuMillis(pidOf(stack))), passes, passWrites };
+}
+
+async function balanced(stack: Stack, size: FleetSize): Promise<void> {
+  const held = async (): Promise<number> =>
+    ((await (await fetch(`${stack.server.url}/readyz`)).json()) as { leases: number }).leases;
+  await until('the leases are shared', async () => (await held()) === LEASE_PARTITIONS / 2, PATIENCE, 500);
+  await converged(stack, size, performance.now());
 }
 
 /** Until a second passes without a write of a pass. */
@@ -278,22 +297,23 @@ async function restart(stack: Stack, size: FleetSize): Promise<Convergence> {
   return converged(stack, size, await startServer(stack));
 }
 
-/** Kills the active control plane. `firstReconcileMillis` ends when the standby has a lease and uses it. */
+/** Kills the first control plane. `firstReconcileMillis` ends when the second uses one of its leases. */
 async function takeOver(
   stack: Stack,
   size: FleetSize,
-  standby: Server,
+  second: Server,
 ): Promise<Convergence & { readonly firstReconcileMillis: number }> {
   await until(
-    'agents connected to the standby',
-    async () => (await metricsOf(standby)).connected === size.hosts,
+    'agents connected to the second',
+    async () => (await metricsOf(second)).connected === size.hosts,
     PATIENCE,
     500,
   );
+  const before = (await metricsOf(second)).converged;
   const killed = performance.now();
   stack.server.process.kill('SIGKILL');
-  stack.server = standby;
-  await until('the standby reconciles', async () => (await numbers(stack)).converged > 0, PATIENCE, 100);
+  stack.server = second;
+  await until('the second reconciles', async () => (await numbers(stack)).converged > before, PATIENCE, 100);
   const firstReconcileMillis = Math.round(performance.now() - killed);
   return { ...(await converged(stack, size, killed)), firstReconcileMillis };
 }

@@ -1,4 +1,4 @@
-/** The fleet benchmark with two control planes on PostgreSQL. It ends by killing the active one. */
+/** The fleet benchmark with two control planes on PostgreSQL. It ends by killing one of them. */
 import { startPostgres } from '../test/support/store/postgres.ts';
 import { FLEET_OPTIONS, playFleet } from './fleet.ts';
 import type { BenchResult } from './lib.ts';

@@ -100,6 +100,25 @@ test('off loopback the API is served over TLS only, with a certificate of the co
   await expect(fetch(`${server.url}/healthz`)).rejects.toThrow();
 });
 
+test('the API certificate is valid under the names of a load balancer', async () => {
+  const signIn = { consoleUrl: 'https://console.example.com' };
+  const server = await start(scratch(), { tls: true, tlsNames: ['api.example.com'], signIn });
+  const ca = readFileSync(server.caFile);
+  const under = (servername: string) =>
+    new Promise((resolve) => {
+      request(`${server.url}/readyz?exclude=agents`, { ca, servername }, (response) =>
+        resolve(response.resume().statusCode),
+      )
+        .on('error', (error: NodeJS.ErrnoException) => resolve(error.code))
+        .end();
+    });
+  expect(await Promise.all(['api', 'console', 'other'].map((name) => under(`${name}.example.com`)))).toEqual([
+    200,
+    200,
+    'ERR_TLS_CERT_ALTNAME_INVALID',
+  ]);
+});
+
 test('a port that is taken is refused with what to do, and everything is closed again', async () => {
   const first = await start(scratch());
   const folder = scratch();

@@ -7,7 +7,6 @@ let db: Database;
 const config = (slowOpThresholdMs: number) => ({
   additionalMongodConfig: {
     operationProfiling: { slowOpThresholdMs },
-    setParameter: { enableTestCommands: true },
   },
 });
 const restartedSince = (pids: readonly number[]) => stack.mongods().filter((pid) => !pids.includes(pid));
@@ -23,25 +22,28 @@ test(
   'a rollout waits for an index build, and halts after a member is killed',
   () =>
     db.withClient(async (client) => {
+      stack.patience = 120_000;
       const pids = stack.mongods();
       const items = client.db('shop').collection('items');
       await items.insertOne({ a: 1 });
-      const hang = (mode: string) =>
-        db.commandOnEach(
-          { configureFailPoint: 'hangAfterStartingIndexBuildUnlocked', mode },
-          { state: 'SECONDARY' },
-        );
-      await hang('alwaysOn');
+      // The build cannot reach its commit quorum while a voter is locked.
+      const locked = (await db.members({ state: 'SECONDARY' })).at(-1)!;
+      const { host, port } = await db.member({ state: 'PRIMARY' });
+      await db.commandOn(await db.member({ state: 'SECONDARY' }), { replSetSyncFrom: `${host}:${port}` });
+      await db.commandOn(locked, { fsync: 1, lock: true });
       const build = items.createIndex({ a: 1 });
       build.catch(() => {});
       await stack.until(() => items.indexExists('a_1'), 'the start of the build');
-      await db.apply({ ...config(102), timing: { indexBuildTimeout: '2s', shutdownTimeout: '1s' } });
+      await db.apply({
+        ...config(102),
+        timing: { maxReplicationLag: '10m', indexBuildTimeout: '2s', shutdownTimeout: '1s' },
+      });
       expect(await db.blocked('Stalled')).toContain('the build of a_1 on shop.items');
       expect(
         (await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document(config(103))))).out,
       ).toContain('a_1 on shop.items');
       expect(restartedSince(pids)).toEqual([]);
-      await hang('off');
+      await db.commandOn(locked, { fsyncUnlock: 1 });
       expect(await build).toBe('a_1');
 
       expect(await db.blocked('ShutdownTimedOut')).toContain('spec.timing.shutdownTimeout');

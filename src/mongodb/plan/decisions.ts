@@ -130,6 +130,7 @@ export type BlockReason =
   | 'WouldInterrupt'
   | 'FcvTooOld'
   | 'ShutdownTimedOut'
+  | 'StoreRolledBack'
   | 'ExposureUnavailable'
   | 'RestoreFailed'
   | 'RestoreOutcomeUnknown'

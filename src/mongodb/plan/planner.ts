@@ -113,6 +113,16 @@ export function blockForFailure(
 ): Decision | null {
   const { version } = input.desired;
   switch (code) {
+    // The failure was committed under the same epoch, so the agent has seen leases that the store has lost.
+    case 'StaleEpoch':
+      return blocked(
+        'StoreRolledBack',
+        'person',
+        `the control plane's store is older than the agent of ${target}: ${detail}`,
+        manual(
+          "run belay state adopt --force --data DIR on a control plane's machine; this pauses every database",
+        ),
+      );
     case 'PortTaken':
       return blocked(
         code,
