@@ -107,6 +107,9 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     // A cache entry made after the lease was lost would be stale when the lease returns.
     if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
     this.#caches.set(uid, cache);
+    // Share the informer's copy once it has arrived: the status is the largest part of an entry.
+    if (cache.status !== object.status && equalValues(cache.status, object.status))
+      cache.status = object.status;
     const run: Reconcile<State, Step> = { uid, fence, cache, object };
     const later = this.#skipUntil(run);
     if (later !== null) return later;

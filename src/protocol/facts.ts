@@ -126,6 +126,7 @@ export type DatabaseFacts =
     };
 
 export interface IndexBuild {
+  /** Only the primary knows the database; a secondary reports the collection's name alone. */
   readonly namespace: string;
   readonly indexes: readonly string[];
 }

@@ -10,17 +10,27 @@ export async function readIndexBuilds(client: MongoClient): Promise<readonly Ind
     aggregate: 1,
     pipeline: [
       { $currentOp: { allUsers: true } },
-      // The threads that build. A client's createIndexes command only waits for one of them.
-      { $match: { desc: /^IndexBuildsCoordinator/, ns: /\./ } },
-      { $project: { ns: 1, names: '$command.indexes.name' } },
-      { $sort: { ns: 1, names: 1 } },
+      {
+        $match: {
+          $or: [
+            // The building thread, which has no `ns`. A client's createIndexes command only waits for it.
+            { desc: /^IndexBuildsCoordinator/, 'command.createIndexes': { $exists: true } },
+            // A build that was resumed at startup may have no command.
+            { msg: /^Index Build/ },
+          ],
+        },
+      },
+      { $sort: { opid: 1 } },
+      { $project: { command: 1 } },
       { $limit: MAX_REPORTED },
     ],
     cursor: {},
     maxTimeMS: 1_000,
   });
-  return (reply['cursor'].firstBatch as Document[]).map(({ ns, names = [] }) => ({
-    namespace: ns,
-    indexes: names,
+  return (reply['cursor'].firstBatch as Document[]).map(({ command = {} }) => ({
+    namespace: [command.$db, command.createIndexes].filter(Boolean).join('.') || 'a collection',
+    indexes: ((command.indexes ?? []) as Document[]).flatMap(({ name }) =>
+      typeof name === 'string' ? name : [],
+    ),
   }));
 }

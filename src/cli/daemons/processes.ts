@@ -1,6 +1,7 @@
 /** `belay server` and `belay agent`: the processes on their own. Logs go to stderr as JSON lines. */
 
 import os from 'node:os';
+import { setFlagsFromString } from 'node:v8';
 import { runAgent } from '../../agent/index.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
@@ -35,6 +36,8 @@ export interface ServerVerbOptions
 
 /** The control plane until a signal. */
 export async function server(options: ServerVerbOptions): Promise<void> {
+  // By default, V8 lets the heap grow to four times the live data before it collects. Here that data is a large cache.
+  setFlagsFromString('--heap-growing-percent=30');
   const log = makeLog({ level: 'info' });
   const running = await surviveFullDisk(log, () =>
     startServer({

@@ -12,7 +12,8 @@ export function indexBuildsBefore(
   if (timingOf(desired).indexBuildTimeout === 0) return null;
   // Its peers' builds may be waiting for an unhealthy member's vote, and the restart may be its repair.
   const builders = isHealthy(view, members) ? members : stateOf(view) === 'SECONDARY' ? [view] : [];
-  const builds = builders
+  const primary = builders.find((v) => stateOf(v) === 'PRIMARY' && v.database?.indexBuilds?.length);
+  const builds = (primary ? [primary] : builders)
     .flatMap(({ database }) => database?.indexBuilds ?? [])
     .map(({ namespace, indexes }) => `${indexes.join(', ') || 'an index'} on ${namespace}`);
   return builds.length === 0 ? null : `the build of ${[...new Set(builds)].sort().join(' and ')}`;
