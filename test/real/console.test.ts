@@ -169,6 +169,7 @@ test('the topology follows a failover', async () => {
     await sees(/PRIMARY/, card.filter({ hasNot: page.getByText(primary!.name, { exact: true }) }));
     await sees('one more failure stops writes');
     await sees('Replication lag');
+    await sees(`belay restart orders --member ${primary!.name} -n default`, region('What to do'));
     await check('overview');
     await link('Databases').click();
     await sees('Degraded', row('orders'));
