@@ -214,13 +214,22 @@ class DamageRun {
     return took;
   }
 
-  /** Advice must work the first time, unless more damage follows it. */
+  /** Advice must work the first time, unless more damage follows it, or a restore begins while it is still queued. */
   #checkRemedies(damagedAt: Millis): void {
-    for (const { metadata, status } of ['Operation', 'Restore'].flatMap((kind) =>
-      objectsOf(this.world, kind),
-    ))
-      if (Date.parse(metadata.creationTimestamp) > damagedAt && textAt(status, 'state') === 'Failed')
-        this.#fail('ADVICE', `${metadata.name} failed: ${textAt(status, 'message')}`);
+    const restores = objectsOf(this.world, 'Restore');
+    const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.creationTimestamp);
+    const isOvertaken = (operation: StoredObject): boolean =>
+      restores
+        .map(createdAt)
+        .some(
+          (at) => createdAt(operation) < at && at < Date.parse(textAt(operation.status, 'finishedAt') ?? ''),
+        );
+    for (const request of [
+      ...objectsOf(this.world, 'Operation').filter((one) => !isOvertaken(one)),
+      ...restores,
+    ])
+      if (createdAt(request) > damagedAt && textAt(request.status, 'state') === 'Failed')
+        this.#fail('ADVICE', `${request.metadata.name} failed: ${textAt(request.status, 'message')}`);
   }
 
   async #reachReady(): Promise<void> {
