@@ -459,6 +459,12 @@ export class Member {
     );
   }
 
+  async #stopIfSuperseded(): Promise<void> {
+    const snapshot = this.#snapshot;
+    const reason = snapshot && (await this.#data.supersededBy(snapshot, this.#observer.facts));
+    if (reason !== null && snapshot === this.#snapshot) this.#refuseData(reason);
+  }
+
   #databaseChanged(): void {
     const database = this.#observer.facts;
     const snapshot = this.#snapshot;
@@ -470,6 +476,7 @@ export class Member {
       }
     }
     if (snapshot && this.#foreign === null) this.#firstElection.observe(snapshot, database);
+    void this.#stopIfSuperseded();
     this.#report();
   }
 
@@ -606,6 +613,7 @@ export class Member {
 
   /** Disk and log, every now and then. */
   look(): void {
+    void this.#stopIfSuperseded();
     const record = this.#record;
     const space = record ? readSpace(this.#options.inventory.dataPath(record.volumeId)) : null;
     const told = steadySpace(this.#volume, space);

@@ -4,10 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import type { DataFacts, DiscardDataCommand } from '../protocol/dataDirectory.ts';
+import type { DatabaseFacts } from '../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../protocol/goalConfig.ts';
 import { bounded } from './clock.ts';
 import { done } from './commands/context.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from './database/mongo.ts';
+import { findNewerGeneration } from './database/superseded.ts';
 import { readText } from './files.ts';
 import {
   discardDirectory,
@@ -30,6 +32,7 @@ interface Options {
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   readonly #options: Options;
+  #askingPeers = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -83,6 +86,17 @@ export class MemberData {
       if (this.facts.setAside.includes(directory)) await discardDirectory(paths, directory);
     this.refresh();
     return done();
+  }
+
+  /** Why the member must stop because a restore has replaced its data; otherwise null. */
+  async supersededBy(config: MemberGoalConfig, database: DatabaseFacts | null): Promise<string | null> {
+    if (this.#askingPeers || this.mustSwitch(config)) return null;
+    this.#askingPeers = true;
+    const peer = await findNewerGeneration(config, database, this.#options.clock).catch(() => undefined);
+    this.#askingPeers = false;
+    return peer === undefined
+      ? null
+      : `a restore has replaced its data, as ${peer} shows; it waits for a new configuration`;
   }
 
   /** A clean shutdown without the quiesce period and the step-down that SIGTERM would wait for. */

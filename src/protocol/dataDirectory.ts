@@ -1,5 +1,8 @@
 /** A volume holds numbered data directories. mongod runs on one, and the others are set aside. The first is number 0. */
 
+/** The least increase of the epoch. It is more than a forced reconfiguration adds to the config version. */
+export const EPOCH_STEP = 200_000;
+
 /** The directory that a member must run on. Absent from its config until the first switch. */
 export interface DataGoal {
   /** Increases with every switch, also with one back to an earlier directory. */

@@ -37,13 +37,21 @@ afterAll(() => stack?.stop());
 
 const volumeOf = (host: string): string => globSync(`${stack.agentDir(host)}/volumes/*`)[0] as string;
 
-test('a majority that misses the restore joins it on its return, and takes part in the undo', async () => {
+test('a majority that misses the restore stops by itself, joins it, and takes part in the undo', async () => {
   await insert(db, 'shop.orders', [100]);
   for (const host of ['db2', 'db3']) await killHost(stack, host);
   await stack.apply(restoreDocument(db, 'alone', { backup: 'first' }));
   expect(await untilRestore(stack, 'alone')).toMatchObject({ state: 'Succeeded' });
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
+  // While paused, the control plane sends them nothing.
+  await db.apply({ paused: true });
   for (const host of ['db2', 'db3']) await startHost(stack, host);
+  const stopped = (): number =>
+    globSync(`${stack.dir}/agent-*.log`).filter((log) =>
+      readFileSync(log, 'utf8').includes('a restore has replaced'),
+    ).length;
+  await stack.until(() => stopped() === 2 && stack.mongods().length === 1, 'the old members stopped');
+  await db.apply({ paused: false });
   expect(await db.ready()).toMatchObject({ readyMembers: 3 });
   expect(await contents(db)).toEqual(BACKED_UP);
   expect(await db.fcvs()).toEqual(['7.0']);

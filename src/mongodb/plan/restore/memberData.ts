@@ -1,13 +1,11 @@
 /** Assigns data directories to members. Any config sent to a member afterwards makes its agent switch. */
 import { type Millis, SECOND } from '../../../base/units.ts';
-import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+import { type DataGoal, EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { MemberState, State } from '../types.ts';
 
 /** 2025-01-01. Seconds since then fit the 32-bit version of a replica set config. */
 const EPOCH_ORIGIN: Millis = 1_735_689_600_000;
-/** More than a forced reconfiguration adds to the config version. */
-const EPOCH_STEP = 200_000;
 
 /**
  * Higher than every earlier epoch, election term and config version of the database. The clock covers those that no
