@@ -135,6 +135,7 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
   inventory: object({
     storage: text.nullable(),
     profiles: list(text),
+    resharding: flag.exactOptional(),
     nodes: list(node),
     operations: list(object({ type: text, replicaSet: text, stale: flag })),
     backups: list(backup),

@@ -158,6 +158,8 @@ export interface PbmInventory {
     readonly replicaSet: string;
     readonly stale: boolean;
   }[];
+  /** A collection is being resharded or moved. */
+  readonly resharding?: boolean;
   /** Newest first, whatever their replica set names. */
   readonly backups: readonly PbmBackup[];
   readonly pitr: {

@@ -274,7 +274,14 @@ export class PbmCollections {
     const enabled = main?.pitr?.enabled === true;
     const running = locks.some(({ type, stale }) => type === 'pitr' && !stale);
     const error = enabled && !running ? await this.lastLog({ e: 'pitr', ep: main.epoch, ...ERRORS }) : null;
+    const resharding = await this.#find(
+      'reshardingOperations',
+      { state: { $nin: ['done', 'quiesced'] } },
+      { limit: 1, projection: { _id: 1 } },
+      'config',
+    );
     return {
+      ...(resharding.length > 0 && { resharding: true }),
       storage: locationOf(main),
       profiles: configs.flatMap(({ profile, name }) => (profile && name ? name : [])),
       nodes: (await this.nodes()).map(({ alive: _alive, primary: _primary, ...node }) => node),

@@ -104,3 +104,12 @@ test('a time before a database was recreated selects a kept backup', () => {
   });
   expect(selectBackup([kept], { database: 'shop', uid: 'new' }).ok).toBe(false);
 });
+
+test('the new base waits until resharding has finished', () => {
+  const fixture = withBase();
+  addRange(fixture, { endReason: 'resharded' });
+  fixture.inventory = { ...fixture.inventory, resharding: true };
+  expect(fixture.steps()).toEqual([]);
+  fixture.inventory = { ...fixture.inventory, resharding: false };
+  expect(fixture.steps()).toMatchObject([{ kind: 'createBackup' }]);
+});

@@ -113,6 +113,8 @@ function isBaseDue(input: PlannerInput, storage: string): boolean {
   const { base, idleSince } = backupState(input.state);
   const renews = input.now >= nextRenewal(input.state) && renewalReason(input) !== null;
   if (base === null || base.attempts >= BASE_ATTEMPTS || !(needsBase(input) || renews)) return false;
+  // The backup would be inconsistent, and would use up an attempt.
+  if (inventoryOf(input)?.resharding) return false;
   if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
   if (unfinishedBackups(input).some((backup) => storageNameOf(input, backup) === storage)) return false;
   return (agentObstacle(input) ?? configObstacle(input, storage)) === null;

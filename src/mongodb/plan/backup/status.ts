@@ -184,7 +184,9 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
     const when =
       next > input.now && unfinishedBackups(input).length === 0
         ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`
-        : 'is being taken';
+        : inventoryOf(input)?.resharding
+          ? 'follows when resharding has finished'
+          : 'is being taken';
     return {
       reason: 'PitrRangeEnded',
       message: `the restorable range has ended: ${ended}; a new base backup ${when}`,
