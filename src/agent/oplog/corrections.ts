@@ -71,7 +71,10 @@ export class Corrections {
   /** Names that dumped collections gave up during the backup, with their UUIDs. */
   readonly #vacated = new Map<string, string>();
 
-  constructor(catalog: Catalog) {
+  readonly #sharded: boolean;
+
+  constructor(catalog: Catalog, sharded: boolean) {
+    this.#sharded = sharded;
     this.catalog = catalog;
   }
 
@@ -109,11 +112,33 @@ export class Corrections {
     const portable = isBuckets(name) ? entry.without('ui') : entry;
     if (command === '')
       return collection ? [...this.#suspend(uuid, collection, origin), portable] : [portable];
+    const introduction =
+      this.#sharded && command === 'renameCollection' ? this.#introduceName(entry, collection, origin) : [];
     this.catalog.update(operation, origin.uncommitted);
     this.#readyForWrites.delete(uuid);
     return [
+      ...introduction,
       ...this.#forgetIndexes(operation, origin),
       ...correctCommand({ ...operation, entry: portable }, origin),
+    ];
+  }
+
+  /** A shard rejects replayed updates with StaleConfig unless it has created a collection of that name since it started. */
+  #introduceName(
+    rename: RawDocument,
+    source: Collection | undefined,
+    origin: Origin,
+  ): readonly RawDocument[] {
+    const [db, name] = splitNamespace(rename.document('o').text('to'));
+    if (this.#uuidOf(db, name) !== '') return [];
+    const options = isBuckets(name) && {
+      clusteredIndex: true,
+      timeseries: source?.options.get('timeseries'),
+    };
+    return [
+      commandEntry(origin, db, { create: name, ...options }),
+      commandEntry(origin, db, { drop: name }),
+      commandEntry(origin, 'admin', { applyOps: [] }),
     ];
   }
 

@@ -136,7 +136,8 @@ export async function inspectRestore(
   const manifest = await readManifest(files, meta.name);
   refuseSkipped(target, manifest?.skipped);
   const omitted = omittedOptions(manifest, set);
-  const corrections = specifications && new Corrections(new Catalog(specifications, omitted));
+  const corrections =
+    specifications && new Corrections(new Catalog(specifications, omitted), meta.replsets.length > 1);
   const { chain, ambiguous } = await filesToReplay(files, target, set);
   const backupEnd = meta.last_write_ts.toBigInt();
   const own = chain.filter(({ key }) => key.startsWith(`${meta.name}/`));
