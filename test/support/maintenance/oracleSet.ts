@@ -126,6 +126,10 @@ export class OracleSet {
 
   #reconfigure(members: readonly Document[], force: boolean): Promise<void> {
     return this.#onPrimary(async (primary) => {
+      if (!members.some(({ host }) => host === primary.host)) {
+        await run(primary, { replSetStepDown: 10, secondaryCatchUpPeriodSecs: 5 });
+        throw new Error('a primary cannot remove itself');
+      }
       const { config } = await run(primary, { replSetGetConfig: 1 });
       const settings = {
         ...config.settings,
