@@ -54,7 +54,7 @@ import { hasLimits, readEnforced } from './process/enforced.ts';
 import { serviceManager, signal } from './process/launch.ts';
 import { localProcess } from './process/localProcess.ts';
 import { rotateLog } from './process/logRotation.ts';
-import { listenerFor, portHolder } from './process/procfs.ts';
+import { isSuspended, listenerFor, portHolder } from './process/procfs.ts';
 import { quiesceMillis } from './process/quiesce.ts';
 import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
 
@@ -153,6 +153,7 @@ export class Member {
         if (this.#snapshot && this.#certificate) void this.#lookAtCertificate(this.#snapshot);
       },
       lost: () => this.#supervisor.look(),
+      suspended: () => this.pid !== null && isSuspended(this.pid),
       stranger: (port) => {
         const listener = listenerFor(port, this.#supervisor.pid);
         return listener.kind === 'other' ? listener.by : null;

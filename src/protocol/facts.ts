@@ -89,7 +89,8 @@ export interface ReplSetConfig {
 
 /** The database's status, read over loopback. */
 export type DatabaseFacts =
-  | { readonly kind: 'unreachable'; readonly message: string }
+  /** `stuck`: a slow start does not explain it, because the port is open or a signal has stopped the process. */
+  | { readonly kind: 'unreachable'; readonly message: string; readonly stuck?: true }
   | {
       readonly kind: 'reachable';
       /** `buildInfo.version` of the running process, including any Percona suffix (`8.0.32-14`). */

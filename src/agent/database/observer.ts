@@ -55,6 +55,8 @@ export interface ObserverOptions {
   readonly answered: () => void;
   /** The server stopped responding; its process may have exited. */
   readonly lost: () => void;
+  /** A signal has stopped the process. */
+  readonly suspended?: () => boolean;
   /** Describes another process that listens on the port; null if there is none. */
   readonly stranger: (port: number) => string | null;
   /** Called with the replica set id once it is known. */
@@ -80,6 +82,13 @@ interface Watched {
   readonly client: MongoClient;
   hello: Document | null;
 }
+
+const SUSPENDED: DatabaseFacts = { kind: 'unreachable', message: 'it was stopped by a signal', stuck: true };
+
+const notListening = (port: number): DatabaseFacts => ({
+  kind: 'unreachable',
+  message: `port ${port} is not accepting connections yet`,
+});
 
 export class Observer {
   readonly #options: ObserverOptions;
@@ -138,7 +147,7 @@ export class Observer {
     this.#whole = !adopted;
     this.#replication = new ReplicationMonitor();
     this.#snapshot = snapshot;
-    this.#show({ kind: 'unreachable', message: `port ${snapshot.port} is not accepting connections yet` });
+    this.#show(notListening(snapshot.port));
     void this.#probe(this.#round, PROBE_FIRST);
   }
 
@@ -209,7 +218,7 @@ export class Observer {
     if (round !== this.#round) return;
     const { message } = refusal(failure);
     this.#reset();
-    this.#show({ kind: 'unreachable', message });
+    this.#show({ kind: 'unreachable', message, stuck: true });
     this.#looked();
     this.#options.lost();
     // `lost` may have found that the process is gone and stopped us.
@@ -236,6 +245,8 @@ export class Observer {
     const message = listening ? this.#strange() : null;
     if (message !== null) this.#show({ kind: 'unreachable', message });
     if (listening && message === null) return this.#open(round);
+    if (this.#options.suspended?.()) this.#show(SUSPENDED);
+    else if (this.#facts === SUSPENDED) this.#show(notListening(port));
     this.#looked();
     this.#cancelProbe = clock.at(
       clock.now() + wait,

@@ -221,3 +221,12 @@ function targetOf(pid: number, fd: string): string {
     return '';
   }
 }
+
+/** The process has been stopped by a signal or a debugger. */
+export function isSuspended(pid: number): boolean {
+  try {
+    return /^State:\s+T/im.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
+  } catch {
+    return false;
+  }
+}

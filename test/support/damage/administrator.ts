@@ -16,6 +16,7 @@ const FLAGS: Readonly<Record<string, readonly string[]>> = {
   RestoreBackup: ['--yes', '--no-wait'],
   UndoRestore: ['--yes', '--no-wait'],
   CancelBackup: [],
+  DeleteDatabase: ['--yes', '--no-wait'],
 };
 
 const keyOf = ({ action, command, host }: AdvisedRemedy): string => command ?? `${action} ${host}`;

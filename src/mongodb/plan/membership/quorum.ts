@@ -1,4 +1,4 @@
-import { formatDuration } from '../../../base/units.ts';
+import { formatDuration, HOUR, type Millis } from '../../../base/units.ts';
 import { manual } from '../../../model/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { Decision, Step } from '../decisions.ts';
@@ -67,7 +67,7 @@ export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): 
   const write =
     newest === undefined
       ? ''
-      : `; the latest write is on ${freshest?.member.name}, ${formatDuration(roundedAge(input, newest))} old`;
+      : `; the latest write is on ${freshest?.member.name}, ${ageText(input.now - newest)} old`;
   return blocked(
     'QuorumLost',
     'person',
@@ -86,8 +86,8 @@ function lostText({ down, silent }: LostQuorum): string {
 }
 
 /** Whole hours keep the status message stable. */
-const roundedAge = (input: PlannerInput, at: number): number =>
-  Math.floor(Math.max(0, input.now - at) / 3_600_000) * 3_600_000;
+const ageText = (age: Millis): string =>
+  age < HOUR ? 'less than an hour' : formatDuration(age - (age % HOUR));
 
 /** The surviving members, with the first made electable. */
 export function survivorsOnly(config: ReplSetConfig, keep: readonly string[]): readonly ConfigMember[] {

@@ -27,6 +27,7 @@ import {
   wait,
 } from '../planner.ts';
 import { autoReplaceNote } from '../repair/autoReplace.ts';
+import { failedOnOldData } from '../repair/resync.ts';
 import { pendingOf, retryOf } from '../state.ts';
 import { hasExpired } from '../tls/certificates.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
@@ -287,6 +288,7 @@ function starting(input: PlannerInput, view: MemberView): Decision | null {
     return wait('AgentNotConnected', soon(input), detail, name);
   }
   const { configError, process, database } = facts;
+  if (failedOnOldData(view)) return null;
   if (hasExpired(member, input.now) && view.database === null)
     return wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name);
   if (configError !== null)

@@ -59,7 +59,8 @@ function isUnresponsive(input: Members, view: MemberView, now: Millis): boolean 
   const { process } = facts;
   const started =
     process.kind === 'running' ||
-    (process.kind === 'starting' && (process.answered === true || now - process.since > STARTUP_LIMIT));
+    (process.kind === 'starting' &&
+      (process.answered || facts.database?.stuck || now - process.since > STARTUP_LIMIT));
   if (!started) return false;
   // A router hangs while its config servers are down.
   return isRouter(member)

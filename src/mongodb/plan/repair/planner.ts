@@ -52,8 +52,7 @@ function resync(input: PlannerInput, view: MemberView): Decision | null {
   const { name, resync: work, activated } = view.member;
   if (work === undefined) return null;
   const reachable = view.facts !== null && activated !== null && pendingOf(input.state, name) === null;
-  if (!reachable || !mayResetData(input, view.member))
-    return wait('OperationInProgress', soon(input), `${name} is being resynced`);
+  if (!reachable || !mayResetData(input, view.member)) return null;
   const detail = `${work.discardData ? 'delete' : 'set aside'} the data of ${name} and start it empty`;
   const data = { ...emptyDirectory(input.state, view.member, nextEpoch(input)), discard: work.discardData };
   return run(
@@ -94,8 +93,9 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
       `${name} on host ${member.host} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
       { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
     );
-  if (!database?.tooStale || member.resync?.phase === 'leaving' || isBeingReplaced(input.state, member))
-    return null;
+  if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
+    return wait('OperationInProgress', soon(input), `${name} is being resynced`);
+  if (!database?.tooStale || isBeingReplaced(input.state, member)) return null;
   if (primaryOf(setMembers(input, member)) === null) return null;
   return blocked(
     'TooStale',

@@ -318,3 +318,13 @@ test('a resync of one of two healthy voters is refused, because it would never g
   set.request({ type: 'Resync', member: 'orders-1' });
   expect([set.steps(3), set.results]).toEqual([[], ['op-1 Failed']]);
 });
+
+test.each([
+  [true, 'blocked MemberUnresponsive'],
+  [undefined, 'wait ProcessStarting'],
+])('a starting member is frozen only if its agent finds it stuck: %s', (stuck, expected) => {
+  const set = new Damaged({}, 1);
+  const process = { kind: 'starting', pid: 1, since: 0 };
+  set.reports.set('orders-0', () => ({ process, database: { kind: 'unreachable', message: '', stuck } }));
+  expect([set.steps(25), set.pass()]).toEqual([[], expected]);
+});

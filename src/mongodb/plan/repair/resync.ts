@@ -2,7 +2,7 @@
  * Resyncs a member in place. It leaves the replica set first, because a voter that has forgotten its writes could elect
  * a primary that lacks them. It then starts empty and joins like a new member. Its old data is kept until it is healthy.
  */
-import { configRowOf, isHealthy, isOutsideSet, majority } from '../interpret.ts';
+import { configRowOf, isHealthy, isOutsideSet, type MemberView, majority } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
 import { pendingOf, withMember, withoutRetry } from '../state.ts';
@@ -57,3 +57,10 @@ export function recreateLostVolumes(input: PlannerInput): State {
   const members = state.members.map((m) => (m === member ? empty : m));
   return withDataReset(withoutRetry({ ...state, members }, 'import', member.name), empty);
 }
+
+/** The reported crash predates the switch to an empty directory, and is no reason for another repair. */
+export const failedOnOldData = ({ member, facts }: MemberView): boolean =>
+  member.resync?.phase === 'syncing' &&
+  facts?.process.kind === 'exited' &&
+  facts.process.code === undefined &&
+  (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0);
