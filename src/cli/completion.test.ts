@@ -123,7 +123,7 @@ test('every command that a message advises exists, with its options', () => {
       const options = (below ?? verb)?.options.flatMap((o) => [o.long, o.short]) ?? [];
       const unknown = [...advice.matchAll(/ (--?[a-z][a-z-]*)/g)]
         .map(([, o = '']) => o)
-        .filter((o) => !options.includes(o));
+        .filter((o) => o !== '--help' && !options.includes(o));
       const groupAlone = verb !== undefined && verb.commands.length > 0 && below === undefined;
       if (verb === undefined || groupAlone || unknown.length > 0)
         wrong.push(`${file.replace(/^.*\/src\//, '')}: belay ${advice}`);

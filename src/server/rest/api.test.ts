@@ -360,7 +360,7 @@ test('B1.3 a mongodb.com/v1 document is taken as it is, by apply and by PUT, wit
 
 test('A1.3 unsupported versions are refused with the list, deprecated ones accepted with a warning that goes with the cause', async () => {
   const { call } = await api();
-  const no = await call('PUT', ORDERS, { body: orders({ version: '8.3.1-1' }) });
+  const no = await call('PUT', ORDERS, { body: orders({ version: '5.0.29-25' }) });
   expect(no.body.errors).toEqual([
     expect.objectContaining({ path: 'spec.version', message: expect.stringContaining('8.0.32-14') }),
   ]);
