@@ -31,6 +31,7 @@ spec:
                 region: {description: Region of the bucket., type: string}
                 endpointUrl: {description: URL of an S3-compatible service. Defaults to Amazon S3., type: string}
                 prefix: {description: Key prefix in the bucket. Each cluster uses its own path under it., type: string}
+                client: {description: "PBM's S3 client: aws (the default), or minio for a service that rejects the AWS client's uploads. PBM before 2.12 always uses aws.", type: string, enum: [aws, minio]}
                 forcePathStyle: {description: "Use path-style URLs, which most S3-compatible services require.", type: boolean}
                 insecureSkipTLSVerify: {description: Skip verification of the service's TLS certificate., type: boolean}
                 caBundle: {description: PEM certificates of the private CAs that sign the service's certificate., type: string}
