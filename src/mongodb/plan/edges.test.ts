@@ -15,8 +15,9 @@ import { notOfSeries } from './rollout/fcv.ts';
 import { spaceOf } from './space.ts';
 import { initialState, retryOf, withFailure, withMember } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
-import type { Desired, DesiredUser, DesiredWindow, MemberState, Observed } from './types.ts';
+import type { Desired, DesiredWindow, MemberState, Observed } from './types.ts';
 import { advance } from './updateState.ts';
+import type { DesiredUser } from './users/types.ts';
 import { type WindowState, windowAt } from './windows.ts';
 
 const steps = (set: Play, state = set.state): readonly Step[] =>

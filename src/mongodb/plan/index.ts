@@ -4,6 +4,7 @@ export * from '../../protocol/facts.ts';
 export type * from '../../protocol/goalConfig.ts';
 export type { ConfigInputs } from '../../protocol/goalConfig.ts';
 export { type CaRotationPhase, trustOf } from '../../protocol/trust.ts';
+export type { ReplicaSetState } from './bootstrap/types.ts';
 export {
   assignedConfig,
   cacheGb,
@@ -54,5 +55,6 @@ export * from './topology.ts';
 export type * from './types.ts';
 export { advance } from './updateState.ts';
 export { enablesMechanism } from './users/mechanisms.ts';
+export type { AppliedUser, DesiredUser } from './users/types.ts';
 export { oldestVersion, systemUsersHash, userHash } from './users/users.ts';
 export { activeOverride } from './windows.ts';

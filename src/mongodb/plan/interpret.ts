@@ -16,8 +16,9 @@ import {
   observedReplicaSet,
   observedWriteConcern,
 } from './availability/observed.ts';
+import type { ReplicaSetState } from './bootstrap/types.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
-import type { MemberState, Observed, ObservedMember, ReplicaSetState, State } from './types.ts';
+import type { MemberState, Observed, ObservedMember, State } from './types.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 

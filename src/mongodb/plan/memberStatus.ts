@@ -2,6 +2,7 @@
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import { liveConfigStatus, restrictionStatus } from './availability/status.ts';
+import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { Plan, Step } from './decisions.ts';
 import {
   configRowOf,
@@ -17,7 +18,7 @@ import { holderOf, maintenanceText } from './maintenanceLocks.ts';
 import { withoutElapsedTime } from './planner.ts';
 import { pendingOf } from './state.ts';
 import { isRouter, memberHost } from './topology.ts';
-import type { Desired, InMaintenance, MemberState, Observed, ReplicaSetState, State } from './types.ts';
+import type { Desired, InMaintenance, MemberState, Observed, State } from './types.ts';
 import { newestRunOf } from './versions.ts';
 
 interface MemberStatusInput {

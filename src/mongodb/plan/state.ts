@@ -6,6 +6,7 @@ import { backoff } from '../../base/backoff.ts';
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
+import type { ReplicaSetState } from './bootstrap/types.ts';
 import { RETRY_CAP } from './limits.ts';
 import { type Group, groupsOf, memberName, processOf } from './topology.ts';
 import type {
@@ -13,7 +14,6 @@ import type {
   InfrastructureAction,
   MemberState,
   PendingOperation,
-  ReplicaSetState,
   RetryState,
   State,
 } from './types.ts';

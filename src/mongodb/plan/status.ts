@@ -6,6 +6,7 @@ import type { Condition, Phase } from '../../model/meta.ts';
 import { blockedCondition, remediesStatus } from './advice/status.ts';
 import { driftWarnings } from './availability/status.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
+import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from './exposure/status.ts';
 import {
@@ -36,7 +37,7 @@ import { waitsStatus } from './stalls.ts';
 import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';
 import { certificateCondition } from './tls/certificateStatus.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from './topology.ts';
-import type { Desired, Observed, ReplicaSetState, State } from './types.ts';
+import type { Desired, Observed, State } from './types.ts';
 import { unappliedFields } from './unappliedFields.ts';
 import { dataAccessStatus, dataAccessWarnings } from './users/dataAccess.ts';
 import { activeOverride } from './windows.ts';

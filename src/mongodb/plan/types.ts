@@ -12,12 +12,14 @@ import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/f
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
+import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { MemberDamage } from './repair/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
 import type { KillHalt } from './rollout/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './tls/types.ts';
+import type { AppliedUser, DesiredUser } from './users/types.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -117,25 +119,6 @@ export interface DesiredRole {
   readonly privileges: readonly unknown[];
   readonly roles: readonly { readonly role: string; readonly db: string }[];
   readonly authenticationRestrictions: readonly unknown[];
-}
-
-/** A MongoDBUser that refers to this cluster. */
-export interface DesiredUser {
-  readonly uid: string;
-  readonly name: string;
-  readonly username: string;
-  readonly db: string;
-  readonly roles: readonly { readonly role: string; readonly db: string }[];
-  /** The optional `createUser` fields that the document sets; absent if it sets none. */
-  readonly options?: Readonly<Record<string, unknown>>;
-  /** The document cannot be applied as it is, so the database user stays unchanged. */
-  readonly skipped?: boolean;
-  /** The secret that holds the password. Its fingerprint detects changes. */
-  readonly passwordRef: string | null;
-  readonly passwordFingerprint: string | null;
-  /** The connection string secret, if the document names one. */
-  readonly connectionSecret?: string;
-  readonly deleting: boolean;
 }
 
 // ── persisted state: only data that cannot be observed again ────────────────────────────────────────────────────────
@@ -243,31 +226,6 @@ export interface AssignedCertificate extends CertificateOffer {
   readonly publicNames?: readonly string[];
 }
 
-export type ReplicaSetStage = 'bootstrap' | 'users' | 'ready';
-
-export interface ReplicaSetState {
-  readonly name: string;
-  readonly role: Exclude<MemberRole, 'router'>;
-  readonly shardIndex: number | null;
-  /** A router has listed the replica set as a shard. */
-  readonly registered: boolean;
-  readonly stage: ReplicaSetStage;
-  /** replSetInitiate was sent and not rejected, so the replica set may exist before any member reports it. */
-  readonly initiating: boolean;
-  /** The member that first received replSetInitiate. Retries go there too, because the first attempt may still succeed. */
-  readonly initiatedVia?: string | null;
-  /** The first observed `settings.replicaSetId`. Never overwritten. */
-  readonly replicaSetId: string | null;
-  /** Fingerprint of system users and roles last applied. */
-  readonly usersHash: string | null;
-  /** When the primary was last asked to step down. */
-  readonly handedOverAt?: Millis;
-  /** The last accepted reconfiguration, used to detect stale observations. */
-  readonly reconfigured?: { readonly version: number; readonly term: number | null };
-  /** The feature compatibility version last reported by a primary, for use while there is none. */
-  readonly fcv?: string;
-}
-
 export type InfrastructureAction =
   | 'import'
   | 'deploy'
@@ -309,21 +267,6 @@ export interface RetryState {
   readonly refused?: { readonly on: number | null };
   /** The config version that failed. A newer version skips the backoff. */
   readonly tried?: number;
-}
-
-/** A MongoDBUser as last applied to the database. */
-export interface AppliedUser {
-  readonly uid: string;
-  readonly username: string;
-  readonly db: string;
-  /** The connection string secret, if the document named one. */
-  readonly connectionSecret?: string;
-  /** Names of the options that Belay may have set. They are reset when the document omits them. */
-  readonly options?: readonly string[];
-  /** Recorded only for the users of the MCP server. */
-  readonly grant?: Pick<DesiredUser, 'roles' | 'passwordRef'>;
-  /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
-  readonly hash: string;
 }
 
 /** The target config of all members: the spec's fingerprint at the current phase of a TLS transition. */

@@ -185,6 +185,9 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
     return (
       <Review
         query={plan}
+        namespace={
+          base?.metadata.namespace ?? (textAt(document?.value, 'metadata', 'namespace') || 'default')
+        }
         name={name ?? ''}
         label={base ? 'Apply plan' : 'Create database'}
         outdated={text !== settledText}

@@ -37,6 +37,7 @@ export const usePlan = (
 
 interface Props {
   readonly query: UseQueryResult<Plan>;
+  readonly namespace: string;
   readonly name: string;
   readonly label: string;
   /** The plan on screen belongs to an earlier document. */
@@ -44,7 +45,7 @@ interface Props {
   readonly apply: (plan: Plan) => Promise<void>;
 }
 
-export function Review({ query, name, label, outdated, apply }: Props): ReactNode {
+export function Review({ query, namespace, name, label, outdated, apply }: Props): ReactNode {
   const { data: plan } = query;
   // A confirmation holds only for the plan for which it was given.
   const [typed, setTyped] = useState<{ plan?: Plan; text: string }>({ text: '' });
@@ -95,7 +96,7 @@ export function Review({ query, name, label, outdated, apply }: Props): ReactNod
         {destructive && (
           <TextInput
             label={`Type ${name} to confirm`}
-            description={`This plan permanently deletes data of ${plan.namespace}/${name}.`}
+            description={`This plan permanently deletes data of ${namespace}/${name}.`}
             autoComplete="off"
             value={text}
             onChange={(event) => setTyped({ plan, text: event.target.value })}
@@ -156,7 +157,13 @@ export function JobDialog({
           The plan includes its remaining steps.
         </Notice>
       )}
-      <Review query={query} name={metadata.name} label="Apply plan" apply={apply} />
+      <Review
+        query={query}
+        namespace={metadata.namespace}
+        name={metadata.name}
+        label="Apply plan"
+        apply={apply}
+      />
     </Dialog>
   );
 }

@@ -16,7 +16,7 @@ import {
 } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { initialConfig, memberHost } from '../topology.ts';
-import type { ReplicaSetState } from '../types.ts';
+import type { ReplicaSetState } from './types.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
 export const planIdentity: Planner = (input) => {

@@ -6,8 +6,9 @@ import { olderThanData } from '../provisioning/infrastructure.ts';
 import { pendingOf } from '../state.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate } from '../topology.ts';
-import type { MemberState, ReplicaSetState } from '../types.ts';
+import type { MemberState } from '../types.ts';
 import { firstVersion } from '../versions.ts';
+import type { ReplicaSetState } from './types.ts';
 
 const isUninitiated = (input: PlannerInput, set: ReplicaSetState): boolean =>
   isBeforeInitiate(set) &&

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
 import { withJoined } from '../exposure/horizons.ts';
 import {
@@ -29,7 +30,7 @@ import {
   positionOf,
   wantedMember,
 } from '../topology.ts';
-import type { MemberState, ReplicaSetState, State } from '../types.ts';
+import type { MemberState, State } from '../types.ts';
 
 /**
  * Makes one reconfiguration at a time, based on the primary's configuration and changing at most one vote:

@@ -33,11 +33,11 @@ export const KILL: OperationRule = {
     const completed = members.filter((name) => {
       const view = findView(input, name);
       if (view === undefined || view.database !== null) return true;
-      const process = view.facts?.process;
+      const reported = view.facts?.process;
       return (
-        process !== undefined &&
+        reported !== undefined &&
         work.kind === 'Kill' &&
-        !('pid' in process && process.pid === work.pids[name])
+        !('pid' in reported && reported.pid === work.pids[name])
       );
     });
     const message = `no longer frozen: ${members.join(', ')}`;

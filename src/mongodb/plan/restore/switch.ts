@@ -4,6 +4,7 @@
  */
 import { DAY } from '../../../base/units.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import { assignedConfig } from '../configInputs.ts';
 import { hasEnded, type MemberView, views } from '../interpret.ts';
 import { runningOperations, withOperations } from '../operations/running.ts';
@@ -11,7 +12,7 @@ import type { PlannerInput } from '../planner.ts';
 import { withMembersRecreated } from '../repair/lostHosts.ts';
 import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../state.ts';
 import { isRouter, memberHost } from '../topology.ts';
-import type { EndedOperation, MemberStage, MemberState, ReplicaSetState, State } from '../types.ts';
+import type { EndedOperation, MemberStage, MemberState, State } from '../types.ts';
 import { withKeptData } from './kept.ts';
 import { directoryOf, emptyDirectory, nextEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';

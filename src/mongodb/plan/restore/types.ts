@@ -1,6 +1,7 @@
 /** What the planner observes and persists about restores. */
 import type { Bytes, Millis } from '../../../base/units.ts';
-import type { AppliedUser, ReplicaSetState } from '../types.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
+import type { AppliedUser } from '../users/types.ts';
 
 /** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
 export interface RestoreSource {

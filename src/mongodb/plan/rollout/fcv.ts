@@ -1,10 +1,11 @@
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { Decision } from '../decisions.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
-import type { ReplicaSetState, RunningOperation, State } from '../types.ts';
+import type { RunningOperation, State } from '../types.ts';
 
 /** The feature compatibility version that the primary reports. */
 export const fcvOf = (all: readonly MemberView[], set: string): string | null =>

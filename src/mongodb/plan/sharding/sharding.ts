@@ -1,4 +1,5 @@
 import { compareSeries } from '../../../model/index.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { configRowOf, type MemberView, primaryOf } from '../interpret.ts';
 import { BALANCER_PROPAGATION } from '../limits.ts';
@@ -8,7 +9,7 @@ import { isDown, needOf, planRollout } from '../rollout/rollout.ts';
 import type { DisruptiveRolloutStep } from '../rollout/types.ts';
 import { pendingOf } from '../state.ts';
 import { memberHost } from '../topology.ts';
-import type { MemberState, ReplicaSetState, SavedBalancer, State } from '../types.ts';
+import type { MemberState, SavedBalancer, State } from '../types.ts';
 import { workingRouter } from './routers.ts';
 
 /** `set/host:port,…` as addShard takes it: full members only. */

@@ -2,7 +2,8 @@
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { MCP_READER, MCP_WRITER } from '../../../model/kinds/dataAccess.ts';
 import { UNCONFIRMED } from '../limits.ts';
-import type { AppliedUser, Desired, DesiredUser, State } from '../types.ts';
+import type { Desired, State } from '../types.ts';
+import type { AppliedUser, DesiredUser } from './types.ts';
 
 interface Cluster {
   readonly desired: Desired;

@@ -1,5 +1,6 @@
 import { manual } from '../../../model/remedy.ts';
 import { noPrimary } from '../bootstrap/bootstrap.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { Decision, Step } from '../decisions.ts';
 import { primaryOf, runsAssignedConfig } from '../interpret.ts';
 import { agentCredentialPhase, rotationUnderWay } from '../operations/rotateUsers.ts';
@@ -18,7 +19,7 @@ import {
 import { needOf } from '../rollout/rollout.ts';
 import { pendingOf, retryOf } from '../state.ts';
 import { nextVersion } from '../tls/certificates.ts';
-import type { MemberState, ReplicaSetState } from '../types.ts';
+import type { MemberState } from '../types.ts';
 
 /**
  * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each

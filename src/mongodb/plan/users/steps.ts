@@ -18,9 +18,9 @@ import {
   unchanged,
   withWork,
 } from '../stepDefinition.ts';
-import type { AppliedUser, DesiredUser, State } from '../types.ts';
+import type { State } from '../types.ts';
 import { grantOf, isDataAccessUser, isGranted, withGrantUnconfirmed } from './dataAccess.ts';
-import type { UserStep } from './types.ts';
+import type { AppliedUser, DesiredUser, UserStep } from './types.ts';
 import { systemUsersHash } from './users.ts';
 
 export const USER_STEPS: StepTable<UserStep> = {

@@ -1,5 +1,3 @@
-import type { DesiredUser } from '../types.ts';
-
 export type UserStep =
   | { readonly kind: 'reconcileSystemUsers'; readonly replicaSet: string; readonly via: string }
   | { readonly kind: 'applyUser'; readonly via: string; readonly user: DesiredUser; readonly hash: string }
@@ -23,3 +21,37 @@ export type UserStep =
     }
   /** Makes the staged passwords the current ones. */
   | { readonly kind: 'keepLogins'; readonly users: readonly string[] };
+
+/** A MongoDBUser that refers to this cluster. */
+export interface DesiredUser {
+  readonly uid: string;
+  readonly name: string;
+  readonly username: string;
+  readonly db: string;
+  readonly roles: readonly { readonly role: string; readonly db: string }[];
+  /** The optional `createUser` fields that the document sets; absent if it sets none. */
+  readonly options?: Readonly<Record<string, unknown>>;
+  /** The document cannot be applied as it is, so the database user stays unchanged. */
+  readonly skipped?: boolean;
+  /** The secret that holds the password. Its fingerprint detects changes. */
+  readonly passwordRef: string | null;
+  readonly passwordFingerprint: string | null;
+  /** The connection string secret, if the document names one. */
+  readonly connectionSecret?: string;
+  readonly deleting: boolean;
+}
+
+/** A MongoDBUser as last applied to the database. */
+export interface AppliedUser {
+  readonly uid: string;
+  readonly username: string;
+  readonly db: string;
+  /** The connection string secret, if the document named one. */
+  readonly connectionSecret?: string;
+  /** Names of the options that Belay may have set. They are reset when the document omits them. */
+  readonly options?: readonly string[];
+  /** Recorded only for the users of the MCP server. */
+  readonly grant?: Pick<DesiredUser, 'roles' | 'passwordRef'>;
+  /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
+  readonly hash: string;
+}

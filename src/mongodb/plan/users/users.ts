@@ -1,6 +1,7 @@
 import { formatCount } from '../../../base/units.ts';
 import { editSpec, manual } from '../../../model/remedy.ts';
 import { noPrimary } from '../bootstrap/bootstrap.ts';
+import type { ReplicaSetState } from '../bootstrap/types.ts';
 import { stable } from '../configInputs.ts';
 import type { Decision, Plan, Step } from '../decisions.ts';
 import { primaryOf } from '../interpret.ts';
@@ -21,8 +22,9 @@ import { withholdsUsers } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isUserAction, retryOf } from '../state.ts';
 import { connectionString } from '../topology.ts';
-import type { Desired, DesiredUser, ReplicaSetState, State } from '../types.ts';
+import type { Desired, State } from '../types.ts';
 import { dataAccessUsers } from './dataAccess.ts';
+import type { DesiredUser } from './types.ts';
 
 /** The oldest deployed version, which users and roles must be compatible with. */
 export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desired, 'version'>): string {
