@@ -11,10 +11,11 @@ import {
   ONE_MEMBER,
   range,
   restore,
+  restoreDocument,
   startWithDisk,
   untilRestore,
 } from '../support/restores.ts';
-import type { Stack } from '../support/stack.ts';
+import { kill, type Stack } from '../support/stack.ts';
 
 const BACKED_UP = { 'shop.orders': range(1000), 'shop.stock': [1] };
 const CURRENT = { 'shop.orders': range(1001), 'shop.later': [1] };
@@ -93,6 +94,19 @@ test.each([['shop.stock'], ['shop.orders', 'shop.stock']])(
     await expect.poll(() => stack.object('backups', safetyBackup), { timeout: stack.patience }).toBeNull();
   },
 );
+
+test('a frozen pbm-agent is stopped before a selective restore rolls back', async () => {
+  await stack.apply(restoreDocument(db, 'frozen', { backup: 'first', namespaces: ['shop.orders'] }));
+  await untilRestore(stack, 'frozen', ({ message }) => message === 'restore the data (running)');
+  const frozen = stack.pbmAgents();
+  for (const pid of frozen) kill(pid, 'SIGSTOP');
+  expect(await untilRestore(stack, 'frozen')).toMatchObject({
+    rolledBack: true,
+    message: expect.stringContaining('lost track of PBM'),
+  });
+  expect(stack.pbmAgents().filter((pid) => frozen.includes(pid))).toEqual([]);
+  await expectServing(CURRENT);
+});
 
 test('without directories to return to, a failure restores the safety backup', async () => {
   const spec = { backup: 'first', previousData: 'Backup' };
