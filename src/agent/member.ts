@@ -1,6 +1,5 @@
 /** One member on this host: its snapshot, its process, its database, and what is reported of them. */
 
-import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { hostPort } from '../base/address.ts';
 import type { Clock } from '../base/clock.ts';
@@ -18,35 +17,26 @@ import type {
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
 import { isPbmCommand } from '../protocol/pbm.ts';
-import { bounded } from './clock.ts';
-import { leads } from './commands/members.ts';
+import { refusedHere, refuseIfPrimary } from './commands/localRefusals.ts';
 import { CommandQueue } from './commands/queue.ts';
 import { isRepairCommand, runRepair } from './commands/repair.ts';
 import { runCommand } from './commands/run.ts';
-import { renderConfig } from './config/render.ts';
 import { checkSnapshot, runOf } from './config/snapshotRules.ts';
 import { FirstElection } from './database/firstElection.ts';
 import { ClientPool, clientCertificate } from './database/mongo.ts';
 import { Observer } from './database/observer.ts';
 import { withProbedPeers } from './database/peers.ts';
-import { printOf, servedCertificate } from './database/served.ts';
+import { servedCertificate } from './database/served.ts';
 import { readStartupWarnings, type StartupWarning } from './database/startupWarnings.ts';
 import { redirectSecondaries } from './database/syncSources.ts';
-import {
-  atomicWrite,
-  derivedWriteIfChanged,
-  isEmpty,
-  makeFolder,
-  PRIVATE,
-  readJson,
-  readText,
-} from './files.ts';
+import { atomicWrite, PRIVATE, readJson, readText } from './files.ts';
 import type { Executables } from './host/executables.ts';
 import type { Inventory, ServiceRecord } from './host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from './host/space.ts';
 import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
 import { MemberData } from './memberData.ts';
+import { certificateOf, redactSecrets, volumeProblem, writeCertificates, writeFiles } from './memberFiles.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
@@ -55,7 +45,6 @@ import { serviceManager, signal } from './process/launch.ts';
 import { localProcess } from './process/localProcess.ts';
 import { rotateLog } from './process/logRotation.ts';
 import { isSuspended, listenerFor, portHolder } from './process/procfs.ts';
-import { quiesceMillis } from './process/quiesce.ts';
 import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
 
 export interface MemberOptions {
@@ -113,7 +102,7 @@ export class Member {
       clock,
       log,
       changed: () => this.#processChanged(),
-      redact: (message) => this.#redact(message),
+      redact: (message) => redactSecrets(this.#snapshot, message),
       portHolder: () => this.#portHolder(),
       shutdownTimeout: () =>
         this.#snapshot?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
@@ -274,15 +263,7 @@ export class Member {
     const snapshot = this.#snapshot;
     if (snapshot === null || snapshot.product !== 'mongod' || this.#supervisor.pid === null) return;
     const answered = this.#observer.facts?.kind === 'reachable';
-    const context = { snapshot, clients: this.#clients, signal: NEVER_ABORTED };
-    const leading = await bounded(this.#options.clock, leads(context)).catch(() => null);
-    if (leading === true)
-      throw new BelayError(
-        'MemberIsPrimary',
-        `${snapshot.member} has become primary and must step down first`,
-      );
-    if (leading === null && answered)
-      throw new BelayError('MemberIsPrimary', `cannot determine whether ${snapshot.member} is primary`);
+    await refuseIfPrimary(snapshot, this.#clients, this.#options.clock, answered);
   }
 
   #keep(snapshot: MemberGoalConfig): void {
@@ -301,7 +282,7 @@ export class Member {
     if (!snapshot || !record || record.version === null) return { kind: 'nothing' };
     const { configVersion } = snapshot;
     if (snapshot.run === 'stopped') return { kind: 'stopped', configVersion };
-    const volume = this.#volumeProblem(record);
+    const volume = volumeProblem(this.#options.inventory, record);
     const foreign = this.#foreign ?? (volume?.code === 'ForeignData' ? volume.message : null);
     // What is only missing is looked for again before each start.
     if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
@@ -314,30 +295,6 @@ export class Member {
     return bindIp && snapshot.bindIp.includes('*') ? { ...snapshot, bindIp } : snapshot;
   }
 
-  /**
-   * S6: the marker in the volume decides whose data it is, not the path. And a voter whose data is gone would come back empty
-   * under its own name, forget what it has acknowledged, and could elect somebody who never had it.
-   */
-  #volumeProblem({ volumeId, owner }: ServiceRecord): BelayError | null {
-    const { inventory } = this.#options;
-    const volume = inventory.volume(volumeId);
-    if (volume === null)
-      return new BelayError(
-        'VolumeNotFound',
-        `volume ${volumeId} is missing or has no readable owner marker`,
-      );
-    const { clusterUid, member } = volume.owner;
-    if (clusterUid !== owner.clusterUid || member !== owner.member)
-      return new BelayError(
-        'ForeignData',
-        `the data directory belongs to ${member} of another cluster (${clusterUid})`,
-      );
-    const held = volume.replicaSetId !== null || volume.newestRun !== undefined || volume.inUse?.existing;
-    return held && isEmpty(inventory.dataPath(volumeId))
-      ? new BelayError('VolumeNotFound', `the data directory of volume ${volumeId} is missing or empty`)
-      : null;
-  }
-
   #plan(snapshot: MemberGoalConfig, record: ServiceRecord, version: string): RunPlan {
     return {
       ...runOf(snapshot, version),
@@ -348,9 +305,9 @@ export class Member {
         await this.#prepareData(snapshot);
         if (this.#pbm.ownsMongod)
           throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
-        const problem = this.#volumeProblem(record);
+        const problem = volumeProblem(this.#options.inventory, record);
         if (problem !== null) throw problem;
-        this.#writeFiles(this.#bound(snapshot), record);
+        writeFiles(this.#options.paths, this.#options.inventory, this.#bound(snapshot), record);
         return executable;
       },
     };
@@ -368,38 +325,9 @@ export class Member {
     this.look();
   }
 
-  /** All of it comes from the snapshot, which is safe on disk: after a power cut it is written again before a start. */
-  #writeFiles(snapshot: MemberGoalConfig, record: ServiceRecord): void {
-    const { paths, inventory } = this.#options;
-    const dataPath = inventory.dataPath(record.volumeId);
-    makeFolder(dataPath);
-    makeFolder(`${paths.folder}/tls`, 0o700, 'nothing');
-    this.#writeCertificates(snapshot);
-    derivedWriteIfChanged(paths.keyFile, snapshot.keyFile.reveal(), PRIVATE);
-    derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath, quiesceMillis()));
-  }
-
-  #writeCertificates({ caPem, certificatePem }: MemberGoalConfig): void {
-    const { paths } = this.#options;
-    derivedWriteIfChanged(paths.ca, caPem);
-    derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
-  }
-
   /** Masks the credentials of the member and of its PBM agent. */
   redact(text: string): string {
-    return this.#pbm.redact(this.#redact(text));
-  }
-
-  #redact(message: string): string {
-    const snapshot = this.#snapshot;
-    if (!snapshot) return message;
-    const logins = [snapshot.monitor, snapshot.nextMonitor].flatMap(
-      (login) => login?.password.reveal() ?? [],
-    );
-    const secrets = [snapshot.keyFile.reveal().trim(), ...logins];
-    return secrets
-      .filter((text) => text !== '')
-      .reduce((text, hidden) => text.replaceAll(hidden, '***'), message);
+    return this.#pbm.redact(redactSecrets(this.#snapshot, text));
   }
 
   // ── process and database ───────────────────────────────────────────────────────────────────────────────────────
@@ -591,7 +519,7 @@ export class Member {
       );
     // pbm-agent must be seen restarting before this step ends, or a job could be sent to the old process.
     this.#pbm.wake();
-    this.#writeCertificates(snapshot);
+    writeCertificates(this.#options.paths, snapshot);
     const outcome = await run();
     if (outcome.kind !== 'done') return outcome;
     const served = await servedCertificate(snapshot.port, clientCertificate(snapshot).clientPem);
@@ -657,24 +585,5 @@ export class Member {
     this.#supervisor.close();
     this.#observer.stop();
     this.#clients.clear();
-  }
-}
-
-const NEVER_ABORTED = new AbortController().signal;
-
-function refusedHere(
-  codeName: string,
-  message: string,
-  kind: 'transient' | 'permanent',
-): Extract<CommandOutcome, { kind: 'refused' }> {
-  return { kind: 'refused', code: null, codeName, message, class: kind };
-}
-
-function certificateOf(snapshot: MemberGoalConfig): MemberFacts['certificate'] {
-  try {
-    const { validTo, fingerprint256 } = new X509Certificate(snapshot.certificatePem.reveal());
-    return { notAfter: Date.parse(validTo), fingerprint: printOf(fingerprint256) };
-  } catch {
-    return null;
   }
 }

@@ -26,7 +26,6 @@ import {
   Fleet,
   getTask,
   isInternal,
-  isSameRequest,
   LockManager,
   type LockManagerOptions,
   type LockState,
@@ -49,7 +48,8 @@ import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
 import { TaskFeed } from './feed.ts';
 import { LiveFleet } from './fleet.ts';
-import { ATTEMPTS, PENDING_REQUEST_REFRESH, PENDING_REQUEST_TTL, SWEEP_RETRY } from './limits.ts';
+import { acquireHold, holdIds, nextSweep, sweep } from './holds.ts';
+import { ATTEMPTS, SWEEP_RETRY } from './limits.ts';
 import type { FleetSource, Holder } from './ports.ts';
 import { isSteppingDown, recheckAfterStepDown, waitsForStepDown } from './stepDowns.ts';
 import { hostHolders, nodeHolder, taskWaitingForBackup } from './taskHolders.ts';
@@ -69,6 +69,7 @@ import {
   nodeViews,
   type TopologyHolder,
   topologyHolders,
+  topologyOfTask,
 } from './views.ts';
 
 export interface MaintenanceServiceOptions {
@@ -305,18 +306,7 @@ export class MaintenanceService {
 
   /** The Topology of the task's nodes; undefined for managed databases. */
   topologyOf(reply: TaskReply): string | undefined {
-    for (const { action } of reply.groups.flat()) {
-      const { scope } = action;
-      const key =
-        scope.kind === 'node'
-          ? scope.node
-          : scope.kind === 'disks' && scope.disks[0]?.kind === 'id'
-            ? scope.disks[0].node
-            : null;
-      const node = key === null ? undefined : this.#live.node(key);
-      if (node?.id !== undefined) return node.cluster;
-    }
-    return undefined;
+    return topologyOfTask(this.#live, reply);
   }
 
   /** The name of the task's stored object. */
@@ -331,18 +321,7 @@ export class MaintenanceService {
    * repeated within `PENDING_REQUEST_TTL`.
    */
   async acquire(request: LockRequest): Promise<Admission> {
-    return this.#transact((manager, now) => {
-      const known = manager.task(`hold:${request.id}`);
-      const fresh =
-        known !== undefined &&
-        isSameRequest(known, request) &&
-        known.refreshedAt + PENDING_REQUEST_REFRESH > now;
-      if (fresh) {
-        const tried = admitMember(manager, request, now, { dry: true });
-        if (tried.kind === 'refused') return tried;
-      }
-      return admitMember(manager, request, now);
-    });
+    return this.#transact((manager, now) => acquireHold(manager, request, now));
   }
 
   /** A dry run of `acquire`. */
@@ -359,9 +338,7 @@ export class MaintenanceService {
 
   /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
   holds(prefix: string): readonly string[] {
-    return [...this.#manager.entries()]
-      .filter((entry) => isInternal(entry) && entry.uid?.startsWith(`hold:${prefix}`))
-      .map((entry) => String(entry.uid).slice('hold:'.length));
+    return holdIds(this.#manager, prefix);
   }
 
   /** The primaries that must step down for a task. Cached, so possibly stale. */
@@ -557,11 +534,7 @@ export class MaintenanceService {
   #schedule(): void {
     this.#cancelTimer?.();
     const { clock } = this.#options;
-    const requests = [...this.#manager.entries()].filter((e) => isInternal(e) && e.held.length === 0);
-    const next = Math.min(
-      this.#manager.nextDeadline,
-      ...requests.map((e) => e.refreshedAt + PENDING_REQUEST_TTL),
-    );
+    const next = nextSweep(this.#manager);
     if (!Number.isFinite(next)) return;
     this.#cancelTimer = clock.at(Math.max(next, clock.now()), () => this.#sweep());
   }
@@ -569,14 +542,7 @@ export class MaintenanceService {
   /** Removes expired locks and abandoned requests. */
   #sweep(): void {
     if (this.#abort.signal.aborted) return;
-    const swept = this.#transact((manager, now) => {
-      manager.expire(now);
-      for (const entry of [...manager.entries()]) {
-        const idle =
-          isInternal(entry) && entry.held.length === 0 && entry.refreshedAt + PENDING_REQUEST_TTL <= now;
-        if (idle) manager.drop(entry.id);
-      }
-    });
+    const swept = this.#transact(sweep);
     swept.then(
       () => this.#schedule(),
       (failure) => {

@@ -1,5 +1,7 @@
 /** Views of nodes and hosts for display: state, lock holders, waiting tasks and warnings. */
+
 import { DAY, formatDuration, type Millis } from '../../base/units.ts';
+import type { TaskReply } from '../availability/index.ts';
 import {
   canStepDown,
   type Entry,
@@ -9,6 +11,7 @@ import {
   type NodeSpec,
   resolve,
 } from '../availability/index.ts';
+import type { LiveFleet } from './fleet.ts';
 
 /** A task not refreshed for this long is probably abandoned. */
 const STALE: Millis = DAY;
@@ -206,4 +209,19 @@ function waitingByHost(manager: LockManager): ReadonlyMap<string, HostView['wait
     }
   }
   return found;
+}
+
+export function topologyOfTask(live: LiveFleet, reply: TaskReply): string | undefined {
+  for (const { action } of reply.groups.flat()) {
+    const { scope } = action;
+    const key =
+      scope.kind === 'node'
+        ? scope.node
+        : scope.kind === 'disks' && scope.disks[0]?.kind === 'id'
+          ? scope.disks[0].node
+          : null;
+    const node = key === null ? undefined : live.node(key);
+    if (node?.id !== undefined) return node.cluster;
+  }
+  return undefined;
 }

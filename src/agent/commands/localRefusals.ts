@@ -1,0 +1,33 @@
+/** Requests that the agent itself refuses. */
+
+import type { Clock } from '../../base/clock.ts';
+import { BelayError } from '../../base/error.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { bounded } from '../clock.ts';
+import type { ClientPool } from '../database/mongo.ts';
+import { leads } from './members.ts';
+
+const NEVER_ABORTED = new AbortController().signal;
+
+/** `answered`: the member was reachable when it was last observed. */
+export async function refuseIfPrimary(
+  snapshot: MemberGoalConfig,
+  clients: ClientPool,
+  clock: Clock,
+  answered: boolean,
+): Promise<void> {
+  const context = { snapshot, clients, signal: NEVER_ABORTED };
+  const leading = await bounded(clock, leads(context)).catch(() => null);
+  if (leading === true)
+    throw new BelayError('MemberIsPrimary', `${snapshot.member} has become primary and must step down first`);
+  if (leading === null && answered)
+    throw new BelayError('MemberIsPrimary', `cannot determine whether ${snapshot.member} is primary`);
+}
+
+export function refusedHere(
+  codeName: string,
+  message: string,
+  kind: 'transient' | 'permanent',
+): Extract<CommandOutcome, { kind: 'refused' }> {
+  return { kind: 'refused', code: null, codeName, message, class: kind };
+}

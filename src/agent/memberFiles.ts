@@ -1,0 +1,70 @@
+/** The volume, files and credentials that a member's process starts with. */
+
+import { X509Certificate } from 'node:crypto';
+import { BelayError } from '../base/error.ts';
+import type { MemberFacts } from '../protocol/facts.ts';
+import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
+import { renderConfig } from './config/render.ts';
+import { printOf } from './database/served.ts';
+import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from './files.ts';
+import type { Inventory, ServiceRecord } from './host/inventory.ts';
+import type { ServicePaths } from './layout.ts';
+import { quiesceMillis } from './process/quiesce.ts';
+
+/**
+ * S6: the marker in the volume decides whose data it is, not the path. And a voter whose data is gone would come back empty
+ * under its own name, forget what it has acknowledged, and could elect somebody who never had it.
+ */
+export function volumeProblem(inventory: Inventory, { volumeId, owner }: ServiceRecord): BelayError | null {
+  const volume = inventory.volume(volumeId);
+  if (volume === null)
+    return new BelayError('VolumeNotFound', `volume ${volumeId} is missing or has no readable owner marker`);
+  const { clusterUid, member } = volume.owner;
+  if (clusterUid !== owner.clusterUid || member !== owner.member)
+    return new BelayError(
+      'ForeignData',
+      `the data directory belongs to ${member} of another cluster (${clusterUid})`,
+    );
+  const held = volume.replicaSetId !== null || volume.newestRun !== undefined || volume.inUse?.existing;
+  return held && isEmpty(inventory.dataPath(volumeId))
+    ? new BelayError('VolumeNotFound', `the data directory of volume ${volumeId} is missing or empty`)
+    : null;
+}
+
+/** All of it comes from the snapshot, which is safe on disk: after a power cut it is written again before a start. */
+export function writeFiles(
+  paths: ServicePaths,
+  inventory: Inventory,
+  snapshot: MemberGoalConfig,
+  record: ServiceRecord,
+): void {
+  const dataPath = inventory.dataPath(record.volumeId);
+  makeFolder(dataPath);
+  makeFolder(`${paths.folder}/tls`, 0o700, 'nothing');
+  writeCertificates(paths, snapshot);
+  derivedWriteIfChanged(paths.keyFile, snapshot.keyFile.reveal(), PRIVATE);
+  derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath, quiesceMillis()));
+}
+
+export function writeCertificates(paths: ServicePaths, { caPem, certificatePem }: MemberGoalConfig): void {
+  derivedWriteIfChanged(paths.ca, caPem);
+  derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
+}
+
+export function certificateOf(snapshot: MemberGoalConfig): MemberFacts['certificate'] {
+  try {
+    const { validTo, fingerprint256 } = new X509Certificate(snapshot.certificatePem.reveal());
+    return { notAfter: Date.parse(validTo), fingerprint: printOf(fingerprint256) };
+  } catch {
+    return null;
+  }
+}
+
+export function redactSecrets(snapshot: MemberGoalConfig | null, message: string): string {
+  if (!snapshot) return message;
+  const logins = [snapshot.monitor, snapshot.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);
+  const secrets = [snapshot.keyFile.reveal().trim(), ...logins];
+  return secrets
+    .filter((text) => text !== '')
+    .reduce((text, hidden) => text.replaceAll(hidden, '***'), message);
+}
