@@ -96,7 +96,7 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
     }),
   ).catch((error: unknown) => {
     throw new Error(
-      `cannot write the corrected oplog; the storage must be writable and have room for it: ${asBelayError(error).message}`,
+      `cannot write the corrected oplog; make the storage writable, with room for it, or create a restore with --skip-checks (spec.skipChecks), which may fail or leave documents, indexes and collection options that differ from the source: ${asBelayError(error).message}`,
     );
   });
 }

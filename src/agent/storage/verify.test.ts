@@ -2,13 +2,16 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BSON, type Document, Long, Timestamp, UUID } from 'mongodb';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../oplog/breaks.ts';
+import { runCheckedRestore } from '../pbm/checkedRestore.ts';
 import { listBackups } from './backups.ts';
 import { DamagedFile, documentsOf } from './documents.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
 import { oplogFiles } from './layout.ts';
 import { verifyBackup } from './verify.ts';
+
+vi.mock('../pbm/transfer.ts', () => ({ runTransfer: async () => ({ state: 'succeeded', message: '' }) }));
 
 const NAME = '1970-01-01T00:00:10Z';
 const ui = new UUID('1'.repeat(32));
@@ -161,4 +164,39 @@ test('a chunk that is truncated after its check ends the range', async () => {
   await files.write(file!.key, bson(entry(20)));
   expect((await listBackups(files))[0]?.ranges).toMatchObject([{ end: 20_000 }]);
   expect(await verify({ time: 30_000 })).toMatchObject(refusal('missing or damaged'));
+});
+
+function restoreFromReadOnly() {
+  // Shortens the minute of retries.
+  let now = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 40_000));
+  onTestFinished(() => clock.mockRestore());
+  const write = vi.fn().mockRejectedValue(new Error('read-only file system'));
+  const journal = { request: { id: 'r' } };
+  const context = {
+    signal: new AbortController().signal,
+    entry: () => journal,
+    save: (change: object) => Object.assign(journal, change),
+    progress: () => {},
+    collections: { removeAliases: async () => {} },
+    access: {
+      withStorage: (work: (files: StorageFiles) => unknown) => work({ ...files, write, remove: write }),
+      withPrimary: async () => {},
+    },
+  };
+  return { write, result: runCheckedRestore(context as never, { kind: 'restore', backup: NAME } as never) };
+}
+
+test('a restore that needs no correction writes nothing to the storage', async () => {
+  await backup(undefined, entry(15, { op: 'i', ns: 'shop.orders', ui, o: { _id: 3 } }));
+  const { write, result } = restoreFromReadOnly();
+  expect(await result).toMatchObject({ state: 'succeeded' });
+  expect(write).not.toHaveBeenCalled();
+});
+
+test('a correction that cannot be written names --skip-checks and its cost', async () => {
+  await backup(undefined, command(15, { dbCheck: 'orders' }));
+  await expect(restoreFromReadOnly().result).rejects.toThrow(
+    /--skip-checks.*differ from the source.*read-only/,
+  );
 });
