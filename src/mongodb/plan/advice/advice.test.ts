@@ -143,3 +143,19 @@ test('a database on Kubernetes gets kubectl commands for the namespace of its po
     'belay resync orders orders-1 -n team',
   ]);
 });
+
+test('until there is a backup after an undo, the remedy says that it may restore the undone data', () => {
+  const fixture = backedUp();
+  fixture.now += MINUTE;
+  fixture.state = { ...fixture.state, restore: { restoredAt: fixture.now } };
+  expect(remediesWith('wiped wiped wiped', fixture)).toMatchObject([
+    {
+      command: expect.stringContaining('nightly'),
+      description: expect.stringContaining('predates the restore or undo'),
+    },
+  ]);
+  fixture.add('base', 'Succeeded');
+  expect(remediesWith('wiped wiped wiped', fixture)).toMatchObject([
+    { command: expect.stringContaining('base'), description: expect.stringMatching(/later writes$/) },
+  ]);
+});

@@ -128,6 +128,14 @@ const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
     .sort((a, b) => a.time - b.time)
     .at(-1);
 
+/** Until a new base backup finishes, the latest point holds the data that the last restore or undo replaced. */
+function restoreCaveat({ state }: PlannerInput, { time }: RestorePoint): string {
+  const at = state.restore?.restoredAt;
+  return at === undefined || time > at
+    ? ''
+    : ` (this backup predates the restore or undo of ${formatMoment(at)} and may hold the data that it replaced; if so, choose an earlier backup or time)`;
+}
+
 export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   const { active, ended = [], hold } = input.state.restore ?? {};
   // A restore with an outcome only cleans up, which may need the next restore.
@@ -144,11 +152,12 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
         description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
       },
     ];
+  const caveat = restoreCaveat(input, point);
   const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
   if (fcv !== undefined && point.fcv !== undefined && point.fcv !== fcv)
     return [
       manual(
-        `clone backup ${point.backup} into a new database with version ${point.fcv}, because it predates feature compatibility version ${fcv}`,
+        `clone backup ${point.backup} into a new database with version ${point.fcv}, because it predates feature compatibility version ${fcv}${caveat}`,
       ),
     ];
   const time = formatMoment(point.time);
@@ -158,7 +167,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
       action: 'RestoreBackup',
       backup: point.backup,
       ...(point.replaysOplog ? { time } : {}),
-      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes`,
+      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes${caveat}`,
     },
   ];
 }
