@@ -101,3 +101,14 @@ test('related objects follow their reference, within the namespaces of the calle
   put('bank/guest', null, 'MongoDBUser', { mongodbResourceRef: { name: 'orders' } });
   expect(await total(api.token.viewer)).toBe(1);
 });
+
+test('a status warning counts as a warning, unless the database is unhealthy', async () => {
+  const warnings = ['there is no backup yet'];
+  put('warned/a', { warnings });
+  put('warned/b', { warnings: [] });
+  put('warned/c', { warnings, phase: 'Degraded' });
+  expect((await fleet('namespace=warned&health=warning')).body).toMatchObject({
+    items: [{ name: 'a', message: warnings[0] }],
+    counts: { warning: 1, healthy: 1, unhealthy: 1 },
+  });
+});

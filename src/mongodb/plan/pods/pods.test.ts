@@ -13,6 +13,8 @@ import { views } from '../interpret.ts';
 import { nameClash, replicaSetKey } from '../nameClash.ts';
 import { operationRefusal } from '../operations/index.ts';
 import { withoutRuntime } from '../removal/steps.ts';
+import { STAGES } from '../restore/stages.ts';
+import type { ActiveRestore } from '../restore/types.ts';
 import { initialState, withFailure } from '../state.ts';
 import type { Desired, State } from '../types.ts';
 import { advance } from '../updateState.ts';
@@ -121,4 +123,20 @@ test('B4.2 inconsistent lists, renamed replica sets and the removal of a shard a
   expect(paths([a, group('x', 'b0')])).toEqual(['groups[2].replicaSet']);
   expect(paths([a, group('b', 'moved')])).toEqual(['groups[2].processes']);
   expect(paths([a, b, group('d', 'a0')])).toEqual(['groups[3].processes[0]']);
+});
+
+test('a restore does not try to stop a router that lost its pod', () => {
+  const spec = sharded();
+  const before = running(spec);
+  const observed = seen(
+    before,
+    spec,
+    before.members.map(() => 'SECONDARY'),
+  );
+  const stopped = (state: State) =>
+    STAGES.stopRouters
+      .tasks?.({ desired: spec, state, observed, now: 0, all: views(state, observed) }, {} as ActiveRestore)
+      .map(({ target }) => target);
+  expect(stopped(before)).toEqual(['events-mongos-0', 'events-mongos-1']);
+  expect(stopped(withoutRuntime(before, 'events-mongos-0'))).toEqual(['events-mongos-1']);
 });

@@ -83,7 +83,7 @@ const routersOf = ({ all }: PlannerInput): readonly MemberView[] =>
 
 /** A router without a runtime or a reachable agent is restarted later. */
 const provisionedRouters = (input: PlannerInput): readonly MemberView[] =>
-  routersOf(input).filter(({ facts }) => facts !== null);
+  routersOf(input).filter(({ member, facts }) => member.serviceId !== null && facts !== null);
 
 const primariesOf = (input: PlannerInput, shards?: boolean): readonly Task[] =>
   input.state.replicaSets

@@ -1,0 +1,45 @@
+import { expect, test, vi } from 'vitest';
+import { resourceOf } from '../../../test/support/operator.ts';
+import { goalSchema } from '../plan/automationConfig.ts';
+import { pending } from '../plan/status.ts';
+import { connect } from './connect.ts';
+import { reconcileMongoDB } from './mongodb.ts';
+import type { Context } from './reader.ts';
+import { Scope } from './scope.ts';
+
+vi.mock('./connect.ts');
+vi.mock('../plan/next.ts', () => ({
+  nextConfig: () => undefined,
+  planWorkloads: () => ({
+    actions: [],
+    restarts: [],
+    notReady: [],
+    resizing: [],
+    outcome: pending('StatefulSetNotReady', 'not ready'),
+  }),
+}));
+
+async function statusWith(remedies: unknown) {
+  const goal = goalSchema.parse({ goalVersion: 1, processes: [], belay: { databaseReady: false, remedies } });
+  const project = {
+    id: 'p',
+    isBelay: true,
+    read: async () => ({ config: {} }),
+    goal: async () => goal,
+    issueAgentKey: async () => {},
+  };
+  vi.mocked(connect).mockResolvedValue({ project } as never);
+  const scope = new Scope({ clusterDomain: 'cluster.local' } as Context, resourceOf(), () => {});
+  Object.assign(scope, { related: () => [], get: () => undefined, setFinalizer: async () => {} });
+  await reconcileMongoDB(scope);
+  return scope.status;
+}
+
+test('the status of a database that is not ready has the remedies of the control plane', async () => {
+  const remedies = [{ reason: 'VolumeLost', action: 'ResyncMember', description: 'copy the data again' }];
+  expect(await statusWith(remedies)).toMatchObject({ remedies });
+});
+
+test.each([undefined, null])('remedies that are %s are removed from the status', async (none) =>
+  expect(Object.entries(await statusWith(none))).toContainEqual(['remedies', undefined]),
+);
