@@ -185,7 +185,9 @@ async function clone(
     apiVersion: API_VERSION,
     kind: 'MongoDB',
     metadata: { name },
-    spec: physical ? withFileLayout(spec, (await findDatabase(context, source))?.spec) : spec,
+    spec: physical
+      ? withFileLayout(spec, (await findDatabase(context, source))?.spec, backup.status.source)
+      : spec,
   });
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));

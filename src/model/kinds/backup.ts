@@ -157,6 +157,12 @@ const backupStatus = z.strictObject({
               .enum(['replicaSet', 'shardServer', 'configServer'])
               .describe('Role of the replica set in the cluster.'),
             shardIndex: z.int().optional().describe('Index of the shard.'),
+            fileLayout: z
+              .record(z.string(), z.string())
+              .optional()
+              .describe(
+                'For a physical backup, the non-default options that determine the format of the data files. Absent if unknown.',
+              ),
           }),
         )
         .describe('Replica sets of the database.'),

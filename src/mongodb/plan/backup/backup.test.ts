@@ -217,3 +217,13 @@ test('A14.1 A14.3 deletion stops pbm-agent, waits for restores, and visits only 
   f.observed = { services: [] };
   expect(f.steps().map(({ kind }) => kind)).not.toContain('purgeBackups');
 });
+
+test.each([
+  ['physical', {}],
+  ['logical', undefined],
+] as const)('a %s backup records the file layout %j', (type, layout) => {
+  const f = new BackupFixture();
+  f.add('b', 'Waiting', { type });
+  f.perform();
+  expect(statusOf(f, 'b')?.source?.replicaSets.map((set) => set.fileLayout)).toEqual([layout]);
+});

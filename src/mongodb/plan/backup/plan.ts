@@ -4,9 +4,11 @@ import { timingOf } from '../../../model/kinds/timing.ts';
 import type { Plan, Step } from '../decisions.ts';
 import { BALANCER_PROPAGATION } from '../limits.ts';
 import { backingOff, type PlannerInput, soon } from '../planner.ts';
+import { fileLayoutOf } from '../restore/fileLayout.ts';
 import { restoreOwnsPbm } from '../restore/state.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { targetOf } from '../steps.ts';
+import { componentOf } from '../topology.ts';
 import { unknownBackups } from './adoption.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
@@ -160,7 +162,14 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
   const storage = storageNameOf(input, backup);
   const replicaSets = state.replicaSets
     .filter(({ role, registered }) => role !== 'shardServer' || registered)
-    .map(({ name, role, shardIndex }) => ({ name, role, ...(shardIndex === null ? {} : { shardIndex }) }));
+    .map(({ name, role, shardIndex }) => ({
+      name,
+      role,
+      ...(shardIndex === null ? {} : { shardIndex }),
+      ...(backup.spec.type === 'physical' && {
+        fileLayout: fileLayoutOf(componentOf(desired, { role, shardIndex })?.mongodConfig),
+      }),
+    }));
   const hosts = [
     ...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])))),
   ];

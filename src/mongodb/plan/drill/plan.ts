@@ -190,7 +190,7 @@ function scratchSpec(
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
   };
   return backups.some(({ name, physical }) => physical && name === backup.name)
-    ? withFileLayout(scratch, source?.spec)
+    ? withFileLayout(scratch, source?.spec, backup.status.source)
     : scratch;
 }
 

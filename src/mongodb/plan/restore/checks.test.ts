@@ -3,9 +3,12 @@ import { admitted } from '../../../../test/support/effects/rig.ts';
 import { running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../../base/units.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
+import { cloneShape } from '../backup/selection.ts';
 import { type Desired, desiredFrom, initialState, views } from '../index.ts';
 import { replicaSetMapping, restoreProblems } from './checks.ts';
+import { withFileLayout } from './fileLayout.ts';
 import { acceptRestore } from './method.ts';
+import { sourceOf } from './source.ts';
 import type { RestoreSource } from './types.ts';
 
 const target = (spec: object): Desired =>
@@ -127,4 +130,43 @@ test.each([
     { uid: 'r', name: 'r', source: { ...SOURCE, sizeBytes: GIB }, time: null, namespaces: [] },
   );
   expect(accepted.ok ? accepted.value.keeps : accepted.error[0]?.message).toContain(expected);
+});
+
+const PER_DB = { 'storage.directoryPerDB': 'true' };
+
+test('a physical backup is refused for its file layout only if it recorded one', () => {
+  const perDb = { ...SET, mongodConfig: { storage: { directoryPerDB: true } } };
+  const replicaSets = [{ name: 'orders', shardIndex: null, fileLayout: {} }];
+  expect(problems({ physical: true }, perDb)).toEqual([]);
+  expect(problems({ physical: true, replicaSets }, SET)).toEqual([]);
+  expect(problems({ physical: true, replicaSets }, perDb)).toEqual([
+    expect.stringContaining('needs storage.directoryPerDB: false on copy'),
+  ]);
+});
+
+test.each([
+  ['ReplicaSet', [{ name: 'a', role: 'replicaSet', fileLayout: PER_DB }]],
+  [
+    'ShardedCluster',
+    [
+      { name: 'a', role: 'configServer', fileLayout: PER_DB },
+      { name: 'b', role: 'shardServer', shardIndex: 0, fileLayout: {} },
+      { name: 'c', role: 'shardServer', shardIndex: 1, fileLayout: PER_DB },
+    ],
+  ],
+] as const)('the clone of a deleted %s fits the recorded file layout', (type, replicaSets) => {
+  const status = {
+    state: 'Succeeded',
+    source: { uid: 'u', name: 'orders', type, replicaSets },
+    storage: 's3',
+    prefix: 'p',
+    pbmName: 'n',
+    restoreTo: '2026-01-01T00:00:00Z',
+    mongodbVersion: SOURCE.version,
+  } as const;
+  const spec = { mongodbResourceRef: { name: 'orders' }, type: 'physical' } as const;
+  const source = sourceOf(SOURCE, { spec, status, deleting: false }) as RestoreSource;
+  const shape = { ...cloneShape(status, 3), version: SOURCE.version };
+  expect(problems(source, target(shape))).toEqual([expect.stringContaining('directoryPerDB: true')]);
+  expect(problems(source, target(withFileLayout(shape, undefined, status.source)))).toEqual([]);
 });

@@ -1,8 +1,10 @@
 /** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
+
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../model/index.ts';
 import { groupsOf } from '../topology.ts';
 import type { Desired, State } from '../types.ts';
+import { fileLayoutOf, layoutChanges } from './fileLayout.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
@@ -23,7 +25,7 @@ export function restoreProblems(request: Request, desired: Desired, state: State
   if (source === null) return [];
   if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
   const found = [
-    ['backup', topologyProblem(source, desired)],
+    ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
     ['backup', versionProblem(source, desired, state)],
     ['pointInTime', time === null || request.skipChecks ? null : timeProblem(source, time)],
     ['namespaces', selectionProblem(request, source, desired)],
@@ -42,6 +44,18 @@ function topologyProblem(source: RestoreSource, { name, sharded }: Desired): str
   return fits
     ? null
     : `${has}, and ${name} has ${sharded.shardCount}; restore it into a database with shardCount ${shards}`;
+}
+
+/** A backup without a recorded layout is not checked. */
+function layoutProblem(source: RestoreSource, desired: Desired): string | null {
+  for (const { name, role, shardIndex, component } of groupsOf(desired)) {
+    const recorded = source.replicaSets.find((set) => set.shardIndex === shardIndex)?.fileLayout;
+    if (role === 'router' || recorded === undefined) continue;
+    const changes = layoutChanges(recorded, fileLayoutOf(component.mongodConfig));
+    if (changes.length > 0)
+      return `physical backup ${source.name} needs ${changes.join(' and ')} on ${name}; clone it into a new database with that additionalMongodConfig`;
+  }
+  return null;
 }
 
 function versionProblem(source: RestoreSource, { name, version }: Desired, state: State): string | null {

@@ -27,7 +27,11 @@ export function sourceOf(
     storage,
     prefix,
     database: source.name,
-    replicaSets: source.replicaSets.map((set) => ({ name: set.name, shardIndex: set.shardIndex ?? null })),
+    replicaSets: source.replicaSets.map((set) => ({
+      name: set.name,
+      shardIndex: set.shardIndex ?? null,
+      ...(set.fileLayout && { fileLayout: set.fileLayout }),
+    })),
     version: status.mongodbVersion ?? 'unknown',
     fcv: status.featureCompatibilityVersion ?? 'unknown',
     sizeBytes: status.sizeBytes ?? 0,

@@ -16,6 +16,7 @@ export interface RestoreSource {
   readonly replicaSets: readonly {
     readonly name: string;
     readonly shardIndex: number | null;
+    readonly fileLayout?: Readonly<Record<string, string>>;
   }[];
   readonly version: string;
   readonly fcv: string;
