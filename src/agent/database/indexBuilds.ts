@@ -13,22 +13,23 @@ export async function readIndexBuilds(client: MongoClient): Promise<readonly Ind
       {
         $match: {
           $or: [
-            // The building thread, which has no `ns`. A client's createIndexes command only waits for it.
-            { desc: /^IndexBuildsCoordinator/, 'command.createIndexes': { $exists: true } },
+            // The building thread is not listed while it waits for the commit quorum, but the client's command is.
+            { 'command.createIndexes': { $exists: true } },
             // A build that was resumed at startup may have no command.
             { msg: /^Index Build/ },
           ],
         },
       },
       { $sort: { opid: 1 } },
-      { $project: { command: 1 } },
+      { $project: { command: 1, ns: 1 } },
       { $limit: MAX_REPORTED },
     ],
     cursor: {},
     maxTimeMS: 1_000,
   });
-  return (reply['cursor'].firstBatch as Document[]).map(({ command = {} }) => ({
-    namespace: [command.$db, command.createIndexes].filter(Boolean).join('.') || 'a collection',
+  return (reply['cursor'].firstBatch as Document[]).map(({ command = {}, ns }) => ({
+    namespace:
+      command.$db && command.createIndexes ? `${command.$db}.${command.createIndexes}` : ns || 'a collection',
     indexes: ((command.indexes ?? []) as Document[]).flatMap(({ name }) =>
       typeof name === 'string' ? name : [],
     ),
