@@ -140,7 +140,7 @@ test('A11.5 A11.8 BKP-21 a deleted database is cloned to a point in time, with n
     query: { keepBackups: 'true' },
   });
   await stack.untilGone('orders');
-  const files = await s3.keys();
+  const files = await s3.keys('default/');
   await stack.apply(user('copy'));
   const copy = await clone(stack, 'copy', {
     ...ONE_MEMBER,
@@ -156,5 +156,5 @@ test('A11.5 A11.8 BKP-21 a deleted database is cloned to a point in time, with n
     JSON.stringify([await readAdmin(copy, 'pbmConfig'), await readAdmin(copy, 'pbmBackups')]),
   ).not.toContain(s3.secretAccessKey);
   await copy.delete();
-  expect(await s3.keys()).toEqual(files);
+  expect(await s3.keys('default/')).toEqual(files);
 });
