@@ -6,7 +6,7 @@ import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
 import { Discontinuity, entriesAfter } from './cursor.ts';
-import { RESTORED, startsRestore, unsupportedReason } from './operation.ts';
+import { RESTORED, reopensData, startsRestore, unsupportedReason } from './operation.ts';
 
 export const OPLOG_CHECK_FILE = 'belay-oplog.json';
 
@@ -45,9 +45,15 @@ export async function checkChunk(
   const found: Break[] = previous < start ? [{ from: timeOf(previous), to: timeOf(start), reason: GAP }] : [];
   let { sizes } = check;
   let unsupported: Break | undefined;
+  let beforeElection = { time: whole.from, term: cursor.term };
   try {
     for await (const entry of entriesAfter(files, chunk, cursor)) {
       if (startsRestore(entry)) found.push({ ...whole, reason: RESTORED });
+      if (beforeElection.term === 0n || beforeElection.term === cursor.term)
+        beforeElection = { time: timeOf(cursor.ts), term: cursor.term };
+      // The kept data continues its own oplog without a gap, but not the backups that were taken while it was set aside.
+      if (reopensData(entry))
+        found.push({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
       const reason = unsupportedReason(entry);
       if (reason !== null)
         unsupported = { from: timeOf(cursor.ts), reason, ...unsupported, to: timeOf(cursor.ts) + SECOND };

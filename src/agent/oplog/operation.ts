@@ -87,3 +87,7 @@ export function unsupportedReason(entry: RawDocument): string | null {
 export const startsRestore = (entry: RawDocument): boolean =>
   entry.text('ns') === 'admin.pbmRestores' && entry.text('op') === 'i';
 export const RESTORED = 'the database was restored';
+
+/** Belay deletes PBM's configuration when a database returns to the data that a restore kept. */
+export const reopensData = (entry: RawDocument): boolean =>
+  entry.text('ns') === 'admin.pbmConfig' && entry.text('op') === 'd';

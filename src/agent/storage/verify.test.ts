@@ -156,6 +156,23 @@ test.each([
     );
 });
 
+test('an undo ends the range even if the restored data saved no oplog', async () => {
+  await backup();
+  await chunk(20, 30, entry(20));
+  const t = new Long(2);
+  await chunk(
+    30,
+    40,
+    entry(30),
+    entry(32),
+    entry(37, { t }),
+    entry(38, { t, op: 'd', ns: 'admin.pbmConfig' }),
+  );
+  let check = UNCHECKED;
+  for (const file of await oplogFiles(files, 'pbmPitr/')) check = await checkChunk(files, check, file);
+  expect(check.breaks).toEqual([{ from: 32_000, to: 38_000, reason: 'the database was restored' }]);
+});
+
 test('a chunk that is truncated after its check ends the range', async () => {
   await backup();
   await chunk(20, 30, entry(20), entry(25));
