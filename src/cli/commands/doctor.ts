@@ -132,7 +132,7 @@ async function server(context: Context): Promise<readonly Finding[]> {
   try {
     const hosts = await context.client.get<ApiList>('/api/v1/hosts');
     const away = hosts.items.filter(
-      (h) => (h.status as { connected?: boolean } | undefined)?.connected !== true,
+      (h) => h.spec['lost'] !== true && (h.status as { connected?: boolean } | undefined)?.connected !== true,
     );
     const findings: Finding[] = [
       {

@@ -4,7 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
 import { blockedCondition, remediesStatus } from './advice/status.ts';
-import { driftWarnings } from './availability/status.ts';
+import { driftWarnings, stalledDefaultWrites } from './availability/status.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { Decision, Plan } from './decisions.ts';
@@ -284,9 +284,8 @@ function degradedSet(all: readonly MemberView[], state: State): string {
         ? spare + unknown < 0
           ? withoutHealthyMajority(all, q.needed)
           : `${unknown} in an unknown state, so write availability is unknown`
-        : spare === 0
-          ? 'one more failure stops writes'
-          : `fault tolerance ${spare}`;
+        : (stalledDefaultWrites(all) ??
+          (spare === 0 ? 'one more failure stops writes' : `fault tolerance ${spare}`));
   return `${q.healthyVoters} of ${q.voters || state.members.length} voters healthy, majority ${q.needed}: ${next}`;
 }
 

@@ -8,7 +8,7 @@ import { electableSecondary } from '../rollout/rollout.ts';
 import { memberHost } from '../topology.ts';
 import { checkAvailability } from './check.ts';
 import { observedReplicaSet } from './observed.ts';
-import { driftWarnings } from './status.ts';
+import { driftWarnings, stalledDefaultWrites } from './status.ts';
 
 type Database = NonNullable<MemberView['database']>;
 
@@ -103,3 +103,17 @@ test('only a member without a process is known to be stopped', () => {
   const health = freshHealth([{ name: 'a' }, { name: 'b' }, { name: 'c' }], [...facts, null]);
   expect(['a', 'b', 'c'].filter((name) => health.get(name)?.stopped)).toEqual(['a']);
 });
+
+test.each([
+  [3, 'writes with the default write concern w:3 may be stalled'],
+  [2, null],
+])(
+  'the status says whether an outage stalls the default write concern w:%i',
+  (defaultWriteConcern, expected) => {
+    const all = views(state, seen(state, want, ['PRIMARY', 'SECONDARY', null])).map((view) => ({
+      ...view,
+      database: view.database && { ...view.database, replication: { defaultWriteConcern } },
+    }));
+    expect(stalledDefaultWrites(all)).toBe(expected);
+  },
+);

@@ -3,7 +3,7 @@ import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongod
 import { latestConfigOf, type MemberView, replicaSetOf } from '../interpret.ts';
 import { memberHost } from '../topology.ts';
 import type { State } from '../types.ts';
-import { checkAvailability, fullyHealthy, type SetMember } from './check.ts';
+import { checkAvailability, fullyHealthy, type ReplicaSetModel, type SetMember } from './check.ts';
 
 /** The spec has no replica set settings, so it implies MongoDB's defaults. */
 const DEFAULT_SETTINGS: Readonly<Record<string, unknown>> = {
@@ -90,14 +90,25 @@ function settingsWarnings(view: MemberView, all: readonly MemberView[]): readonl
     : [`settings of ${view.member.replicaSet} were changed outside Belay: ${changed.join(', ')}`];
 }
 
+/** Says so if the healthy members of a replica set acknowledge majority writes, but not those with its default write concern. */
+export function stalledDefaultWrites(members: readonly MemberView[]): string | null {
+  if (members[0] === undefined) return null;
+  const set = replicaSetOf(members[0], members);
+  return onlyDefaultFails(set, [])
+    ? `writes with the default write concern w:${set.writeConcern} may be stalled`
+    : null;
+}
+
+const onlyDefaultFails = (set: ReplicaSetModel, stopping: readonly string[]): boolean =>
+  checkAvailability(set, stopping).writeProblem !== null &&
+  checkAvailability({ ...set, writeConcern: 'majority' }, stopping).writeProblem === null;
+
 function writeConcernWarnings(view: MemberView, all: readonly MemberView[]): readonly string[] {
   const observed = replicaSetOf(view, all);
   if (observed.writeConcern === 'majority') return [];
   const set = fullyHealthy(observed);
   const subject = `the default write concern w:${set.writeConcern} of ${view.member.replicaSet}`;
-  const fails = (...stopping: string[]): boolean =>
-    checkAvailability(set, stopping).writeProblem !== null &&
-    checkAvailability({ ...set, writeConcern: 'majority' }, stopping).writeProblem === null;
+  const fails = (...stopping: string[]): boolean => onlyDefaultFails(set, stopping);
   if (fails()) return [`${subject} cannot be satisfied; change it with setDefaultRWConcern`];
   const needed = set.members.map((m) => m.name).filter((name) => fails(name));
   return needed.length === 0 ? [] : [`${subject} stalls writes while ${needed.join(' or ')} is down`];

@@ -115,7 +115,10 @@ test('QRM-03 A6.4 a member that was leaving anyway does not come back by a force
   set.vote();
   const next = look(set);
   expect(next.ended).toMatchObject([
-    { state: 'Succeeded', message: expect.stringContaining('excluded: orders-2, orders-3;') },
+    {
+      state: 'Succeeded',
+      message: expect.stringContaining('removed: orders-4; excluded: orders-2, orders-3;'),
+    },
   ]);
   expect(next.members.find((m) => m.name === 'orders-4')?.stage ?? 'removing').toBe('removing');
 });

@@ -46,11 +46,15 @@ export const FORCE_RECONFIG: OperationRule = {
       return { completed: [], ended: { state: 'Failed', message } };
     }
     const out = leftOut(input.state, work);
-    const who = out
-      .filter((m) => m.stage !== 'removing')
-      .map((m) => m.name)
-      .join(', ');
-    const message = `${work.replicaSet} was reconfigured with ${members.join(', ')}; excluded: ${who}; recover their hosts, or replace them`;
+    const removed = out.filter((m) => m.stage === 'removing').map((m) => m.name);
+    const excluded = out.map((m) => m.name).filter((name) => !removed.includes(name));
+    const message = [
+      `${work.replicaSet} was reconfigured with ${members.join(', ')}`,
+      ...(removed.length === 0 ? [] : [`removed: ${removed.join(', ')}`]),
+      ...(excluded.length === 0
+        ? []
+        : [`excluded: ${excluded.join(', ')}; recover their hosts, or replace them`]),
+    ].join('; ');
     return {
       completed: members,
       ended: { state: 'Succeeded', message },

@@ -2,6 +2,7 @@
 
 import { formatDuration } from '../../../base/units.ts';
 import type { StepOf } from '../decisions.ts';
+import { replicaSetOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
@@ -39,7 +40,7 @@ export function previewRestore(
 }
 
 /** The object of "destroys" in a plan and in a confirmation. */
-export function describeLoss({ state, desired, now }: PlannerInput, request: AcceptedRestore): string {
+export function describeLoss({ state, desired, now, all }: PlannerInput, request: AcceptedRestore): string {
   const { source, time, namespaces, keeps, previousData, keepForMillis = 0 } = request;
   const lost =
     source === null || source.prefix === state.backupPrefix
@@ -49,5 +50,11 @@ export function describeLoss({ state, desired, now }: PlannerInput, request: Acc
     keeps === 'nothing' || previousData === 'Discard'
       ? 'it cannot be undone'
       : `it can be undone for ${formatDuration(keepForMillis)}${keeps === 'backup' ? ', from a safety backup' : ''}`;
-  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}`;
+  // A logical backup does not contain the default write concern.
+  const w = all.map((view) => replicaSetOf(view, all).writeConcern).find((value) => value !== 'majority');
+  const reset =
+    w !== undefined && request.switches && source?.physical === false
+      ? `; the default write concern w:${w} is reset`
+      : '';
+  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}${reset}; ${kept}`;
 }
