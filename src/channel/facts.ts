@@ -10,7 +10,7 @@ import type {
   ServiceFacts,
 } from '../protocol/facts.ts';
 import type { CommandOutcome } from '../protocol/goalConfig.ts';
-import { pbmFacts } from './pbm.ts';
+import { classifyPbmErrors, pbmFacts } from './pbm.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 
 const STATES = [
@@ -192,7 +192,7 @@ const outcome = union<CommandOutcome>('kind', {
   unknown: object({ message: text }),
 });
 
-/** Returns the value itself: the copy that zod makes has another field order. */
+/** Returns the value itself, so transforms have no effect: the copy that zod makes has another field order. */
 const reader =
   <T>(schema: z.ZodType<T>, name: string) =>
   (value: unknown): T => {
@@ -206,11 +206,17 @@ export interface MemberItem {
   readonly facts: MemberFacts;
 }
 
-export const readMemberItem = reader<MemberItem>(
-  object({ clusterUid: text.nullable(), facts: member }),
-  'member',
-);
-export const readMemberFacts = reader<MemberFacts>(member, 'member');
+const readItem = reader<MemberItem>(object({ clusterUid: text.nullable(), facts: member }), 'member');
+const readFacts = reader<MemberFacts>(member, 'member');
+const classified = (facts: MemberFacts): MemberFacts =>
+  facts.pbm === undefined ? facts : { ...facts, pbm: classifyPbmErrors(facts.pbm) };
+
+export function readMemberItem(value: unknown): MemberItem {
+  const item = readItem(value);
+  return { ...item, facts: classified(item.facts) };
+}
+
+export const readMemberFacts = (value: unknown): MemberFacts => classified(readFacts(value));
 export const readHostFacts = reader<HostFacts>(host, 'host');
 export const readOperationFacts = reader<OperationFacts>(operation, 'operation');
 export const readServices = reader<readonly ServiceFacts[]>(list(service), 'services');

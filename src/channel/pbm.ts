@@ -100,19 +100,14 @@ const backup = object({
   replicaSets: list(object({ name: text, configServer: flag })),
 });
 
-// PBM's errors have no codes. They are classified on receipt, which also covers older agents.
-const node = object({ replicaSet: text, host: text, ok: flag, error: optionalText }).transform((value) =>
-  value.error?.includes('not initialized') ? { ...value, storageEmptied: true } : value,
-);
+const node = object({ replicaSet: text, host: text, ok: flag, error: optionalText });
 const pitr = object({
   enabled: flag,
   running: flag,
   error: optionalText,
   ranges,
   unchecked: flag.exactOptional(),
-}).transform((value) =>
-  /insufficient range|backup is required/.test(value.error ?? '') ? { ...value, needsBase: true } : value,
-);
+});
 
 export const pbmFacts: z.ZodType<PbmFacts> = object({
   goalVersion: number,
@@ -142,6 +137,20 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
     pitr,
   }).nullable(),
 });
+
+/** PBM's errors have no codes. They are classified on receipt, which also covers older agents. */
+export function classifyPbmErrors(facts: PbmFacts): PbmFacts {
+  const { inventory } = facts;
+  if (inventory === null) return facts;
+  const nodes = inventory.nodes.map((each) =>
+    each.error?.includes('not initialized') ? { ...each, storageEmptied: true } : each,
+  );
+  const needsBase = /insufficient range|backup is required/.test(inventory.pitr.error ?? '');
+  return {
+    ...facts,
+    inventory: { ...inventory, nodes, pitr: { ...inventory.pitr, ...(needsBase && { needsBase }) } },
+  };
+}
 
 export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok', [
   object({
