@@ -73,6 +73,7 @@ const database = union<DatabaseFacts>('kind', {
     config: config.nullable(),
     replication: object({
       defaultWriteConcern: z.union([text, number]).exactOptional(),
+      defaultConcerns: z.record(text, z.unknown()).exactOptional(),
       fsyncLocked: flag.exactOptional(),
       frozen: flag.exactOptional(),
       newlyAdded: list(text, 50).exactOptional(),

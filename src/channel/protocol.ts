@@ -226,6 +226,7 @@ const command = union<MemberCommand>('kind', {
     users: list(user),
     drop: list(object({ user: text, db: text })),
   }),
+  setDefaultConcerns: object({ as: login, concerns: z.record(text, z.unknown()) }),
   clearPbmConfig: object({}),
   reopenReplicaSet: object({ remove: list(text), epoch: z.int() }),
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),

@@ -144,7 +144,7 @@ test('describe of a degraded set: what is down, how many more may go, what you c
   expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +2 of 3 voters healthy/);
   expect(out).toMatch(/\n {2}orders-0 +PRIMARY +healthy +8\.0\.32-14 .*priority 1 {2}votes 1/);
   expect(out).toMatch(/\n {2}orders-1 +.* unknown .*host db2 .*agent last seen \d\d:\d\d:\d\d /);
-  expect(out).toMatch(/\nNext steps\n {2}host db2 is unreachable/);
+  expect(out).toMatch(/\nNext steps\n {2}start host db2 and its agent\n {4}if the host is being repaired/);
   expect(out).toMatch(/\nEvents\n[\s\S]*Degraded +mongodb\/orders/);
   const json = JSON.parse((await cli.belay(['describe', 'mongodb', 'orders', '-o', 'json'])).out);
   expect(json).toMatchObject({ object: { kind: 'MongoDB' }, events: expect.any(Array) });

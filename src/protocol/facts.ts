@@ -144,6 +144,8 @@ export interface KillFacts {
 export interface ReplicationFacts {
   /** The `w` set with `setDefaultRWConcern`. In a sharded cluster the config servers report it. */
   readonly defaultWriteConcern?: string | number;
+  /** The arguments of `setDefaultRWConcern` that reproduce the current defaults. Absent if none was set. */
+  readonly defaultConcerns?: Readonly<Record<string, unknown>>;
   readonly fsyncLocked?: boolean;
   /** Within the period of a `replSetFreeze` or `replSetStepDown`. */
   readonly frozen?: boolean;

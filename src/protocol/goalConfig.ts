@@ -110,6 +110,11 @@ export type DatabaseCommand =
       readonly users: readonly ManagedUser[];
       readonly drop: readonly { readonly user: string; readonly db: string }[];
     }
+  | {
+      readonly kind: 'setDefaultConcerns';
+      readonly as: Login;
+      readonly concerns: Readonly<Record<string, unknown>>;
+    }
   | { readonly kind: 'clearPbmConfig' }
   /** Removes these hosts, and raises the term and the config version to `epoch`. */
   | { readonly kind: 'reopenReplicaSet'; readonly remove: readonly string[]; readonly epoch: number }

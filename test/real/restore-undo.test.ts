@@ -19,6 +19,10 @@ import { kill, type Stack } from '../support/stack.ts';
 
 const BACKED_UP = { 'shop.orders': range(1000), 'shop.stock': [1] };
 const CURRENT = { 'shop.orders': range(1001), 'shop.later': [1] };
+const CONCERNS = {
+  defaultReadConcern: { level: 'majority' },
+  defaultWriteConcern: { w: 1, j: true, wtimeout: 9000 },
+};
 let stack: Stack;
 let db: Database;
 let client: MongoClient;
@@ -28,6 +32,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 'disk' } });
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
   await backUp(db, 'first');
+  await db.command({ setDefaultRWConcern: 1, ...CONCERNS });
   await insert(db, 'shop.orders', [1000]);
   await insert(db, 'shop.later', [1]);
   client = await stack.connect('orders', 'orders-app');
@@ -64,6 +69,7 @@ test('a full restore that fails returns to the previous data', async () => {
 test('a full restore is undone after the passwords have changed, and kept data expires', async () => {
   await restore(db, 'full', { backup: 'first' });
   await expectServing(BACKED_UP);
+  expect(await db.command({ getDefaultRWConcern: 1 })).toMatchObject(CONCERNS);
   expect(setAside()).toHaveLength(1);
   await db.operate({ type: 'RotateUsers' });
   await stack.run('restore', 'undo', 'full', '--keep-for', '1s', '--yes');

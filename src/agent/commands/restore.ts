@@ -59,6 +59,16 @@ export async function setWriteBlock(
   return done();
 }
 
+export async function setDefaultConcerns(
+  context: CommandContext,
+  { as, concerns }: Of<'setDefaultConcerns'>,
+): Promise<CommandOutcome> {
+  // Explicit, because the default may need a member that is down.
+  const writeConcern = { w: 'majority', wtimeout: 5 * SECOND };
+  await admin(context, as).command({ setDefaultRWConcern: 1, ...concerns, writeConcern });
+  return done();
+}
+
 export async function suspendUsers(
   context: CommandContext,
   { as, except }: Of<'suspendUsers'>,

@@ -16,6 +16,7 @@ import {
   clearPbmConfig,
   dropData,
   resetUsers,
+  setDefaultConcerns,
   setWriteBlock,
   suspendUsers,
 } from './restore.ts';
@@ -95,6 +96,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return checkSelection(context, command);
     case 'setWriteBlock':
       return setWriteBlock(context, command);
+    case 'setDefaultConcerns':
+      return setDefaultConcerns(context, command);
     case 'dropData':
       return dropData(context, command);
     case 'resetUsers':

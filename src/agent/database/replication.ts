@@ -25,6 +25,7 @@ interface Input {
 export class ReplicationMonitor {
   #dueAt: Millis = 0;
   #defaultWriteConcern: string | number | undefined;
+  #defaultConcerns: ReplicationFacts['defaultConcerns'];
   #fsyncLocked = false;
   #frozenUntil: Millis = 0;
   /** Successful `replSetFreeze` and `replSetStepDown` commands; null before the first poll. */
@@ -50,6 +51,7 @@ export class ReplicationMonitor {
     );
     return {
       ...(this.#defaultWriteConcern === undefined ? {} : { defaultWriteConcern: this.#defaultWriteConcern }),
+      ...(this.#defaultConcerns === undefined ? {} : { defaultConcerns: this.#defaultConcerns }),
       ...(this.#fsyncLocked ? { fsyncLocked: true } : {}),
       ...(!isPrimary && now < this.#frozenUntil ? { frozen: true } : {}),
       ...(newlyAdded === undefined ? {} : { newlyAdded }),
@@ -65,6 +67,11 @@ export class ReplicationMonitor {
 
   async #readWriteConcern(ask: Ask): Promise<void> {
     const reply = await ask('admin', { getDefaultRWConcern: 1 });
+    const explicit = ['defaultReadConcern', 'defaultWriteConcern'].filter(
+      (key) => reply[`${key}Source`] === 'global',
+    );
+    this.#defaultConcerns =
+      explicit.length === 0 ? undefined : Object.fromEntries(explicit.map((key) => [key, reply[key]]));
     const w: unknown = reply['defaultWriteConcern']?.w;
     if (reply['defaultWriteConcernSource'] !== 'global') this.#defaultWriteConcern = undefined;
     else if (typeof w === 'string' || typeof w === 'number') this.#defaultWriteConcern = w;

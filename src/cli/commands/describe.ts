@@ -321,29 +321,27 @@ function adviceLines(
   return advice.length === 0 ? [] : ['Next steps', ...advice];
 }
 
-const remedyLines = ({ remedies = [] }: StatusRow): readonly string[] =>
-  remedies.map(
-    ({ description, command }) =>
-      `  ${inLine(description)}${command === undefined ? '' : `:   ${inLine(command)}`}`,
-  );
-
-/** Where to look for the cause of unhealthy members. Repairs come from `status.remedies`. */
-function memberAdvice(status: StatusRow, held: ReadonlyMap<string, string>): readonly string[] {
-  const members = (status.members ?? []).filter((m) => m.hostName !== undefined && !held.has(m.name));
-  const silent = members.filter((m) => m.health === 'unknown' && m.stage === 'active');
-  return [
-    ...[...new Set(silent.flatMap((m) => m.hostName ?? []))].flatMap((host) => [
-      `  host ${host} is unreachable; check the host and its agent:   ${belay(null, 'describe', 'host', host)}`,
-      `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', host, '--duration', '2h')}`,
-    ]),
-    ...members
-      .filter((m) => m.health === 'unhealthy')
-      .map(
-        (m) =>
-          `  ${m.name} ${unhealthyText(m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
-      ),
-  ];
+function remedyLines({ remedies = [], replicaSets = [] }: StatusRow): readonly string[] {
+  // A lock stays pending while the other members cannot satisfy the default write concern.
+  const lockable = replicaSets.every(({ defaultWriteConcern: w = 1 }) => w === 1);
+  return remedies.flatMap(({ action, host, description, command }) => [
+    `  ${inLine(description)}${command === undefined ? '' : `:   ${inLine(command)}`}`,
+    ...(lockable && action === 'StartAgent' && host !== undefined && command === undefined
+      ? [
+          `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', host, '--duration', '2h')}`,
+        ]
+      : []),
+  ]);
 }
+
+/** Where to look for the cause of unhealthy members. Repairs and unreachable hosts come from `status.remedies`. */
+const memberAdvice = ({ members = [] }: StatusRow, held: ReadonlyMap<string, string>): readonly string[] =>
+  members
+    .filter((m) => m.hostName !== undefined && !held.has(m.name) && m.health === 'unhealthy')
+    .map(
+      (m) =>
+        `  ${m.name} ${unhealthyText(m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
+    );
 
 function unhealthyText({ state = 'DOWN' }: MemberRow): string {
   if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';

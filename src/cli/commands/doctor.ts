@@ -6,10 +6,11 @@ import { mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../base/units.ts';
 import { resolveVersion } from '../../model/index.ts';
-import type { ApiList } from '../connection/client.ts';
+import { type ApiList, listAll, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
+import { databaseFindings } from './databaseFindings.ts';
 import { hostFindings } from './hostFindings.ts';
 import { switchedOff, tasksOf } from './maintenance.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
@@ -159,6 +160,8 @@ async function server(context: Context): Promise<readonly Finding[]> {
     return [
       ...findings,
       ...hostFindings(hosts),
+      // A token that cannot list all databases still gets the other findings.
+      ...databaseFindings(await listAll(context.client, objectPath('mongodb', null)).catch(() => [])),
       ...taskFindings(await tasksOf(context), context.now()),
       ...(await awayHosts(
         context,

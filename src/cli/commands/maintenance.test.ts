@@ -376,8 +376,18 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
   const text = (held: ReadonlyMap<string, string>): Promise<string> =>
     describeText('MongoDB', object as unknown as Parameters<typeof describeText>[1], [], 0, held);
   const fault = await text(new Map());
-  expect(fault).toContain('belay maintenance create --host db7 --duration 2h');
-  expect(fault).toContain('host db7 is unreachable');
+  // A host that was declared lost has no remedy.
+  expect(fault).not.toContain('maintenance create');
+  const remedies = [{ action: 'StartAgent', host: 'db7', description: 'start host db7 and its agent' }];
+  const silent = (replicaSets: object[]) =>
+    describeText(
+      'MongoDB',
+      { ...object, status: { ...object.status, remedies, replicaSets } } as never,
+      [],
+      0,
+    );
+  expect(await silent([])).toContain('belay maintenance create --host db7 --duration 2h');
+  expect(await silent([{ name: 'audit', defaultWriteConcern: 3 }])).not.toContain('maintenance create');
   expect(fault).toContain(
     "audit-2 is DOWN: the agent restarts it automatically; see services/svc-of-audit-2/mongod.log in the agent's data directory on host db7",
   );
@@ -399,7 +409,6 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
   const words = 'in maintenance: kernel (eve) until 2026-11-30T10:00:00Z';
   const held = await text(new Map(['audit-1', 'audit-2'].map((name) => [name, words])));
   expect(lines(held).filter((line) => line.endsWith(words))).toHaveLength(2);
-  expect(held).not.toContain('is unreachable');
   expect(held).not.toContain('mongod.log');
 });
 

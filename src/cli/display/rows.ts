@@ -33,6 +33,7 @@ export interface MemberRow {
 }
 /** One replica set, as the status has it. */
 export interface SetRow {
+  readonly defaultWriteConcern?: string | number;
   readonly name: string;
   readonly role?: string;
   readonly stage?: string;
@@ -47,7 +48,12 @@ export interface SetRow {
 
 /** What the command line reads of a status. */
 export interface StatusRow {
-  readonly remedies?: readonly { readonly description: string; readonly command?: string }[];
+  readonly remedies?: readonly {
+    readonly action?: string;
+    readonly host?: string;
+    readonly description: string;
+    readonly command?: string;
+  }[];
   readonly phase?: string;
   readonly message?: string;
   readonly now?: string;

@@ -200,9 +200,12 @@ const isSteppingDown = (
 ): boolean =>
   handedOverAt !== undefined && Math.abs(now - handedOverAt) <= ELECTION_GRACE && primaryOf(members) === null;
 
+const missedRestore = ({ member, facts }: MemberView): boolean =>
+  member.awaitsStart === true && facts === null;
+
 /** The member's unavailability is caused by Belay or by a maintenance task, and is not a fault. */
 const isExpectedDown = (input: StatusInput, view: MemberView, all: readonly MemberView[]): boolean =>
-  UNDER_WAY.has(view.member.stage) ||
+  (UNDER_WAY.has(view.member.stage) && !missedRestore(view)) ||
   holderOf(input.observed, view.member.name) !== null ||
   isElecting(input, view, all) ||
   awaitsHeartbeat(input, view, all);

@@ -42,7 +42,9 @@ function policyProblems(deps: Deps, spec: MongoDBSpec, current: StoredObject): r
   const refusal = (of: MongoDBSpec): string | null =>
     pbmPolicyRefusal({ desired: desiredFrom({ metadata: current.metadata, spec: of }), all });
   const message = refusal(spec);
-  return message === null || refusal(current.spec as MongoDBSpec) !== null
-    ? []
-    : [{ path: 'spec.backup', message: `${message}, or turn that kind of backup off` }];
+  if (message === null || refusal(current.spec as MongoDBSpec) !== null) return [];
+  const onlyPitr =
+    refusal({ ...spec, backup: { ...spec.backup, pitr: { ...spec.backup.pitr, enabled: false } } }) === null;
+  const fix = onlyPitr ? 'set spec.backup.pitr.enabled to false' : 'turn that kind of backup off';
+  return [{ path: 'spec.backup', message: `${message}, or ${fix}` }];
 }

@@ -149,6 +149,9 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     const effect = await setUsers(work, via, { drop: [{ user, db: 'admin' }] });
     return { ...effect, also: { secretPrefixesToDelete: [recoverySecret(work.state, user)] } };
   }),
+  setDefaultConcerns: stage((work, via, { defaultConcerns: concerns = {} }) =>
+    commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setDefaultConcerns', as, concerns })),
+  ),
 };
 
 const inputOf = ({ state, desired, reading, clock }: Work): PlannerInput => ({

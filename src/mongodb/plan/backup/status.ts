@@ -198,7 +198,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
     ? { reason: 'Starting', message: 'oplog slicing is starting' }
     : {
         reason: 'PitrStopped',
-        message: `the oplog is not being saved: ${inventoryOf(input)?.pitr.error ?? 'PBM reports no error'}`,
+        message: `the oplog is not being saved: ${inventoryOf(input)?.pitr.error ?? 'PBM reports no error, but no pbm-agent has taken over; this can follow a lost member or a forced reconfiguration; if it lasts, read the pbm-agent logs'}`,
       };
 }
 

@@ -27,8 +27,11 @@ import type { DataStep } from './types.ts';
 export const planDataDirectories: Planner = (input) => {
   if (input.desired.suspend && !input.state.restore?.active?.exclusive) return null;
   const starts = startSteps(input);
-  if (starts.length > 0)
-    return verdict([act('Restoring', starts, 'start the members on their data directories')], true);
+  const detail =
+    input.state.restore?.active === undefined
+      ? 'switch members that missed a restore to the current data'
+      : 'start the members on their data directories';
+  if (starts.length > 0) return verdict([act('Restoring', starts, detail)], true);
   const reopens = reopenSteps(input);
   if (reopens.length > 0) return verdict([act('Restoring', reopens, 'reopen the previous data')], true);
   return null;

@@ -126,7 +126,7 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
     uid,
     startedAt,
     ...outcome,
-    message,
+    message: [message, ...(restore.warnings ?? [])].join('; warning: '),
     ...(pbmName === undefined ? {} : { pbmName }),
   });
 }

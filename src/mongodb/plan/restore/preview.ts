@@ -2,14 +2,14 @@
 
 import { formatDuration } from '../../../base/units.ts';
 import type { StepOf } from '../decisions.ts';
-import { replicaSetOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
 import { describeSource, formatTime } from './checks.ts';
-import { isAfter, isNeeded, STAGE_ORDER, STAGES } from './stages.ts';
+import { isAfter, isNeeded, STAGE_ORDER, STAGES, unsavedOplogWarning } from './stages.ts';
 import { keptFor, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
+import { reportedConcerns } from './switch.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from './types.ts';
 
 type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & { readonly verb: RestoreStage };
@@ -23,7 +23,11 @@ export function previewRestore(
   const restore: ActiveRestore = { ...newRestore(request, input.now), location, touched: true, outcome };
   // A successful restore ends the hold before its last stages.
   const after = { ...input, state: withRestore(input.state, { hold: undefined }) };
-  const done = { ...restore, blocked: isNeeded('blockWrites', restore, input) };
+  const done = {
+    ...restore,
+    blocked: isNeeded('blockWrites', restore, input),
+    defaultConcerns: reportedConcerns(input),
+  };
   return STAGE_ORDER.filter((stage) =>
     isAfter(stage, 'restoreData') ? isNeeded(stage, done, after) : isNeeded(stage, restore, input),
   ).map((stage, index) => ({
@@ -40,7 +44,8 @@ export function previewRestore(
 }
 
 /** The object of "destroys" in a plan and in a confirmation. */
-export function describeLoss({ state, desired, now, all }: PlannerInput, request: AcceptedRestore): string {
+export function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
+  const { state, desired, now, all } = input;
   const { source, time, namespaces, keeps, previousData, keepForMillis = 0 } = request;
   const lost =
     source === null || source.prefix === state.backupPrefix
@@ -50,11 +55,10 @@ export function describeLoss({ state, desired, now, all }: PlannerInput, request
     keeps === 'nothing' || previousData === 'Discard'
       ? 'it cannot be undone'
       : `it can be undone for ${formatDuration(keepForMillis)}${keeps === 'backup' ? ', from a safety backup' : ''}`;
-  // A logical backup does not contain the default write concern.
-  const w = all.map((view) => replicaSetOf(view, all).writeConcern).find((value) => value !== 'majority');
   const reset =
-    w !== undefined && request.switches && source?.physical === false
-      ? `; the default write concern w:${w} is reset`
+    request.switches && source?.physical === false && all.every(({ database }) => database === null)
+      ? '; no member reports the default read and write concerns, so they are reset'
       : '';
-  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}${reset}; ${kept}`;
+  const unsaved = unsavedOplogWarning(input, newRestore(request, now));
+  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${unsaved === null ? '' : `; ${unsaved}`}`;
 }

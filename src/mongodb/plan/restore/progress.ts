@@ -26,6 +26,7 @@ import {
   STAGE_ORDER,
   STAGES,
   stageObstacle,
+  unsavedOplogWarning,
 } from './stages.ts';
 import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
@@ -143,15 +144,20 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
     return fail(input, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
+  if (STAGES[stage].optional) return fail(input, restore, obstacle, false);
   if (tasks === undefined) return nextStage(input, restore, stage);
   // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
   const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
   return superseded ? finish(endExclusion(state), restore, outcome) : endExclusion(state);
 }
 
+const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRestore =>
+  warning === null ? restore : { ...restore, warnings: [...(restore.warnings ?? []), warning] };
+
 function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
   const { stage, touched, failure } = restore;
-  if (STAGES[stage].optional) return nextStage(input, restore, stage);
+  if (STAGES[stage].optional)
+    return nextStage(input, withWarning(restore, `could not ${STAGES[stage].description}: ${cause}`), stage);
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
     message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[stage].description}`}: ${cause}`,
@@ -207,7 +213,9 @@ function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreSt
   }
   if (stage === undefined)
     return outcome === undefined ? before : finish(endExclusion(before), restore, { ...outcome, at: now });
-  let state = atStage(before, restore, stage);
+  const reachesSave = isAfter('saveOplog', after) && !isAfter('saveOplog', stage);
+  const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
+  let state = atStage(before, withWarning(restore, warning), stage);
   if (after === 'createRecoveryUser') state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
   if (isAfter(stage, 'revokeAccess')) state = endExclusion(state);
   return enter({ ...input, state }, restore, stage);

@@ -1,5 +1,5 @@
 /** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
-import { MINUTE, type Millis } from '../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { hasAcknowledged, inventoryOf, pbmLeader } from '../backup/goals.ts';
@@ -16,7 +16,7 @@ import {
 } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
-import { isRouter } from '../topology.ts';
+import { isRouter, memberHost } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
 import { founderOf, hasPrimaries, participants, reopeningPending, switchPending } from './members.ts';
 import { damageOf, leavesMongodToPbm, safetyBackupOf } from './state.ts';
@@ -378,12 +378,42 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
       return planUsers(input) === null ? null : 'in progress';
     },
   },
+  // Last, because the write concern may need a member that is down. A physical backup has its own defaults.
+  setDefaultConcerns: {
+    description: 'set the default read and write concerns again',
+    needed: (restore) =>
+      restore.defaultConcerns !== undefined &&
+      switches(restore) &&
+      isFullLogical(restore) &&
+      hasCompleteData(restore),
+    limit: 20 * SECOND,
+    tasks: onEndpoint,
+    optional: true,
+  },
 };
 
 export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
 
 export const isNeeded = (stage: RestoreStage, restore: ActiveRestore, input: PlannerInput): boolean =>
   (restore.source !== null || STAGES[stage].withoutSource === true) && STAGES[stage].needed(restore, input);
+
+/** For 30 seconds after a member dies, PBM still counts its agent, which may be the one that held the oplog lock. */
+function isSlicing(input: PlannerInput): boolean {
+  const inventory = inventoryOf(input);
+  const down = input.all.filter(({ database }) => database === null).map(({ member }) => memberHost(member));
+  return (
+    inventory?.pitr.running === true && !inventory.nodes.some(({ ok, host }) => ok && down.includes(host))
+  );
+}
+
+/** Warns if point-in-time recovery is on, and PBM cannot upload the last writes before the switch. */
+export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore): string | null =>
+  input.desired.backup?.pitr &&
+  switches(restore) &&
+  restore.failure === undefined &&
+  !(isNeeded('saveOplog', restore, input) && isSlicing(input))
+    ? 'the latest writes before the restore may be missing from the saved oplog'
+    : null;
 
 export const isAfter = (stage: RestoreStage, other: RestoreStage): boolean =>
   STAGE_ORDER.indexOf(stage) > STAGE_ORDER.indexOf(other);

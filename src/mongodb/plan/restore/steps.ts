@@ -150,4 +150,5 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   detachStorage: TASK,
   resumeBalancer: TASK,
   dropRecoveryUser: TASK,
+  setDefaultConcerns: TASK,
 };

@@ -6,7 +6,7 @@ import { DAY } from '../../../base/units.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
 import { assignedConfig } from '../configInputs.ts';
-import { hasEnded, type MemberView, views } from '../interpret.ts';
+import { hasEnded, type MemberView, stateOf, views } from '../interpret.ts';
 import { runningOperations, withOperations } from '../operations/running.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withMembersRecreated } from '../repair/lostHosts.ts';
@@ -40,8 +40,16 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
   const gone =
     target?.members.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host)) ?? [];
   const settings = restore.settings ?? configSettings(input);
+  const defaultConcerns = restore.defaultConcerns ?? reportedConcerns(input);
   state = withRestore(
-    withActive(state, { touched: true, blocked: false, routersStopped: false, leftOut: [], settings }),
+    withActive(state, {
+      touched: true,
+      blocked: false,
+      routersStopped: false,
+      leftOut: [],
+      settings,
+      defaultConcerns,
+    }),
     {
       epoch,
       generation: target?.generation ?? epoch,
@@ -80,6 +88,13 @@ const configSettings = ({ all }: PlannerInput): NonNullable<ActiveRestore['setti
       database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
     ),
   );
+
+/** A primary's report is preferred, because a secondary may lag. */
+export function reportedConcerns({ all }: PlannerInput): ActiveRestore['defaultConcerns'] {
+  const reporting = all.filter(({ database }) => database?.replication?.defaultConcerns !== undefined);
+  const view = reporting.find((each) => stateOf(each) === 'PRIMARY') ?? reporting[0];
+  return view?.database?.replication?.defaultConcerns;
+}
 
 const describeData = (input: PlannerInput): KeptDirectories => ({
   generation: input.state.restore?.generation ?? 0,

@@ -116,7 +116,8 @@ export type RestoreStage =
   | 'resumeBalancer'
   | 'releaseRecoveryUser'
   | 'dropRecoveryUser'
-  | 'reapplyUsers';
+  | 'reapplyUsers'
+  | 'setDefaultConcerns';
 
 export interface BalancerSetting {
   readonly enabled: boolean;
@@ -151,6 +152,10 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly leftOut?: readonly string[];
   /** By replica set, the `settings` of its config before the switch. */
   readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  /** The default read and write concerns before the switch. */
+  readonly defaultConcerns?: Readonly<Record<string, unknown>> | undefined;
+  /** Appended to the message of the result. */
+  readonly warnings?: readonly string[];
   /** Present during the rollback, which runs the stages again with the kept data as their source. */
   readonly failure?: RestoreOutcome;
   /** The safety backup has none of the namespaces, so dropping them is enough. */
