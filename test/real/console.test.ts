@@ -177,7 +177,9 @@ test('the topology follows a failover', async () => {
     for (const pid of frozen) kill(pid, 'SIGCONT');
   }
   await check('fleet');
-  await sees(/^Ready$/, row('orders'));
+  // The test hosts share one machine, which the status warns about.
+  await sees(/^Warning$/, row('orders'));
+  await sees('3/3', row('orders'));
   await page.keyboard.press('/');
   await page.keyboard.type('absent');
   await link('Clear the filters').click();

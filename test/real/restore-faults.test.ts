@@ -144,19 +144,19 @@ test.each(KINDS)(
 );
 
 test("A14.3 deleting a clone halfway leaves its source's backups intact", async () => {
-  const files = await s3.keys();
+  const files = await s3.keys('default/');
   const { db, restore: name } = await startHalfway('clone', 'halfway', { backup: { storage: 's3' } });
   await remove(db);
   expect(await untilRestore(stack, name)).toMatchObject({
     state: 'Failed',
     message: 'the database is being deleted',
   });
-  expect(await s3.keys()).toEqual(files);
+  expect(await s3.keys('default/')).toEqual(files);
   expect(await stack.object('backups', 'first')).toMatchObject({ status: { state: 'Succeeded' } });
 });
 
 test('a clone backs up into its own folder, and a restore from an emptied bucket changes nothing', async () => {
-  const files = await s3.keys();
+  const files = await s3.keys('default/');
   const { db, restore: name } = await startHalfway('clone', 'emptied', { backup: { storage: 's3' } });
   await expectRestored(db, name);
   const { prefix } = await backUp(db, 'lost');

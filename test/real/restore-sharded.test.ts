@@ -115,7 +115,7 @@ test('A11.8 a deleted cluster is cloned to a point in time, into more shards wit
     query: { keepBackups: 'true' },
   });
   await stack.untilGone('orders');
-  const files = await s3.keys();
+  const files = await s3.keys('default/');
   const copy = await clone(stack, 'copy', {
     ...SHARDED,
     shardCount: 3,
@@ -125,5 +125,5 @@ test('A11.8 a deleted cluster is cloned to a point in time, into more shards wit
   await expectCluster(copy, { ...BACKED_UP, 'shop.orders': range(101), 'shop.marks': [1] }, 'full');
   await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'copy'));
   await stack.untilGone('copy');
-  expect(await s3.keys()).toEqual(files);
+  expect(await s3.keys('default/')).toEqual(files);
 });

@@ -163,7 +163,11 @@ export function Recovery({
             variant="default"
             disabled={!source}
             onClick={() =>
-              setJob({ title: `Restore ${name}`, kind: 'Restore', spec: { ...source, previousData } })
+              setJob({
+                title: `Restore ${database.metadata.namespace}/${name}`,
+                kind: 'Restore',
+                spec: { ...source, previousData },
+              })
             }
           >
             Restore in place…
