@@ -164,7 +164,7 @@ export function Recovery({
             disabled={!source}
             onClick={() =>
               setJob({
-                title: `Restore ${database.metadata.namespace}/${name}`,
+                title: `Restore ${namespace}/${name}`,
                 kind: 'Restore',
                 spec: { ...source, previousData },
               })

@@ -108,6 +108,8 @@ export class OracleSet {
       ...(dead === 'voter' ? [{ _id: 5, host: this.#dead }] : []),
     ];
     await this.setDefaultWriteConcern('majority');
+    // A host cannot change its _id in one reconfiguration.
+    if (dead === 'voter') await this.#reconfigure(members.slice(0, -1), true);
     await this.#reconfigure(members, true);
     this.#roles = roles;
     if (dead === 'newlyAdded') await this.#reconfigure([...members, { _id: 6, host: this.#dead }], false);
