@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { setup as installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
+import { installRelease, type Release } from '../release.ts';
 import { run, TOOLS } from './tools.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../../..');
@@ -69,11 +70,11 @@ const databases: Layer = {
 };
 
 /** What `npm ci --omit=dev` installs. */
-function dependencies(): Layer {
-  const lock = JSON.parse(fs.readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'));
+function dependencies(source: string): Layer {
+  const lock = JSON.parse(fs.readFileSync(path.join(source, 'package-lock.json'), 'utf8'));
   const packages = Object.entries<{ dev?: boolean }>(lock.packages).filter(
     ([name, { dev }]) =>
-      !dev && name.lastIndexOf('node_modules/') === 0 && fs.existsSync(path.join(ROOT, name)),
+      !dev && name.lastIndexOf('node_modules/') === 0 && fs.existsSync(path.join(source, name)),
   );
   return {
     key: sha256(JSON.stringify(packages)),
@@ -81,14 +82,14 @@ function dependencies(): Layer {
       for (const library of await librariesOf(process.execPath)) add(root, library);
       return [
         ...['*.d.ts', '*.map', '*.h'].map((unused) => `--exclude=${unused}`),
-        ...['--transform=s,^node_modules,opt/belay/&,', '-C', ROOT, ...packages.map(([name]) => name)],
+        ...['--transform=s,^node_modules,opt/belay/&,', '-C', source, ...packages.map(([name]) => name)],
       ];
     },
   };
 }
 
-async function npmPackage(scratch: string): Promise<Layer> {
-  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: ROOT });
+async function npmPackage(source: string, scratch: string): Promise<Layer> {
+  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: source });
   const [tarball = ''] = fs.globSync(`${scratch}/*.tgz`);
   return {
     key: sha256(fs.readFileSync(tarball)),
@@ -102,10 +103,10 @@ async function npmPackage(scratch: string): Promise<Layer> {
 }
 
 /** The settings of the Dockerfile's last stage. */
-function runtimeConfig(): object {
+function runtimeConfig(source: string): object {
   const stage =
     fs
-      .readFileSync(path.join(ROOT, 'Dockerfile'), 'utf8')
+      .readFileSync(path.join(source, 'Dockerfile'), 'utf8')
       .split(/^FROM /m)
       .at(-1) ?? '';
   const values = (instruction: string): readonly string[] =>
@@ -166,18 +167,41 @@ async function importImage(
     fs.writeFileSync(record(layer), JSON.stringify(layers[index]));
 }
 
-/** Returns the name of the image of this checkout. */
-export async function loadImage(cluster: string): Promise<string> {
+async function load(
+  cluster: string,
+  source: string,
+  pack: (scratch: string) => Promise<Layer>,
+): Promise<string> {
   const scratch = fs.mkdtempSync(path.join(cluster, 'build-'));
   try {
     const pause = { Entrypoint: ['/usr/bin/tini', '--', '/bin/sleep', '3650d'] };
     await importImage(cluster, scratch, { name: 'localhost/pause:1', layers: [shell], config: pause });
-    const layers = [shell, databases, dependencies(), await npmPackage(scratch)];
-    const config = runtimeConfig();
+    const layers = [shell, databases, dependencies(source), await pack(scratch)];
+    const config = runtimeConfig(source);
     const name = `localhost/belay:test-${sha256(JSON.stringify([layers, config])).slice(0, 12)}`;
     await importImage(cluster, scratch, { name, layers, config });
     return name;
   } finally {
     fs.rmSync(scratch, { recursive: true });
   }
+}
+
+/** Returns the name of the image of this checkout. */
+export const loadImage = (cluster: string): Promise<string> =>
+  load(cluster, ROOT, (scratch) => npmPackage(ROOT, scratch));
+
+/** Returns the name of a release's image and the directory of its chart. */
+export async function loadRelease(
+  cluster: string,
+  release: Release,
+): Promise<{ readonly image: string; readonly chart: string }> {
+  const source = path.resolve(await installRelease(release), '../..');
+  const image = await load(cluster, source, (scratch) => {
+    // The installed release has no development dependencies, so the checkout's tools compile a copy of it.
+    const copy = path.join(scratch, 'source');
+    fs.cpSync(source, copy, { recursive: true, filter: (file) => path.basename(file) !== 'node_modules' });
+    fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(copy, 'node_modules'));
+    return npmPackage(copy, scratch);
+  });
+  return { image, chart: path.join(source, 'packaging/helm/belay') };
 }

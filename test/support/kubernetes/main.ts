@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
 import { pbmBuild } from '../pbm.ts';
+import { installRelease } from '../release.ts';
 import { installWeed } from '../s3.ts';
 import {
   checkRequirements,
@@ -25,8 +26,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt
 async function start(directory: string, detached: boolean): Promise<string> {
   checkRequirements();
   await installTools();
-  // The backup tests cannot download anything from inside the cluster's network.
-  await Promise.all([pbmBuild(), installWeed()]);
+  // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
+  await Promise.all([pbmBuild(), installWeed(), installRelease('0.2.0').catch(() => {})]);
   startCluster(directory, detached);
   try {
     await untilStarted(directory, 'containerd.sock');
