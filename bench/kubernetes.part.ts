@@ -91,7 +91,7 @@ async function startup(belay: Installation): Promise<BenchResult> {
     managed.push(await time(startManaged, 'mdb', `managed${index}`));
   }
   return compared('kubernetes: apply to Running of three members', median(managed), 's', median(bare), {
-    ratioAtMost: 1.3,
+    ratioAtMost: 0.7,
     detail: { managed, bare, load: load() },
   });
 }
