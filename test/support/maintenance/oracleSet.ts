@@ -158,11 +158,14 @@ export class OracleSet {
       const { members, replicaSets } = (await this.#database.status()) as unknown as MongoDBStatus;
       const isPrompt = (name: string): boolean => prompt.some((m) => m.name === name || m.host === name);
       const { config } = await run(primary, { replSetGetConfig: 1 });
+      const { defaultWriteConcern } = await run(primary, { getDefaultRWConcern: 1 });
       const stale = [
         ...members.filter(
           (m) => m.frozen || m.fsyncLocked || m.syncBlocked || (isPrompt(m.name) && m.health !== 'healthy'),
         ),
         ...replicaSets.filter((set) => (set.configVersion ?? config.version) !== config.version),
+        // A refusal, unlike a grant, is decided from the last report.
+        ...replicaSets.filter((set) => (set.defaultWriteConcern ?? 'majority') !== defaultWriteConcern.w),
         ...(replicaSets[0]?.unmanagedMembers ?? []).filter(
           (m) => !m.healthy && (m.arbiter || isPrompt(m.host)),
         ),
