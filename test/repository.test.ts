@@ -84,3 +84,9 @@ test('npm ci needs no compiler', () => {
   const advice = 'add "gypfile": false to node_modules/better-sqlite3 in package-lock.json';
   expect(packages['node_modules/better-sqlite3'].gypfile, advice).toBe(false);
 });
+
+test('no test mocks a module, which fails or leaks when test files share their modules', () => {
+  const mocks = (name: string): boolean =>
+    /\bvi\.(mock|doMock)\(/.test(readFileSync(path.join(ROOT, name), 'utf8'));
+  expect(trackedFiles(ROOT).filter((name) => name.endsWith('.ts') && mocks(name))).toEqual([]);
+});

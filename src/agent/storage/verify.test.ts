@@ -5,13 +5,12 @@ import { BSON, type Document, Long, Timestamp, UUID } from 'mongodb';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../oplog/breaks.ts';
 import { runCheckedRestore } from '../pbm/checkedRestore.ts';
+import * as transfer from '../pbm/transfer.ts';
 import { listBackups } from './backups.ts';
 import { DamagedFile, documentsOf } from './documents.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
 import { oplogFiles } from './layout.ts';
 import { verifyBackup } from './verify.ts';
-
-vi.mock('../pbm/transfer.ts', () => ({ runTransfer: async () => ({ state: 'succeeded', message: '' }) }));
 
 const NAME = '1970-01-01T00:00:10Z';
 const ui = new UUID('1'.repeat(32));
@@ -184,6 +183,7 @@ test('a chunk that is truncated after its check ends the range', async () => {
 });
 
 function restoreFromReadOnly() {
+  vi.spyOn(transfer, 'runTransfer').mockResolvedValue({ state: 'succeeded', message: '' });
   // Shortens the minute of retries.
   let now = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 40_000));

@@ -42,7 +42,7 @@ export function checkMachine(): void {
       'this machine does not run systemd',
       'run belay agent or belay server under its service manager',
     );
-  if (process.getuid?.() !== 0) throw setupFailed('belay setup needs root', 'run it with sudo');
+  if (process.getuid?.() !== 0) throw setupFailed('setup needs root', 'run it with sudo');
   // The control plane's unit hides home directories and temporary files.
   if (!/^[\w./@+-]+$/.test(EXECUTABLE) || /^\/(home|root|tmp|var\/tmp)\//.test(EXECUTABLE)) throw notShared();
 }

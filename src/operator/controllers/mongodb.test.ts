@@ -1,23 +1,12 @@
 import { expect, test, vi } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
 import { goalSchema } from '../plan/automationConfig.ts';
+import * as next from '../plan/next.ts';
 import { pending } from '../plan/status.ts';
-import { connect } from './connect.ts';
+import * as connection from './connect.ts';
 import { reconcileMongoDB } from './mongodb.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
-
-vi.mock('./connect.ts');
-vi.mock('../plan/next.ts', () => ({
-  nextConfig: () => undefined,
-  planWorkloads: () => ({
-    actions: [],
-    restarts: [],
-    notReady: [],
-    resizing: [],
-    outcome: pending('StatefulSetNotReady', 'not ready'),
-  }),
-}));
 
 async function statusWith(remedies: unknown) {
   const goal = goalSchema.parse({ goalVersion: 1, processes: [], belay: { databaseReady: false, remedies } });
@@ -28,7 +17,15 @@ async function statusWith(remedies: unknown) {
     goal: async () => goal,
     issueAgentKey: async () => {},
   };
-  vi.mocked(connect).mockResolvedValue({ project } as never);
+  vi.spyOn(connection, 'connect').mockResolvedValue({ project } as never);
+  vi.spyOn(next, 'nextConfig').mockReturnValue(undefined as never);
+  vi.spyOn(next, 'planWorkloads').mockReturnValue({
+    actions: [],
+    restarts: [],
+    notReady: [],
+    resizing: [],
+    outcome: pending('StatefulSetNotReady', 'not ready'),
+  } as never);
   const scope = new Scope({ clusterDomain: 'cluster.local' } as Context, resourceOf(), () => {});
   Object.assign(scope, { related: () => [], get: () => undefined, setFinalizer: async () => {} });
   await reconcileMongoDB(scope);
