@@ -14,6 +14,7 @@ import {
 } from '../channel/index.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { systemClock } from './clock.ts';
+import { containerMemory } from './config/containerMemory.ts';
 import { Preflights } from './config/preflight.ts';
 import { Tunnels } from './database/tunnels.ts';
 import { type Executables, openExecutables } from './host/executables.ts';
@@ -107,6 +108,7 @@ export const runAgent = (options: AgentOptions): Promise<RunningAgent> => open(o
 async function open(options: AgentOptions, join: boolean): Promise<Agent> {
   // An invalid setting fails now, not when the first member starts.
   quiesceMillis();
+  containerMemory();
   const agent = new Agent(options);
   try {
     await agent.open();

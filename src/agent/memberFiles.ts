@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { BelayError } from '../base/error.ts';
 import type { MemberFacts } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
+import { containerMemory, withContainerCache } from './config/containerMemory.ts';
 import { renderConfig } from './config/render.ts';
 import { printOf } from './database/served.ts';
 import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from './files.ts';
@@ -43,7 +44,8 @@ export function writeFiles(
   makeFolder(`${paths.folder}/tls`, 0o700, 'nothing');
   writeCertificates(paths, snapshot);
   derivedWriteIfChanged(paths.keyFile, snapshot.keyFile.reveal(), PRIVATE);
-  derivedWriteIfChanged(paths.config, renderConfig(snapshot, paths, dataPath, quiesceMillis()));
+  const inputs = withContainerCache(snapshot, containerMemory());
+  derivedWriteIfChanged(paths.config, renderConfig(inputs, paths, dataPath, quiesceMillis()));
 }
 
 export function writeCertificates(paths: ServicePaths, { caPem, certificatePem }: MemberGoalConfig): void {

@@ -2,7 +2,7 @@
 import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
 import { type Conversion, KUBERNETES_ONLY } from './conversion.ts';
 
-const DATABASE_CONTAINER = 'mongodb-enterprise-database';
+export const DATABASE_CONTAINER = 'mongodb-enterprise-database';
 
 /** A source field and the belay.dev/v1 field it can be converted to. */
 interface Candidate {

@@ -1,6 +1,6 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 
-import { type Bytes, GIB } from '../../base/units.ts';
+import { cacheGb } from '../../model/cacheSize.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
@@ -14,13 +14,7 @@ import {
 } from './topology.ts';
 import type { AssignedCertificate, AssignedConfig, Desired, Goal, MemberState, State } from './types.ts';
 
-/** The WiredTiger cache size. Without a memory limit it is the minimum, so that many members fit on one host. */
-export function cacheGb(desired: { readonly memoryBytes: Bytes | null }): number {
-  if (desired.memoryBytes === null) return 0.25;
-  const half = Math.floor(0.5 * (desired.memoryBytes / GIB - 0.5) * 100) / 100;
-  // mongod refuses a size outside this range.
-  return Math.min(10_000, Math.max(0.25, half));
-}
+export { cacheGb };
 
 /** Excludes the member count, so that scaling restarts no member, and the version, which is rolled out separately. */
 export function configFingerprint(
