@@ -28,6 +28,7 @@ interface Resource {
   readonly native?: Schema | undefined;
   readonly columns?: Readonly<Record<string, string>>;
   readonly rules?: readonly object[];
+  readonly scale?: { readonly specReplicasPath: string; readonly statusReplicasPath: string };
 }
 
 const CHART = 'packaging/helm/belay';
@@ -49,6 +50,7 @@ const RESOURCES: readonly Resource[] = [
     native: flatMongodbJsonSchema(),
     columns: { Version: '.status.version', Type: '.spec.type' },
     rules: [{ rule: 'self.type == oldSelf.type', fieldPath: '.type', message: 'cannot be changed' }],
+    scale: { specReplicasPath: '.spec.members', statusReplicasPath: '.status.members' },
   },
   {
     group: 'mongodb.com',
@@ -159,6 +161,7 @@ function definition({
   native,
   columns,
   rules,
+  scale,
 }: Resource): object {
   const properties = {
     spec: {
@@ -172,7 +175,7 @@ function definition({
     name: 'v1',
     served: true,
     storage: true,
-    subresources: status && { status: {} },
+    subresources: status && { status: {}, scale },
     additionalPrinterColumns: [
       ...Object.entries(shown).map(([name, jsonPath]) => ({ name, type: 'string', jsonPath })),
       { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
@@ -207,7 +210,9 @@ const webhookRules = (): readonly object[] =>
     apiGroups: [group],
     apiVersions: ['v1'],
     operations: ['CREATE', 'UPDATE'],
-    resources: RESOURCES.filter((resource) => resource.group === group).map(({ names }) => names.plural),
+    resources: RESOURCES.filter((resource) => resource.group === group).flatMap(
+      ({ names: { plural }, scale }) => (scale ? [plural, `${plural}/scale`] : [plural]),
+    ),
   }));
 
 /** Makes Helm refuse a misspelled value. The types are those of the defaults. */

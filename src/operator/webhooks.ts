@@ -2,17 +2,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
-import { isMap, type Loose, listAt, textAt } from '../model/paths.ts';
+import { isMap, type Loose, listAt, numberAt, textAt } from '../model/paths.ts';
 import { projectRefOf, reconnect } from './controllers/connect.ts';
 import { owned } from './controllers/mongodb.ts';
+import { belongsToAnother } from './controllers/ownership.ts';
 import { type Context, Reader } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
-import { describeDatabase } from './plan/database.ts';
+import { type Database, describeDatabase } from './plan/database.ts';
+import { merge } from './plan/merge.ts';
 import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } from './plan/objects.ts';
+import { operatorOf } from './plan/ownership.ts';
 import { isAboutToStop, isRunning } from './plan/pods.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
 import { check, describeProblem } from './plan/validate.ts';
-import { changeProblems } from './plan/volumes.ts';
+import { changeProblems, changeWarnings } from './plan/volumes.ts';
 
 /** Below the webhook's timeout, after which kubectl drain would fail instead of retrying. */
 const EVICTION_LIMIT = 12 * SECOND;
@@ -23,26 +26,80 @@ export interface Verdict {
   readonly warnings?: readonly string[];
 }
 
+const denied = (message: string): Verdict => ({
+  allowed: false,
+  status: { code: 400, reason: 'BadRequest', message },
+});
+
 export function reviewResource(context: Context, request: Loose): Verdict {
+  const id = `${textAt(request, 'namespace')}/${textAt(request, 'name')}`;
+  if (textAt(request, 'resource', 'resource') === 'statefulsets') return reviewStatefulSetScale(context, id);
+  // A Scale omits zero.
+  if (request['subResource'] === 'scale')
+    return reviewScale(context, id, numberAt(request, 'object', 'spec', 'replicas') ?? 0);
   const [resource, previous] = [request['object'], request['oldObject']].map((value) =>
     isMap(value) && isMap(value['metadata']) ? (value as KubeObject) : undefined,
   );
+  return resource === undefined ? { allowed: true } : reviewSpec(context, resource, previous);
+}
+
+function reviewSpec(context: Context, resource: KubeObject, previous: KubeObject | undefined): Verdict {
+  const reader = new Reader(context);
   // Finalizers and labels of an invalid resource must stay editable.
-  if (resource === undefined || (previous !== undefined && equalValues(resource.spec, previous.spec)))
+  if (previous !== undefined && equalValues(resource.spec, previous.spec)) return { allowed: true };
+  if (resource.kind === 'MongoDB' && previous !== undefined && belongsToAnother(reader, resource))
     return { allowed: true };
   const checked = check(resource, previous);
-  const problems =
-    checked.problems.length === 0 && checked.object?.kind === 'MongoDB'
-      ? changeProblems(
-          describeDatabase(resource, checked.object.spec, context.clusterDomain),
-          owned(new Reader(context), 'StatefulSet', resource),
-        )
-      : checked.problems;
-  if (problems.length === 0) return { allowed: true, warnings: checked.warnings.map(describeProblem) };
+  if (checked.problems.length > 0) return denied(checked.problems.map(describeProblem).join('; '));
+  const warnings = checked.warnings.map(describeProblem);
+  if (checked.object?.kind !== 'MongoDB') return { allowed: true, warnings };
+  const database = describeDatabase(resource, checked.object.spec, context.clusterDomain);
+  const sets = owned(reader, 'StatefulSet', resource);
+  const problems = changeProblems(database, sets);
+  if (problems.length > 0) return denied(problems.map(describeProblem).join('; '));
   return {
-    allowed: false,
-    status: { code: 400, reason: 'BadRequest', message: problems.map(describeProblem).join('; ') },
+    allowed: true,
+    warnings: [...warnings, ...changeWarnings(database, sets), ...outageWarnings(database)],
   };
+}
+
+function outageWarnings({ groups }: Database): readonly string[] {
+  const single = groups.filter(({ size }) => size === 1).map(({ name }) => name);
+  return single.length === 0
+    ? []
+    : [`only one pod runs ${single.join(', ')}, so a node drain or a restart causes an outage`];
+}
+
+const SCALE_FIELDS = 'spec.shardCount, mongodsPerShardCount, configServerCount or mongosCount';
+
+function reviewScale(context: Context, id: string, members: number): Verdict {
+  const database = context.cache.get('MongoDB', id);
+  if (database === undefined) return { allowed: true };
+  const type = textAt(database.spec, 'type');
+  if (members === 0) return denied('to stop all members and keep their data, set spec.suspend to true');
+  if (type === 'ShardedCluster') return denied(`only a ReplicaSet can be scaled; set ${SCALE_FIELDS}`);
+  if (type === 'Standalone') return denied('only a ReplicaSet can be scaled; a Standalone has one member');
+  return reviewSpec(context, merge(database, { spec: { members } }), database);
+}
+
+/** The webhook's match conditions pass only changes of `replicas` that the operator does not make. */
+function reviewStatefulSetScale(context: Context, id: string): Verdict {
+  const { namespace, labels } = context.cache.get('StatefulSet', id)?.metadata ?? {};
+  const database = labels && context.cache.get('MongoDB', `${namespace}/${labels[OWNER_LABEL]}`);
+  if (
+    database === undefined ||
+    isDeleting(database) ||
+    operatorOf(database) !== context.election.identity.name
+  )
+    return { allowed: true };
+  const { name } = database.metadata;
+  const instead = {
+    ReplicaSet: `run kubectl -n ${namespace} scale mdb/${name} --replicas N, or `,
+    ShardedCluster: `set its ${SCALE_FIELDS}, or `,
+  }[textAt(database.spec, 'type') ?? ''];
+  return denied(
+    `this StatefulSet belongs to MongoDB ${name}, and scaling it directly can cost the majority; ${instead ?? ''}set spec.suspend of the MongoDB to stop all members`,
+  );
 }
 
 export async function reviewEviction(context: Context, request: Loose): Promise<Verdict> {
@@ -67,6 +124,7 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
     known && context.cache.get('MongoDB', `${namespace}/${known.metadata.labels?.[OWNER_LABEL]}`);
   if (database === undefined || isDeleting(database) || projectRefOf(database).id === undefined)
     return undefined;
+  if (belongsToAnother(new Reader(context), database)) return undefined;
   const pod = await context.client.get('Pod', namespace, name);
   if (pod === undefined || isDeleting(pod) || !isRunning(pod)) return undefined;
   const project = await reconnect(new Reader(context), database);

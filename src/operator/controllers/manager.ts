@@ -14,6 +14,7 @@ import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
 import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
+import { whyPassive } from './ownership.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
 import { reconcileUser, removeUser } from './user.ts';
@@ -34,6 +35,8 @@ const CONTROLLERS: Partial<Record<Kind, Controller>> = {
 
 /** Bursts of watch events become one reconcile. */
 const DEBOUNCE: Millis = 200;
+/** Events expire after an hour by default. */
+const PASSIVE_REMINDER: Millis = 30 * MINUTE;
 
 /** The project cannot be watched, so it is polled: often after a change, and less often as nothing happens. */
 function pollDelay({ ready, phase, reason }: Outcome, quietFor: Millis): Millis {
@@ -73,6 +76,8 @@ export class Manager {
   readonly #dependents = new Multimap();
   readonly #dependencies = new Multimap();
   readonly #changedAt = new Map<string, Millis>();
+  /** The last Event about each resource of another operator. */
+  readonly #passive = new Map<string, { readonly message: string; readonly at: Millis }>();
 
   constructor(context: Context, metrics: Metrics, clock: Clock) {
     this.#context = context;
@@ -123,6 +128,7 @@ export class Manager {
     const controller = CONTROLLERS[kind];
     if (resource === undefined || controller === undefined || !this.#context.election.isLeader) {
       this.#changedAt.delete(key);
+      this.#passive.delete(key);
       return null;
     }
     const scope = new Scope(this.#context, resource, (dependency) => {
@@ -131,7 +137,9 @@ export class Manager {
     });
     const stopTimer = this.#metrics.reconciles.startTimer({ kind });
     try {
-      const outcome = await run(controller, scope).catch(outcomeOf);
+      const passive = await whyPassive(scope, resource).catch(outcomeOf);
+      if (typeof passive === 'string') return await this.#stayPassive(key, scope, passive);
+      const outcome = passive ?? (await run(controller, scope).catch(outcomeOf));
       if (outcome !== undefined && (await report(scope, outcome))) this.#changedAt.set(key, Date.now());
       stopTimer({ result: outcome?.phase ?? 'Deleted' });
       return outcome === undefined
@@ -142,6 +150,16 @@ export class Manager {
       if (isRace(error)) return Date.now() + DEBOUNCE + Math.random() * SECOND;
       throw error;
     }
+  }
+
+  /** Writes an Event and no status, which belongs to the other operator. */
+  async #stayPassive(key: string, scope: Scope, message: string): Promise<Millis> {
+    const last = this.#passive.get(key);
+    if (last?.message !== message || Date.now() - last.at > PASSIVE_REMINDER) {
+      this.#passive.set(key, { message, at: Date.now() });
+      await scope.event('Warning', 'ManagedByAnotherOperator', message);
+    }
+    return Date.now() + 10 * SECOND;
   }
 }
 

@@ -21,7 +21,7 @@ async function statusWith(remedies: unknown) {
   vi.spyOn(next, 'nextConfig').mockReturnValue(undefined as never);
   vi.spyOn(next, 'planWorkloads').mockReturnValue({
     actions: [],
-    restarts: [],
+    rollout: { restarts: [], awaited: [] },
     notReady: [],
     resizing: [],
     outcome: pending('StatefulSetNotReady', 'not ready'),

@@ -1,7 +1,7 @@
 /** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, numberAt, textAt, withoutNulls } from '../../model/paths.ts';
+import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
 import type { Project } from '../opsmanager/project.ts';
 import {
   BELAY_FIELDS,
@@ -12,12 +12,15 @@ import {
 } from '../plan/automationConfig.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
-import { type Action, nextConfig, type Observed, planWorkloads, type Restart } from '../plan/next.ts';
+import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
+import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
+import { creationError, missingPods } from '../plan/pods.ts';
+import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
-import { changeProblems } from '../plan/volumes.ts';
+import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { connect, reconnect } from './connect.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
@@ -38,10 +41,15 @@ export function owned(
 
 export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { resource, context } = scope;
+  scope.status['defaults'] = defaultsStatus(resource);
   const database = describeDatabase(resource, scope.validated<MongoDB>().spec, context.clusterDomain);
   refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
   const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
   const { isBelay } = project;
+  scope.warnings.push(
+    ...changeWarnings(database, owned(scope, 'StatefulSet', resource)),
+    ...defaultsWarnings(resource, isBelay),
+  );
   if (!verifyCertificate)
     scope.warnings.push(
       'sslRequireValidMMSServerCertificates: has no effect on agents; set sslMMSCAConfigMap',
@@ -105,10 +113,10 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   });
   for (const action of plan.actions) await perform(scope, action);
   // The maintenance service can only choose the order if it is told about all outdated pods.
-  const rollout =
-    plan.restarts.length > 0 && plan.actions.length === 0
-      ? await restart(scope, project, plan.restarts)
-      : undefined;
+  const { restarts } = plan.rollout;
+  const grant =
+    restarts.length > 0 && plan.actions.length === 0 ? await restart(scope, project, restarts) : undefined;
+  const rollout = rolloutOutcome(plan.rollout, grant);
   if (!plan.outcome.ready) {
     const hasCause = plan.outcome.phase === 'Failed' || plan.notReady.some(({ errors }) => errors.length > 0);
     return (await creationFailure(scope, observed)) ?? (hasCause ? undefined : rollout) ?? plan.outcome;
@@ -126,6 +134,7 @@ async function observe(scope: Scope, project: Project, config: Observed['config'
   return {
     config,
     accepted: scope.context.accepted,
+    now: Date.now(),
     goal: await project.goal(),
     agents: project.isBelay ? 'any' : await project.agents(),
     statefulSets: owned(scope, 'StatefulSet', resource),
@@ -174,32 +183,20 @@ async function perform(scope: Scope, action: Action): Promise<void> {
   }
 }
 
-async function restart(scope: Scope, project: Project, restarts: readonly Restart[]): Promise<Outcome> {
-  const { granted, message } = await scope.asLeader(project).requestDisruption('update', restarts);
-  for (const { pod } of granted) await perform(scope, { type: 'delete', object: pod });
-  const names = (list: readonly Restart[]): string => list.map(({ pod }) => pod.metadata.name).join(', ');
-  return pending(
-    'RollingUpdate',
-    granted.length > 0 ? `Replacing ${names(granted)}` : `Waiting to replace ${names(restarts)}: ${message}`,
-  );
+async function restart(scope: Scope, project: Project, restarts: readonly Restart[]): Promise<Grant> {
+  const grant = await scope.asLeader(project).requestDisruption('update', restarts);
+  for (const { pod } of grant.granted) await perform(scope, { type: 'delete', object: pod });
+  return grant;
 }
 
 /** A quota, a missing ServiceAccount or an admission policy shows only in the Events of the StatefulSet. */
-async function creationFailure(scope: Scope, { statefulSets }: Observed): Promise<Outcome | undefined> {
-  const set = statefulSets.find(
-    ({ spec, status }) => (numberAt(status, 'replicas') ?? 0) < (numberAt(spec, 'replicas') ?? 0),
-  );
+async function creationFailure(scope: Scope, { statefulSets, pods }: Observed): Promise<Outcome | undefined> {
+  const set = statefulSets.find((candidate) => missingPods(candidate, pods).length > 0);
   if (set === undefined) return undefined;
-  let message: string | undefined;
-  // Events of one object are listed in the order of their creation.
-  await scope.context.client.list(
-    'Event',
-    scope.namespace,
-    { fieldSelector: `involvedObject.uid=${set.metadata.uid}` },
-    (event) => {
-      message = event['reason'] === 'FailedCreate' ? textAt(event, 'message') : undefined;
-    },
-  );
+  const events: KubeObject[] = [];
+  const selector = { fieldSelector: `involvedObject.uid=${set.metadata.uid}` };
+  await scope.context.client.list('Event', scope.namespace, selector, (event) => events.push(event));
+  const message = creationError(events, missingPods(set, pods));
   return message === undefined
     ? undefined
     : pending('StatefulSetNotReady', `StatefulSet not ready: ${message}`);

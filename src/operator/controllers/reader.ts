@@ -8,6 +8,7 @@ import { type Cache, indexKey, objectKey } from '../kubernetes/cache.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';
 import type { Kind, KubeObject, StringMap } from '../plan/objects.ts';
+import type { Identity } from '../plan/ownership.ts';
 import type { PodDefaults } from '../plan/statefulSet.ts';
 import { Halt, pending } from '../plan/status.ts';
 
@@ -25,7 +26,7 @@ export interface Context {
   readonly client: KubeClient;
   readonly cache: Cache;
   readonly log: Log;
-  readonly election: { readonly isLeader: boolean };
+  readonly election: { readonly isLeader: boolean; readonly identity: Identity };
   readonly pods: PodDefaults;
   readonly clusterDomain: string;
   readonly clusterRoles: boolean;

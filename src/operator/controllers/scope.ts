@@ -5,7 +5,7 @@ import type { Problem } from '../../base/error.ts';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { BelayObject } from '../../model/index.ts';
 import { type Loose, mapAt } from '../../model/paths.ts';
-import { ApiError, messageOf } from '../http.ts';
+import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import { ownershipConflict, specHash, stamped } from '../plan/apply.ts';
 import {
@@ -18,7 +18,8 @@ import {
   ownedBy,
   type StringMap,
 } from '../plan/objects.ts';
-import { failed, Halt } from '../plan/status.ts';
+import { OPERATOR_ANNOTATION, operatorOf } from '../plan/ownership.ts';
+import { failed, Halt, pending } from '../plan/status.ts';
 import { check, describeProblem } from '../plan/validate.ts';
 import { type Context, decodeSecret, Reader } from './reader.ts';
 
@@ -109,15 +110,18 @@ export class Scope extends Reader {
     return this.resource.metadata.finalizers?.includes(this.#finalizer) === true;
   }
 
+  /** Adding the finalizer also claims the resource for this operator. */
   async setFinalizer(present: boolean): Promise<void> {
-    if (present === this.hasFinalizer) return;
+    const { name } = this.context.election.identity;
+    if (present === this.hasFinalizer && (!present || operatorOf(this.resource) === name)) return;
     const { finalizers = [], resourceVersion } = this.resource.metadata;
-    const next = present
-      ? [...finalizers, this.#finalizer]
-      : finalizers.filter((name) => name !== this.#finalizer);
-    this.resource = await this.writer.patch(this.resource, {
-      metadata: { resourceVersion, finalizers: next },
-    });
+    const change = present
+      ? {
+          finalizers: [...new Set([...finalizers, this.#finalizer])],
+          annotations: { [OPERATOR_ANNOTATION]: name },
+        }
+      : { finalizers: finalizers.filter((other) => other !== this.#finalizer) };
+    this.resource = await this.writer.patch(this.resource, { metadata: { resourceVersion, ...change } });
     if (!isDeleting(this.resource)) this.context.cache.record(this.resource);
   }
 
@@ -131,11 +135,20 @@ export class Scope extends Reader {
     return true;
   }
 
-  /** Runs the cleanup of a deleted resource, and gives up after a while so that its namespace can be deleted. */
+  /** Runs the cleanup of a deleted resource, and gives up on an unreachable project so that the namespace can be deleted. */
   async cleanUp(work: () => Promise<unknown>): Promise<void> {
     try {
       await work();
     } catch (error) {
+      if (hasStatus(error, 412)) throw error;
+      // A server that refuses, as for an unpublished draft, would keep the deployment in the project for good.
+      if (hasStatus(error, 400, 409, 422, 423, 429))
+        throw new Halt(
+          pending(
+            'CleanupRefused',
+            `The project refuses the removal, which is retried: ${error.message}. To leave the project as it is, remove the finalizer ${this.#finalizer}`,
+          ),
+        );
       if (Date.now() - Date.parse(this.resource.metadata.deletionTimestamp ?? '') < CLEANUP_LIMIT)
         throw error;
       await this.event(

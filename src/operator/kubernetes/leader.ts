@@ -7,6 +7,7 @@ import { SECOND } from '../../base/units.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { RESOURCES } from '../plan/objects.ts';
+import type { Identity } from '../plan/ownership.ts';
 import type { KubeClient } from './client.ts';
 
 const LEASE_DURATION = 15 * SECOND;
@@ -18,14 +19,20 @@ export class LeaderElection {
   readonly #client: KubeClient;
   readonly #lease: { readonly namespace: string; readonly name: string };
   readonly #log: Log;
-  readonly #identity = `${hostname()}_${randomUUID()}`;
+  readonly #holder = `${hostname()}_${randomUUID()}`;
   #observed = { version: '', at: 0 };
   #leadsUntil = 0;
+  #createdAt = 0;
 
   constructor(client: KubeClient, namespace: string, name: string, log: Log) {
     this.#client = client;
     this.#lease = { namespace, name };
     this.#log = log;
+  }
+
+  /** The same for all replicas, and after a reinstallation. Only the leader is sure to know `createdAt`. */
+  get identity(): Identity {
+    return { name: `${this.#lease.namespace}/${this.#lease.name}`, createdAt: this.#createdAt };
   }
 
   get isLeader(): boolean {
@@ -44,7 +51,7 @@ export class LeaderElection {
         const wasLeader = this.isLeader;
         this.#leadsUntil = started + RENEW_DEADLINE;
         if (!wasLeader) {
-          this.#log.info('elected leader', { identity: this.#identity });
+          this.#log.info('elected leader', { identity: this.#holder });
           onElected();
         }
       }
@@ -57,25 +64,27 @@ export class LeaderElection {
     const lease = await this.#client.get('Lease', this.#lease.namespace, this.#lease.name);
     const now = new Date().toISOString().replace('Z', '000Z');
     const spec = {
-      holderIdentity: this.#identity,
+      holderIdentity: this.#holder,
       leaseDurationSeconds: LEASE_DURATION / SECOND,
       acquireTime: now,
       renewTime: now,
       leaseTransitions: (numberAt(lease?.spec, 'leaseTransitions') ?? -1) + 1,
     };
     if (lease === undefined) {
-      await this.#client.create({
+      const created = await this.#client.create({
         apiVersion: RESOURCES.Lease[0],
         kind: 'Lease',
         metadata: this.#lease,
         spec,
       });
+      this.#createdAt = Date.parse(created.metadata.creationTimestamp);
       return true;
     }
+    this.#createdAt = Date.parse(lease.metadata.creationTimestamp);
     const version = lease.metadata.resourceVersion;
     if (version !== this.#observed.version) this.#observed = { version, at: performance.now() };
     const holder = textAt(lease.spec, 'holderIdentity');
-    const own = holder === this.#identity;
+    const own = holder === this.#holder;
     if (holder && !own && performance.now() - this.#observed.at < LEASE_DURATION) {
       this.#leadsUntil = 0;
       return false;
@@ -87,7 +96,7 @@ export class LeaderElection {
   async #release(): Promise<void> {
     this.#leadsUntil = 0;
     const lease = await this.#client.get('Lease', this.#lease.namespace, this.#lease.name);
-    if (lease?.spec?.['holderIdentity'] === this.#identity)
+    if (lease?.spec?.['holderIdentity'] === this.#holder)
       await this.#client.replace({ ...lease, spec: { ...lease.spec, holderIdentity: '' } });
   }
 }

@@ -30,6 +30,10 @@ export class OpsManagerClient {
     this.#connection = connection;
   }
 
+  get baseUrl(): string {
+    return this.#connection.baseUrl;
+  }
+
   async send(method: string, path: string, body?: unknown, headers: StringMap = {}): Promise<JsonResponse> {
     const { baseUrl, ca, verifyCertificate, credentials } = this.#connection;
     const url = new URL(`${baseUrl}/api/public/v1.0${path}`);
@@ -62,6 +66,8 @@ export class OpsManagerClient {
           `${baseUrl} rejected the API key in Secret ${credentials} (${response.status}): ${detail}`,
         ),
       );
+    if (textAt(response.body, 'errorCode') === 'AUTOMATION_CONFIG_CONCURRENT_MODIFICATION')
+      throw new ApiError(412, detail);
     if (response.status >= 300 && response.status !== 304) throw new ApiError(response.status, detail);
     this.isBelay ||= response.headers['x-belay-version'] !== undefined;
     const version = /versionString=([0-4]\.[\d.]+)/.exec(

@@ -3,7 +3,7 @@ import { equalValues } from '../../base/equal.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { ApiError, ignoreNotFound } from '../http.ts';
 import { type Goal, goalSchema } from '../plan/automationConfig.ts';
-import type { Restart } from '../plan/next.ts';
+import type { Grant, Restart } from '../plan/rollout.ts';
 import { failed, Halt } from '../plan/status.ts';
 import type { OpsManagerClient } from './client.ts';
 
@@ -12,6 +12,9 @@ interface StoredConfig {
   readonly etag: string | undefined;
 }
 
+/** The last publication in progress, by the URL of the project. Each resource has its own `Project`. */
+const publishing = new Map<string, Promise<void>>();
+
 export class Project {
   readonly id: string;
   readonly name: string;
@@ -19,7 +22,6 @@ export class Project {
   /** The agent key that came with a new project, or that was created and may not be stored yet. */
   #agentKey: string | undefined;
   #last: StoredConfig | undefined;
-  #publishing: Promise<unknown> = Promise.resolve();
   readonly #storages = new Map<string, Loose>();
 
   constructor(client: OpsManagerClient, group: unknown) {
@@ -77,8 +79,10 @@ export class Project {
         base.etag === undefined ? {} : { 'if-match': base.etag },
       );
     };
-    this.#publishing = this.#publishing.then(put, put);
-    await this.#publishing;
+    const url = this.#client.baseUrl + this.#path('');
+    const done = (publishing.get(url) ?? Promise.resolve()).then(put, put);
+    publishing.set(url, done);
+    await done.finally(() => publishing.get(url) === done && publishing.delete(url));
   }
 
   async goal(): Promise<Goal> {
@@ -102,11 +106,12 @@ export class Project {
     cause: 'eviction' | 'update',
     restarts: readonly Restart[],
     dryRun = false,
-  ): Promise<{ readonly granted: readonly Restart[]; readonly message: string }> {
+  ): Promise<Grant> {
     const pods = restarts.map(({ hostname, pod }) => ({ hostname, uid: pod.metadata.uid }));
     const answer = await this.call('POST', 'belay/disruptions', { cause, dryRun, pods });
     return {
       granted: restarts.filter(({ pod }) => listAt(answer, 'granted').includes(pod.metadata.uid)),
+      reason: textAt(answer, 'reason'),
       message: textAt(answer, 'message') ?? 'waiting for the maintenance service',
     };
   }

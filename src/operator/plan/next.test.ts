@@ -10,7 +10,7 @@ import { type KubeObject, type Manifest, ownedBy, range, STATEFULSET_LABEL } fro
 import { servicesOf } from './services.ts';
 import { CONTAINER, statefulSetOf } from './statefulSet.ts';
 import { pending, statusOf } from './status.ts';
-import { changeProblems } from './volumes.ts';
+import { changeProblems, changeWarnings } from './volumes.ts';
 
 const DEFAULTS = { image: 'belay:1', imagePullSecrets: [], template: {} };
 const agent = (isBelay: boolean) => ({
@@ -60,6 +60,7 @@ function settled(db: Database, isBelay = true): Observed {
     pods: db.groups.flatMap(({ name, size }) => range(size).map((ordinal) => pod(name, ordinal))),
     claims: [],
     accepted: new Map(),
+    now: 0,
   };
 }
 
@@ -69,6 +70,10 @@ const steps = (db: Database, observed: Observed): readonly string[] =>
   plan(db, observed).actions.map(({ type, object }) =>
     `${type} ${object.metadata.name} ${object.spec?.['replicas'] ?? ''}`.trim(),
   );
+const CLAIM = 'spec.statefulSet.spec.volumeClaimTemplates[0]';
+const claimTemplate = (fields: Loose): Loose => ({
+  statefulSet: { spec: { volumeClaimTemplates: [merge({ metadata: { name: 'data' } }, fields)] } },
+});
 const volume = (storage: string): Loose => ({ persistence: { single: { storage } } });
 
 test.each([
@@ -83,7 +88,7 @@ test.each([
   for (const isBelay of [true, false]) {
     expect(plan(db, settled(db, isBelay))).toMatchObject({
       actions: [],
-      restarts: [],
+      rollout: { restarts: [], awaited: [] },
       outcome: { phase: 'Running' },
     });
     expect(nextConfig(db, inputs(isBelay), settled(db, isBelay))).toBeUndefined();
@@ -134,7 +139,7 @@ describe('outdated pods', () => {
       pods: [pod('db', 0, 'old'), pod('db', 1), pod('db', 2, 'old', false)],
     };
     expect(steps(db, observed)).toEqual(['delete db-2']);
-    expect(plan(db, observed).restarts.map(({ hostname }) => hostname)).toEqual([
+    expect(plan(db, observed).rollout.restarts.map(({ hostname }) => hostname)).toEqual([
       'db-0.db-svc.shop.svc.cluster.local',
     ]);
   });
@@ -142,7 +147,10 @@ describe('outdated pods', () => {
   test('S2 no pod is replaced while a deleted one is still serving', () => {
     const deleted = merge(pod('db', 0, 'old'), { metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } });
     const pods = [deleted, pod('db', 1, 'old'), pod('db', 2, 'old')];
-    expect(plan(db, { ...settled(db), pods })).toMatchObject({ restarts: [], outcome: { phase: 'Pending' } });
+    expect(plan(db, { ...settled(db), pods })).toMatchObject({
+      rollout: { restarts: [] },
+      outcome: { phase: 'Pending' },
+    });
   });
 
   test('a template that does not start spreads no further, and the status says why', () => {
@@ -182,12 +190,24 @@ test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSe
     outcome: { phase: 'Pending' },
   });
   expect(steps(large, withClaim('2Gi', '2048Mi'))).toEqual(['orphan db 3']);
+  // If the API server refuses the rest of the change, the StatefulSet is still there.
+  const changed = database({ podSpec: { ...volume('2Gi'), podTemplate: { spec: { nodeSelecter: {} } } } });
+  expect(steps(changed, withClaim('2Gi', '2Gi'))).toEqual(['apply db 3']);
 });
 
 test.each([
   [{ podSpec: volume('16000M') }, []],
   [{ podSpec: volume('1G') }, ['spec.podSpec.persistence']],
   [{ storage: { class: 'fast' } }, ['spec.podSpec.persistence']],
+  [claimTemplate({ metadata: { labels: { team: 'a' } } }), [`${CLAIM}.metadata.labels.team`]],
+  [claimTemplate({ metadata: { annotations: { note: 'a' } } }), [`${CLAIM}.metadata.annotations.note`]],
+  [claimTemplate({ spec: { accessModes: ['ReadWriteOncePod'] } }), [`${CLAIM}.spec.accessModes`]],
+  [claimTemplate({ spec: { volumeMode: 'Block' } }), [`${CLAIM}.spec.volumeMode`]],
+  [claimTemplate({ spec: { volumeMode: 'Filesystem', resources: { requests: { storage: '17G' } } } }), []],
+  [
+    { podSpec: { persistence: { single: { labelSelector: { matchLabels: { disk: 'ssd' } } } } } },
+    ['spec.podSpec.persistence'],
+  ],
   [{ persistent: false }, ['spec.persistent']],
   [{ service: 'other' }, ['spec.service']],
   [{ clusterDomain: 'other.local' }, ['spec.clusterDomain']],
@@ -197,6 +217,17 @@ test.each([
   expect(changeProblems(database(spec), settled(database()).statefulSets).map(({ path }) => path)).toEqual(
     paths,
   );
+});
+
+test('a label that is removed from a claim template stays, with a warning', () => {
+  const observed = settled(database(claimTemplate({ metadata: { labels: { team: 'a' } } })));
+  expect(changeProblems(database(), observed.statefulSets)).toEqual([]);
+  expect(changeWarnings(database(), observed.statefulSets)).toEqual([
+    'The volume claim templates of db are immutable and keep metadata.labels.team of data',
+  ]);
+  expect(plan(database(), observed).actions).toMatchObject([
+    { object: { spec: { volumeClaimTemplates: [{ metadata: { labels: { team: 'a' } } }] } } },
+  ]);
 });
 
 test('B2.12 reverts drift, but not normalised values or what admission made of its own write', () => {

@@ -1,5 +1,6 @@
 /** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
 import { equalValues } from '../../base/equal.ts';
+import type { Millis } from '../../base/units.ts';
 import { type Loose, numberAt, withoutNulls } from '../../model/paths.ts';
 import { isApplied } from './apply.ts';
 import {
@@ -12,11 +13,13 @@ import {
 } from './automationConfig.ts';
 import type { Database, Group } from './database.ts';
 import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
-import { isAboutToStop, isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
+import { hasDataAtRoot } from './opsManagerPod.ts';
+import { isObserved, isRunning, type NotReady, notReady } from './pods.ts';
+import { planRollout, type Rollout, type Workload } from './rollout.ts';
 import { servicesOf } from './services.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
 import { failed, Halt, type Outcome, pending, ready } from './status.ts';
-import { expansionOf, storedTemplates } from './volumes.ts';
+import { expansionOf, keepsTemplates, storedTemplates } from './volumes.ts';
 
 export interface Observed {
   readonly config: Loose;
@@ -28,11 +31,7 @@ export interface Observed {
   readonly pods: readonly KubeObject[];
   readonly claims: readonly KubeObject[];
   readonly accepted: ReadonlyMap<string, string>;
-}
-
-export interface Restart {
-  readonly pod: KubeObject;
-  readonly hostname: string;
+  readonly now: Millis;
 }
 
 export type Action =
@@ -42,8 +41,7 @@ export type Action =
 
 interface Plan {
   readonly actions: readonly Action[];
-  /** Outdated pods that may be deleted once the maintenance service grants it. */
-  readonly restarts: readonly Restart[];
+  readonly rollout: Rollout;
   readonly notReady: readonly NotReady[];
   /** Names of the StatefulSets whose volumes are being expanded. */
   readonly resizing: readonly string[];
@@ -100,9 +98,13 @@ export function planWorkloads(
     return { ...group, size: Math.max(group.size, podsFor(group.name, inUse), held) };
   });
   const services = servicesOf({ ...database, groups });
-  const sets = groups.map((group) =>
-    planGroup(database, group, statefulSetOf(database, group, defaults, agent), observed),
-  );
+  const sets = groups.map((group) => {
+    const dataAtRoot = hasDataAtRoot(group, named(observed.statefulSets, group.name), observed.claims);
+    return planGroup(database, group, statefulSetOf(database, group, defaults, agent, dataAtRoot), observed);
+  });
+  const workloads = sets.flatMap(({ workload }) => workload ?? []);
+  // Until every StatefulSet has the new template, it is unknown which pods are outdated.
+  const rollout = planRollout(workloads.length === sets.length ? workloads : [], observed.now);
   const obsolete = [
     ...observed.services.filter(({ metadata }) => named(services, metadata.name) === undefined),
     ...observed.statefulSets.filter(
@@ -117,9 +119,11 @@ export function planWorkloads(
         )
         .map((object): Action => ({ type: 'apply', object })),
       ...sets.flatMap(({ actions }) => actions),
-      ...obsolete.map((object): Action => ({ type: 'delete', object })),
+      ...[...(database.model.paused ? [] : rollout.stopped), ...obsolete].map(
+        (object): Action => ({ type: 'delete', object }),
+      ),
     ],
-    restarts: agent.isBelay ? sets.flatMap(({ restarts }) => restarts) : [],
+    rollout: agent.isBelay ? rollout : { ...rollout, restarts: [], awaited: [] },
     notReady: sets.flatMap((set) => set.notReady),
     resizing: sets.flatMap(({ resizing }) => resizing),
   };
@@ -131,40 +135,34 @@ function planGroup(
   group: Group,
   desired: Manifest,
   observed: Observed,
-): Omit<Plan, 'outcome'> {
+): Pick<Plan, 'actions' | 'notReady' | 'resizing'> & { readonly workload?: Workload } {
   const set = named(observed.statefulSets, group.name);
   const pods = observed.pods.filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name);
   const state = notReady(group.name, group.size, set, pods);
-  const idle = { actions: [], restarts: [], resizing: [], notReady: state === undefined ? [] : [state] };
+  const idle = { resizing: [], notReady: state === undefined ? [] : [state] };
   if (set === undefined || isDeleting(set)) return { ...idle, actions: [{ type: 'apply', object: desired }] };
 
   const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims);
   const resizing = templateOutdated || claims.length > 0 ? [group.name] : [];
-  if (templateOutdated && claims.length === 0)
-    return { ...idle, resizing, actions: [{ type: 'orphan', object: set }] };
   // Other changes go ahead while the claims grow.
-  const object = templateOutdated
-    ? { ...desired, spec: { ...desired.spec, volumeClaimTemplates: storedTemplates(set) } }
-    : desired;
+  const object =
+    templateOutdated || keepsTemplates(database, group, set)
+      ? { ...desired, spec: { ...desired.spec, volumeClaimTemplates: storedTemplates(set) } }
+      : desired;
   const applied = isApplied(set, object, observed.accepted);
-  const outdated =
-    isObserved(set) && applied ? pods.filter((pod) => !isUpdated(set, pod) && !isDeleting(pod)) : [];
-  // A stopped pod needs no grant, but it may recover, so it is not exchanged for a template that does not start.
-  const templateFails = pods.some((pod) => isUpdated(set, pod) && !isRunning(pod));
-  const stopped = templateFails || database.model.paused ? [] : outdated.filter((pod) => !isRunning(pod));
+  // Only once the API server has accepted the rest of the spec can it be trusted to accept the new StatefulSet.
+  if (applied && templateOutdated && claims.length === 0)
+    return { ...idle, resizing, actions: [{ type: 'orphan', object: set }] };
   return {
     ...idle,
     resizing,
     actions: [
       ...(applied ? [] : [{ type: 'apply', object } as const]),
-      ...stopped.map((pod): Action => ({ type: 'delete', object: pod })),
       ...claims
         .filter(({ requested }) => !requested)
         .map(({ claim, size }): Action => ({ type: 'expand', object: claim, size })),
     ],
-    restarts: (pods.some(isAboutToStop) ? [] : outdated)
-      .filter(isRunning)
-      .map((pod) => ({ pod, hostname: `${pod.metadata.name}.${group.domain}` })),
+    ...(applied && isObserved(set) && { workload: { group, set, pods } }),
   };
 }
 

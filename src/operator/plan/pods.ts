@@ -1,6 +1,7 @@
 /** What the status of pods says about a StatefulSet. */
+import type { Millis } from '../../base/units.ts';
 import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
-import { isDeleting, type KubeObject } from './objects.ts';
+import { isDeleting, type KubeObject, range } from './objects.ts';
 import { CONTAINER } from './statefulSet.ts';
 
 export const isRunning = (pod: KubeObject): boolean =>
@@ -11,9 +12,13 @@ export const isRunning = (pod: KubeObject): boolean =>
 const conditionOf = (pod: KubeObject, type: string): unknown =>
   listAt(pod.status, 'conditions').find((condition) => textAt(condition, 'type') === type);
 
+export const isReady = (pod: KubeObject): boolean => textAt(conditionOf(pod, 'Ready'), 'status') === 'True';
+
+export const readySince = (pod: KubeObject): Millis =>
+  Date.parse(textAt(conditionOf(pod, 'Ready'), 'lastTransitionTime') ?? '');
+
 /** Deleted but still serving, as during a preStop hook. The control plane counts it as healthy, and its lock may have ended. */
-export const isAboutToStop = (pod: KubeObject): boolean =>
-  isDeleting(pod) && textAt(conditionOf(pod, 'Ready'), 'status') === 'True';
+export const isAboutToStop = (pod: KubeObject): boolean => isDeleting(pod) && isReady(pod);
 
 /** Whether the StatefulSet controller has seen the current spec. */
 export const isObserved = (set: KubeObject): boolean =>
@@ -37,7 +42,7 @@ export function notReady(
 ): NotReady | undefined {
   const live = pods.filter((pod) => !isDeleting(pod));
   const updated = set !== undefined && isObserved(set) ? live.filter((pod) => isUpdated(set, pod)).length : 0;
-  const ready = live.filter((pod) => textAt(conditionOf(pod, 'Ready'), 'status') === 'True').length;
+  const ready = live.filter(isReady).length;
   if ([updated, ready, pods.length].every((count) => count === wanted)) return undefined;
   const message = `Not all the Pods are ready (wanted: ${wanted}, updated: ${updated}, ready: ${ready}, current: ${pods.length})`;
   return { kind: 'StatefulSet', name, message, errors: live.flatMap(podErrors) };
@@ -55,4 +60,23 @@ function podErrors(pod: KubeObject): NotReady['errors'] {
     const [reason, message] = [textAt(state, 'reason'), textAt(state, 'message')];
     return reason && message ? { reason, message: `Pod ${pod.metadata.name}: ${message}` } : [];
   });
+}
+
+export const missingPods = (set: KubeObject, pods: readonly KubeObject[]): readonly string[] =>
+  range(numberAt(set.spec, 'replicas') ?? 0)
+    .map((ordinal) => `${set.metadata.name}-${ordinal}`)
+    .filter((name) => !pods.some(({ metadata }) => metadata.name === name));
+
+/** Why the StatefulSet cannot create one of these pods. A repeated Event is updated in place, so its version gives the order. */
+export function creationError(events: readonly KubeObject[], missing: readonly string[]): string | undefined {
+  const ordered = events.toSorted((a, b) =>
+    Number(BigInt(a.metadata.resourceVersion) - BigInt(b.metadata.resourceVersion)),
+  );
+  const latest = missing.map((name) =>
+    ordered.findLast((event) => textAt(event, 'message')?.includes(` Pod ${name} in `)),
+  );
+  return textAt(
+    latest.find((event) => event?.['reason'] === 'FailedCreate'),
+    'message',
+  );
 }

@@ -1,9 +1,12 @@
 /** The StatefulSet of a group. */
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { withCacheSize } from './cacheSize.ts';
 import type { Database, Group } from './database.ts';
+import { keepsOldDefaults } from './defaults.ts';
 import { ABSENT_CONTAINERS, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
 import { merge } from './merge.ts';
 import { type Manifest, ownedBy, ownerLabels, STATEFULSET_LABEL, type StringMap } from './objects.ts';
+import { INIT_CONTAINER, LAYOUT_ANNOTATION, opsManagerPod } from './opsManagerPod.ts';
 
 export const CONTAINER = 'mongodb-enterprise-database';
 export const SERVICE_LABEL = 'belay.dev/service';
@@ -12,6 +15,8 @@ export const TYPE_ANNOTATION = 'belay.dev/type';
 export const TLS_DIRECTORY = '/mongodb-automation/tls';
 const PROBE_PORT = 5000;
 const USER_ID = 2000;
+/** About what an idle member and its agent use. */
+const DEFAULT_REQUESTS = { cpu: '100m', memory: '512Mi' };
 
 export const agentKeySecret = (projectId: string): string => `${projectId}-group-secret`;
 export const pemSecret = (group: Group): string => `${group.name}-cert-pem`;
@@ -37,11 +42,13 @@ const selectorOf = (database: Database, group: Group): StringMap => ({
   [STATEFULSET_LABEL]: group.name,
 });
 
+/** `dataAtRoot` matters only with Ops Manager; see `hasDataAtRoot`. */
 export function statefulSetOf(
   database: Database,
   group: Group,
   defaults: PodDefaults,
   agent: AgentSettings,
+  dataAtRoot = false,
 ): Manifest {
   const { labels, annotations } = mapAt(group.statefulSet, 'metadata');
   const header = ownedBy(database.resource, 'StatefulSet', group.name);
@@ -49,6 +56,8 @@ export function statefulSetOf(
     mapAt(group.statefulSet, 'spec'),
     Object.fromEntries(RESERVED_STATEFULSET_FIELDS.map((field) => [field, null])),
   );
+  const inSubdirectories = !agent.isBelay && !dataAtRoot && !keepsOldDefaults(database.resource);
+  const layout = inSubdirectories && { metadata: { annotations: { [LAYOUT_ANNOTATION]: 'true' } } };
   return {
     ...merge(header, { metadata: { labels, annotations } }, header, {
       metadata: { annotations: { [TYPE_ANNOTATION]: database.model.type } },
@@ -61,8 +70,8 @@ export function statefulSetOf(
       podManagementPolicy: 'Parallel',
       // With Belay, the maintenance service decides when each pod restarts.
       updateStrategy: { type: agent.isBelay ? 'OnDelete' : 'RollingUpdate' },
-      template: podTemplate(database, group, defaults, agent),
-      volumeClaimTemplates: claimTemplates(database, group),
+      template: podTemplate(database, group, defaults, agent, dataAtRoot),
+      volumeClaimTemplates: claimTemplates(database, group).map((claim) => merge(claim, layout)),
     },
   };
 }
@@ -90,7 +99,15 @@ export function claimTemplates(database: Database, group: Group): readonly Loose
   return [merge({ metadata: { name: 'data' }, spec }, given.find(isData)), ...others];
 }
 
-function podTemplate(database: Database, group: Group, defaults: PodDefaults, agent: AgentSettings): Loose {
+function podTemplate(
+  database: Database,
+  group: Group,
+  defaults: PodDefaults,
+  agent: AgentSettings,
+  dataAtRoot: boolean,
+): Loose {
+  const old = keepsOldDefaults(database.resource);
+  const base = basePod(database, group, defaults, agent);
   const limits = ({ cpu, memory }: Loose): Loose | undefined =>
     (cpu ?? memory) === undefined
       ? undefined
@@ -98,7 +115,16 @@ function podTemplate(database: Database, group: Group, defaults: PodDefaults, ag
   const { metadata, spec } = merge<Loose>(
     {
       metadata: { labels: { app: group.service, 'pod-anti-affinity': group.name } },
-      spec: basePod(database, group, defaults, agent),
+      spec: base,
+    },
+    !old && {
+      spec: { affinity: spreadOver(group, ['kubernetes.io/hostname', 'topology.kubernetes.io/zone']) },
+    },
+    !old && {
+      spec: agent.isBelay
+        ? // Belay's image names its user, and OpenShift assigns another.
+          { securityContext: { runAsUser: null, runAsGroup: null } }
+        : opsManagerPod(database, mapAt(listAt(base, 'containers')[0]), dataAtRoot),
     },
     defaults.template,
     limits(database.model.resources),
@@ -111,13 +137,55 @@ function podTemplate(database: Database, group: Group, defaults: PodDefaults, ag
       },
     },
   );
+  const absent = ABSENT_CONTAINERS.filter((name) => agent.isBelay || old || name !== INIT_CONTAINER);
   const present = (field: string): readonly unknown[] =>
-    listAt(spec, field).filter((container) => !ABSENT_CONTAINERS.includes(textAt(container, 'name') ?? ''));
-  return {
+    listAt(spec, field).filter((container) => !absent.includes(textAt(container, 'name') ?? ''));
+  const merged = {
     metadata,
     spec: { ...mapAt(spec), containers: present('containers'), initContainers: present('initContainers') },
   };
+  if (old) return merged;
+  const complete = merge({ ...merged.spec, ...derivedFields(merged.spec) }, defaultRequests(merged.spec));
+  const template = { metadata, spec: complete };
+  return agent.isBelay ? withCacheSize(template) : template;
 }
+
+/** The API server derives these fields from others once, and keeps them when those are reverted. */
+function derivedFields(spec: Loose): Loose {
+  const account = textAt(spec, 'serviceAccountName') || (textAt(spec, 'serviceAccount') ?? '');
+  const withPullPolicy = (container: unknown): Loose => {
+    const [name = '', digest] = (textAt(container, 'image') ?? '').split('@');
+    const tag = /:([^:/]+)$/.exec(name)?.[1] ?? digest ?? 'latest';
+    return merge({ imagePullPolicy: tag === 'latest' ? 'Always' : 'IfNotPresent' }, container);
+  };
+  return {
+    serviceAccountName: account,
+    serviceAccount: account,
+    containers: listAt(spec, 'containers').map(withPullPolicy),
+    initContainers: listAt(spec, 'initContainers').map(withPullPolicy),
+  };
+}
+
+/** A limit is its own default request, and a request of the whole pod may be lower than the default. */
+function defaultRequests(spec: Loose): Loose {
+  const container = listAt(spec, 'containers').find((item) => textAt(item, 'name') === CONTAINER);
+  const isSet = (resource: string): boolean =>
+    [container, spec].some((owner) =>
+      ['requests', 'limits'].some((bound) => valueAt(owner, ['resources', bound, resource]) !== undefined),
+    );
+  const requests = Object.fromEntries(Object.entries(DEFAULT_REQUESTS).filter(([name]) => !isSet(name)));
+  return { containers: [{ name: CONTAINER, resources: { requests } }] };
+}
+
+/** Preferred and not required, so that a replica set also runs on fewer nodes than it has members. */
+const spreadOver = (group: Group, topologyKeys: readonly string[]): Loose => ({
+  podAntiAffinity: {
+    preferredDuringSchedulingIgnoredDuringExecution: topologyKeys.map((topologyKey) => ({
+      weight: 100,
+      podAffinityTerm: { topologyKey, labelSelector: { matchLabels: { [STATEFULSET_LABEL]: group.name } } },
+    })),
+  },
+});
 
 const BELAY_AGENT = {
   args: ['pod-agent'],
@@ -135,6 +203,7 @@ const OPS_MANAGER_AGENT = {
   readinessProbe: { exec: { command: ['/opt/scripts/readinessprobe'] }, periodSeconds: 5 },
 };
 
+/** The pod of Belay 0.2.0. A change here restarts every member; see `keepsOldDefaults`. */
 function basePod(database: Database, group: Group, defaults: PodDefaults, agent: AgentSettings): Loose {
   const secret = (secretName: string, optional: boolean): Loose => ({
     secret: { secretName, optional, defaultMode: 0o440 },
@@ -159,10 +228,6 @@ function basePod(database: Database, group: Group, defaults: PodDefaults, agent:
     mounts.push(['ca-cert-volume', '/mongodb-automation/certs', { configMap: { name: agent.caConfigMap } }]);
     env.push({ name: 'SSL_TRUSTED_MMS_SERVER_CERTIFICATE', value: '/mongodb-automation/certs/mms-ca.crt' });
   }
-  const podAffinityTerm = {
-    topologyKey: 'kubernetes.io/hostname',
-    labelSelector: { matchLabels: { [STATEFULSET_LABEL]: group.name } },
-  };
   return {
     automountServiceAccountToken: false,
     enableServiceLinks: false,
@@ -176,11 +241,7 @@ function basePod(database: Database, group: Group, defaults: PodDefaults, agent:
       fsGroupChangePolicy: 'OnRootMismatch',
       seccompProfile: { type: 'RuntimeDefault' },
     },
-    affinity: {
-      podAntiAffinity: {
-        preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }],
-      },
-    },
+    affinity: spreadOver(group, ['kubernetes.io/hostname']),
     containers: [
       {
         name: CONTAINER,

@@ -1,10 +1,11 @@
 /** Volume expansion, and the changes that existing StatefulSets cannot follow. */
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { listAt, textAt, valueAt } from '../../model/paths.ts';
+import { formatPath, isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../../model/paths.ts';
 import type { Database, Group } from './database.ts';
-import { quantity } from './merge.ts';
-import { type KubeObject, range } from './objects.ts';
+import { contains, merge, quantity } from './merge.ts';
+import { type KubeObject, range, STATEFULSET_LABEL } from './objects.ts';
+import { LAYOUT_ANNOTATION } from './opsManagerPod.ts';
 import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSet.ts';
 
 const nameOf = (claim: unknown): string => textAt(claim, 'metadata', 'name') ?? '';
@@ -57,12 +58,73 @@ function volumeProblems(database: Database, group: Group, set: KubeObject): read
   if (!equalValues(stored.map(identity), desired.map(identity)))
     return [{ path, message: `only the size of the volumes of ${group.name} can be changed once created` }];
   return desired.flatMap((claim, index) => {
+    const changed = fieldsMissingFrom(fixedPart(stored[index]), fixedPart(claim));
+    if (changed.length > 0) return changed.map((field) => fixedFieldProblem(group, claim, field, path));
     const [from, to] = [requestOf(stored[index]), requestOf(claim)];
     if (quantity(to) >= quantity(from)) return [];
     return {
       path,
       message: `cannot shrink the volumes of ${group.name} from ${from} to ${to}: volumes can only be expanded`,
     };
+  });
+}
+
+/** The fields of a claim template that cannot change, without those that the API server or the operator adds. */
+const fixedPart = (claim: unknown): Loose =>
+  merge(
+    { spec: { volumeMode: 'Filesystem' } },
+    { metadata: mapAt(claim, 'metadata'), spec: mapAt(claim, 'spec') },
+    {
+      metadata: { creationTimestamp: null, annotations: { [LAYOUT_ANNOTATION]: null } },
+      spec: { resources: { requests: { storage: null } } },
+    },
+  );
+
+type Path = readonly string[];
+
+function fieldsMissingFrom(other: unknown, value: unknown, at: Path = []): readonly Path[] {
+  if (!isMap(value)) return contains(other, value) ? [] : [at];
+  return Object.entries(value).flatMap(([key, item]) =>
+    fieldsMissingFrom(valueAt(other, [key]), item, [...at, key]),
+  );
+}
+
+function fixedFieldProblem(group: Group, claim: Loose, field: Path, persistence: string): Problem {
+  const given = listAt(group.statefulSet, 'spec', 'volumeClaimTemplates');
+  const index = given.findIndex((other) => nameOf(other) === nameOf(claim));
+  const verb = { labels: 'label', annotations: 'annotate' }[field[1] ?? ''];
+  const fix =
+    verb === undefined
+      ? ''
+      : `; to change the existing claims, run kubectl ${verb} pvc -l ${STATEFULSET_LABEL}=${group.name} KEY=VALUE`;
+  return {
+    path:
+      valueAt(given[index], field) === undefined
+        ? persistence
+        : formatPath(['spec', 'statefulSet', 'spec', 'volumeClaimTemplates', index, ...field]),
+    message: `only the size of the volumes of ${group.name} can be changed once created${fix}`,
+  };
+}
+
+/** Fields that only the stored claim templates have. They are not refused, because a mutating webhook may have added them. */
+function keptFields(database: Database, group: Group, set: KubeObject): readonly string[] {
+  return claimTemplates(database, group).flatMap((claim, index) =>
+    fieldsMissingFrom(fixedPart(claim), fixedPart(storedTemplates(set)[index])).map(
+      (field) => `${formatPath(field)} of ${nameOf(claim)}`,
+    ),
+  );
+}
+
+export const keepsTemplates = (database: Database, group: Group, set: KubeObject): boolean =>
+  keptFields(database, group, set).length > 0;
+
+export function changeWarnings(database: Database, sets: readonly KubeObject[]): readonly string[] {
+  return database.groups.flatMap((group) => {
+    const set = sets.find(({ metadata }) => metadata.name === group.name);
+    const kept = set === undefined ? [] : keptFields(database, group, set);
+    return kept.length === 0
+      ? []
+      : `The volume claim templates of ${group.name} are immutable and keep ${kept.join(', ')}`;
   });
 }
 

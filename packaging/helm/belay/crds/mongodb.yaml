@@ -10,7 +10,9 @@ spec:
     - name: v1
       served: true
       storage: true
-      subresources: {status: {}}
+      subresources:
+        status: {}
+        scale: {specReplicasPath: .spec.members, statusReplicasPath: .status.members}
       additionalPrinterColumns:
         - {name: Phase, type: string, jsonPath: .status.phase}
         - {name: Version, type: string, jsonPath: .status.version}

@@ -18,6 +18,20 @@ webhooks:
     # The operator validates again when it reconciles.
     failurePolicy: Ignore
     rules: {{ $root.Files.Get "webhook-rules.yaml" | fromYamlArray | toJson }}
+  - {{- include "belay.webhook" (append . "scale") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Ignore
+    rules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets, statefulsets/scale]}]
+    matchConditions:
+      - name: not-the-operator
+        expression: request.userInfo.username != 'system:serviceaccount:{{ $root.Release.Namespace }}:{{ $root.Release.Name }}-operator'
+      - name: replicas-change
+        expression: object.spec.?replicas.orValue(0) != oldObject.spec.?replicas.orValue(0)
+      # A Scale has no labels.
+      - name: database
+        expression: >-
+          request.kind.kind == 'Scale' ? oldObject.status.?selector.orValue('').contains('belay.dev/statefulset=') :
+          'belay.dev/statefulset' in oldObject.spec.selector.?matchLabels.orValue({})
   - {{- include "belay.webhook" (append . "evict") | nindent 4 }}
     sideEffects: NoneOnDryRun
     failurePolicy: {{ $root.Values.webhook.evictionFailurePolicy }}
@@ -42,7 +56,7 @@ clientConfig:
   service:
     name: {{ $root.Release.Name }}-webhook
     namespace: {{ quote $root.Release.Namespace }}
-    path: /{{ last . }}{{ if eq (last .) "evict" }}/{{ index . 2 }}{{ end }}
+    path: /{{ last . | replace "scale" "validate" }}{{ if eq (last .) "evict" }}/{{ index . 2 }}{{ end }}
 {{- if not (has "*" $root.Values.watchNamespaces) }}
 namespaceSelector:
   matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]

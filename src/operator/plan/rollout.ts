@@ -1,0 +1,114 @@
+/** Which outdated pods to replace next. A pod template must run in one pod before it reaches another. */
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { listAt, numberAt } from '../../model/paths.ts';
+import type { Group } from './database.ts';
+import { isDeleting, type KubeObject, range } from './objects.ts';
+import { isAboutToStop, isReady, isRunning, isUpdated, readySince } from './pods.ts';
+import { type Outcome, pending } from './status.ts';
+
+/** A container that crashes repeatedly is ready for a moment after each start. */
+const STABLE_AFTER_CRASH: Millis = MINUTE;
+/** The maintenance service counts a member as unavailable for a short time after its pod is ready. */
+const REJOIN_TIME: Millis = 30 * SECOND;
+const REJOINING = ['WouldLoseMajority', 'TooManyUnavailableMembers', 'WaitingForMembers', 'LastCopy'];
+
+export interface Restart {
+  readonly pod: KubeObject;
+  readonly hostname: string;
+}
+
+/** A group whose StatefulSet has the desired template. */
+export interface Workload {
+  readonly group: Group;
+  readonly set: KubeObject;
+  readonly pods: readonly KubeObject[];
+}
+
+export interface Rollout {
+  /** Outdated pods whose database container does not run. They need no grant. */
+  readonly stopped: readonly KubeObject[];
+  /** Outdated pods that may be deleted once the maintenance service grants it. */
+  readonly restarts: readonly Restart[];
+  /** Names of the pods that must become ready before a ready pod is replaced. */
+  readonly awaited: readonly string[];
+  /** Names of the updated pods that became ready a moment ago. */
+  readonly rejoining: readonly string[];
+  readonly outdated: number;
+}
+
+const nameOf = ({ metadata }: KubeObject): string => metadata.name;
+
+function isProven(set: KubeObject, pod: KubeObject, now: Millis): boolean {
+  const crashed = [
+    ...listAt(pod.status, 'containerStatuses'),
+    ...listAt(pod.status, 'initContainerStatuses'),
+  ].some((status) => numberAt(status, 'restartCount'));
+  const wait = Math.max(
+    crashed ? STABLE_AFTER_CRASH : 0,
+    (numberAt(set.spec, 'minReadySeconds') ?? 0) * SECOND,
+  );
+  return isReady(pod) && (wait === 0 || now - readySince(pod) >= wait);
+}
+
+function progressOf({ group, set, pods }: Workload, now: Millis) {
+  const live = pods.filter((pod) => !isDeleting(pod));
+  const updated = live.filter((pod) => isUpdated(set, pod));
+  const outdated = live.filter((pod) => !isUpdated(set, pod));
+  const proven = updated.filter((pod) => isProven(set, pod, now));
+  // A stopped pod may recover, so it is not exchanged for a template that has started in no pod.
+  const templateFails = updated.length > 0 && !updated.some(isRunning);
+  return {
+    outdated,
+    proven,
+    stopped: templateFails ? [] : outdated.filter((pod) => !isRunning(pod)),
+    awaited: range(group.size)
+      .map((ordinal) => `${group.name}-${ordinal}`)
+      .filter((name) => ![...outdated, ...proven].some((pod) => nameOf(pod) === name)),
+    restarts: (pods.some(isAboutToStop) ? [] : outdated)
+      .filter(isRunning)
+      .toSorted((a, b) => Number(isReady(a)) - Number(isReady(b)))
+      .map((pod): Restart => ({ pod, hostname: `${nameOf(pod)}.${group.domain}` })),
+  };
+}
+
+export function planRollout(workloads: readonly Workload[], now: Millis): Rollout {
+  const groups = workloads.map((workload) => progressOf(workload, now));
+  const rolling = groups.filter(({ outdated }) => outdated.length > 0);
+  const awaited = rolling.length === 0 ? [] : groups.flatMap((group) => group.awaited);
+  // The replica sets of a sharded cluster proceed together only after the first new pod is ready.
+  const tried = rolling.some(({ proven }) => proven.length > 0);
+  const allowed = awaited.length > 0 ? [] : tried ? rolling : rolling.slice(0, 1);
+  return {
+    stopped: rolling.flatMap(({ stopped }) => stopped),
+    // Replacing a pod that is not ready is a repair, which waits for no other pod.
+    restarts: rolling.flatMap((group) =>
+      group.restarts.filter(({ pod }) => allowed.includes(group) || !isReady(pod)),
+    ),
+    awaited,
+    rejoining: rolling
+      .flatMap(({ proven }) => proven)
+      .filter((pod) => now - readySince(pod) < REJOIN_TIME)
+      .map(nameOf),
+    outdated: rolling.flatMap(({ outdated }) => outdated).length,
+  };
+}
+
+/** The answer of the maintenance service. */
+export interface Grant {
+  readonly granted: readonly Restart[];
+  readonly reason: string | undefined;
+  readonly message: string;
+}
+
+/** `grant` is undefined if no pod was requested. */
+export function rolloutOutcome(rollout: Rollout, grant: Grant | undefined): Outcome | undefined {
+  const { awaited, rejoining, outdated } = rollout;
+  const progress = (text: string): Outcome => pending('RollingUpdate', `${text}; outdated pods: ${outdated}`);
+  const names = (list: readonly Restart[]): string => list.map(({ pod }) => nameOf(pod)).join(', ');
+  if (grant === undefined)
+    return awaited.length === 0 ? undefined : progress(`Waiting for ${awaited.join(', ')} to be ready`);
+  if (grant.granted.length > 0) return progress(`Replacing ${names(grant.granted)}`);
+  if (rejoining.length > 0 && REJOINING.includes(grant.reason ?? ''))
+    return progress(`Waiting for ${rejoining.join(', ')} to rejoin`);
+  return pending('RollingUpdate', `Waiting to replace ${names(rollout.restarts)}: ${grant.message}`);
+}
