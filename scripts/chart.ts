@@ -6,6 +6,12 @@ import { operatorMongodbSpec, operatorUserSpec } from '../src/model/convert/mong
 import { backupObjectSchema, backupStorageSchema, restoreSchema } from '../src/model/kinds/backup.ts';
 import { roleSchema } from '../src/model/kinds/role.ts';
 import { flatMongodbJsonSchema, jsonSchema } from '../src/model/schema.ts';
+import {
+  drillResourceSchema,
+  operationResourceSchema,
+  operationTypeSchema,
+  storageProjectSchema,
+} from '../src/operator/plan/recoveryResources.ts';
 
 interface Schema {
   readonly type?: string | readonly string[];
@@ -31,6 +37,7 @@ interface Resource {
   readonly scale?: { readonly specReplicasPath: string; readonly statusReplicasPath: string };
 }
 
+const [S3, FILESYSTEM] = backupStorageSchema.shape.spec.options;
 const CHART = 'packaging/helm/belay';
 const DATABASE = { MongoDB: '.spec.mongodbResourceRef.name' };
 const phaseStatus = z.object({
@@ -71,7 +78,7 @@ const RESOURCES: readonly Resource[] = [
     group: 'belay.dev',
     names: { kind: 'BackupStorage', plural: 'backupstorages' },
     description: 'A location for backups.',
-    spec: backupStorageSchema.shape.spec,
+    spec: z.discriminatedUnion('type', [S3.extend(storageProjectSchema.shape), FILESYSTEM]),
     status: phaseStatus,
   },
   {
@@ -91,6 +98,25 @@ const RESOURCES: readonly Resource[] = [
     }),
     status: phaseStatus,
     columns: DATABASE,
+  },
+  {
+    group: 'belay.dev',
+    names: { kind: 'RestoreDrill', plural: 'restoredrills' },
+    description: 'Tests a backup by restoring it into a scratch MongoDB.',
+    spec: drillResourceSchema,
+    status: phaseStatus,
+    columns: DATABASE,
+  },
+  {
+    group: 'belay.dev',
+    names: { kind: 'Operation', plural: 'operations' },
+    description: 'A restart, repair or other action on a MongoDB. It runs once.',
+    spec: z
+      .object(Object.assign({}, ...operationResourceSchema.options.map(({ shape }) => shape)))
+      .partial()
+      .extend({ type: operationTypeSchema }),
+    status: phaseStatus,
+    columns: { ...DATABASE, Type: '.spec.type' },
   },
 ];
 

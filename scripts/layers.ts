@@ -79,6 +79,7 @@ export const MODULES: readonly Module[] = [
       'mongodb/effects',
       'net',
     ],
+    interfaces: ['agent/storage/run.ts'],
   },
   {
     name: 'web',

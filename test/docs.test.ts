@@ -5,6 +5,8 @@ import { expect, test } from 'vitest';
 import { MODULES } from '../scripts/layers.ts';
 import { buildProgram } from '../src/cli/program.ts';
 import { parseDocuments, validate } from '../src/model/index.ts';
+import type { Manifest } from '../src/operator/plan/objects.ts';
+import { check } from '../src/operator/plan/validate.ts';
 import {
   blocksOf,
   brokenLinks,
@@ -109,7 +111,10 @@ test('documents shown in pages are valid', () => {
     for (const { language, lines, line } of blocksOf(read(page)).filter((b) => b.language === 'yaml')) {
       const { documents, problems } = parseDocuments(lines.join('\n'), `${page}:${line}`);
       expect(problems, `${page}:${line} ${language}`).toEqual([]);
-      for (const { value } of documents) expect(validate(value).problems, `${page}:${line}`).toEqual([]);
+      const checked = page.endsWith('kubernetes-recovery.md')
+        ? (value: unknown) => check(value as Manifest)
+        : validate;
+      for (const { value } of documents) expect(checked(value).problems, `${page}:${line}`).toEqual([]);
     }
 });
 

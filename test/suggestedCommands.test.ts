@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { commandLine } from '../src/base/commandLine.ts';
 import { buildProgram } from '../src/cli/program.ts';
 import { DATA_RISK, type Remedy, remedyCommand } from '../src/model/remedy.ts';
+import { check } from '../src/operator/plan/validate.ts';
 import { usageProblem } from './support/markdown.ts';
 
 /** Subcommands whose objects have no namespace. Every other one, present or future, needs it. */
@@ -85,3 +86,30 @@ test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command 
   expect(command && usageProblem(command, buildProgram('0'))).toBeNull();
   expect(readFileSync('docs/tasks/status.md', 'utf8')).toContain(`\`${action}\``);
 });
+
+test.each(Object.keys(DATA_RISK).filter((action) => action !== 'Manual' && action !== 'AddHost'))(
+  'on Kubernetes, the remedy %s runs only kubectl, in its namespace, and creates valid resources',
+  (action) => {
+    const fields = {
+      member: 'm',
+      host: 'h',
+      backup: 'b',
+      time: '2026-11-29T10:00:00Z',
+      restore: 'r',
+      operation: 'o',
+    };
+    const command = remedyCommand({ ...fields, action, description: '' } as Remedy, {
+      namespace: 'team',
+      name: 'orders',
+      kubernetesNamespace: 'prod',
+    });
+    const calls = command?.replace(/^echo '[^']*' \| /, '').split(' && ') ?? [''];
+    for (const call of calls) expect(call).toMatch(/^kubectl .* -n prod($| -- )/);
+    if (!command?.startsWith('echo')) return;
+    const manifest = JSON.parse(
+      execFileSync('sh', ['-c', command.split(' | ')[0] ?? ''], { encoding: 'utf8' }),
+    );
+    const metadata = { name: `${manifest.metadata.generateName}x7k2p`, namespace: 'prod' };
+    expect(check({ ...manifest, metadata }).problems).toEqual([]);
+  },
+);

@@ -1,5 +1,6 @@
 /** What a person or a program can do about a database that is blocked, stalled or degraded. */
-import { belay, commandLine } from '../base/commandLine.ts';
+import { belay } from '../base/commandLine.ts';
+import { kubectl, kubectlCreate } from './kubectl.ts';
 
 type Action =
   /** Work outside Belay that only the description specifies. */
@@ -13,7 +14,7 @@ type Action =
   | { readonly action: 'RestartMembers'; readonly member?: string }
   | { readonly action: 'ReplaceMember'; readonly member: string }
   | { readonly action: 'ResyncMember'; readonly member: string }
-  | { readonly action: 'DeclareHostLost'; readonly host: string }
+  | { readonly action: 'DeclareHostLost'; readonly host: string; readonly member?: string }
   | { readonly action: 'ForceReconfig' }
   | { readonly action: 'RestoreBackup'; readonly backup: string; readonly time?: string }
   | { readonly action: 'UndoRestore'; readonly restore: string }
@@ -65,7 +66,9 @@ export interface RemedyScope {
 
 /** Null if the remedy is not a command. */
 export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null =>
-  kubectlCommand(remedy, scope) ?? belayCommand(remedy, scope);
+  scope.kubernetesNamespace === undefined
+    ? belayCommand(remedy, scope)
+    : kubectlCommand(remedy, scope.name, scope.kubernetesNamespace);
 
 /** The remedies as one clause, for messages. */
 export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
@@ -125,21 +128,45 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
   }
 }
 
-/** Members have the names of their pods. Null if Kubernetes has no equivalent of the `belay` command. */
-function kubectlCommand(remedy: Remedy, { name, kubernetesNamespace }: RemedyScope): string | null {
-  if (kubernetesNamespace === undefined) return null;
-  const kubectl = (...words: readonly string[]): string =>
-    commandLine('kubectl', ...words, '-n', kubernetesNamespace);
+/** Members have the names of their pods. */
+function kubectlCommand(remedy: Remedy, name: string, namespace: string): string | null {
+  const operation = (type: string, fields: object = {}): string =>
+    kubectlCreate(namespace, name, 'Operation', { type, ...fields });
   switch (remedy.action) {
-    case 'EditSpec':
-      return kubectl('edit', 'mongodb', name);
-    case 'StartAgent':
-      return remedy.member === undefined ? null : kubectl('describe', 'pod', remedy.member);
-    case 'ReplaceMember':
-      return kubectl('delete', `pvc/data-${remedy.member}`, `pod/${remedy.member}`);
-    case 'DeleteDatabase':
-      return kubectl('delete', 'mongodb', name);
-    default:
+    case 'Manual':
+    case 'AddHost':
       return null;
+    case 'EditSpec':
+    case 'FreeDisk':
+    case 'InstallVersion':
+      return kubectl(namespace, 'edit', 'mongodb', name);
+    case 'StartAgent':
+      return remedy.member === undefined ? null : kubectl(namespace, 'describe', 'pod', remedy.member);
+    case 'ReadLogs':
+      return `${kubectl(namespace, 'exec', remedy.member, '-c', 'mongodb-enterprise-database')} -- sh -c 'tail -n 50 /data/services/*/*.log'`;
+    case 'RestartMembers':
+      return operation('Restart', { members: remedy.member && [remedy.member] });
+    case 'ReplaceMember':
+      return operation('Replace', { member: remedy.member });
+    case 'ResyncMember':
+      return operation('Resync', { member: remedy.member });
+    case 'DeclareHostLost':
+      return remedy.member === undefined
+        ? null
+        : `${kubectl(namespace, 'delete', 'pvc', `data-${remedy.member}`, '--wait=false', '--ignore-not-found')} && ${kubectl(namespace, 'delete', 'pod', remedy.member, '--force', '--ignore-not-found')}`;
+    case 'ForceReconfig':
+      return operation('ForceReconfig', { acknowledge: 'LoseUnreplicatedWrites' });
+    case 'RestoreBackup':
+      return kubectlCreate(namespace, name, 'Restore', { backup: remedy.backup, pointInTime: remedy.time });
+    case 'UndoRestore':
+      return kubectlCreate(namespace, name, 'Restore', { undo: remedy.restore });
+    case 'CancelOperation':
+      return operation('Cancel', { operation: remedy.operation });
+    case 'CancelBackup':
+      return operation('Cancel', { backup: remedy.backup });
+    case 'RaiseFCV':
+      return operation('RaiseFCV');
+    case 'DeleteDatabase':
+      return `${kubectl(namespace, 'annotate', 'mongodb', name, 'belay.dev/delete-volumes=true', '--overwrite')} && ${kubectl(namespace, 'delete', 'mongodb', name)}`;
   }
 }

@@ -17,6 +17,8 @@ const WATCHED: readonly Kind[] = [
   'BackupStorage',
   'Backup',
   'Restore',
+  'RestoreDrill',
+  'Operation',
   'StatefulSet',
   'Service',
   'Pod',

@@ -38,6 +38,7 @@ import { trackReachability } from './reachability.ts';
 import { type Readiness, readinessOf } from './readiness.ts';
 import { RollbackGuard } from './rollback/guard.ts';
 import { openMarks } from './rollback/marks.ts';
+import { LOCAL_ACCESS } from './storageAccess.ts';
 import type { ZeropsOptions } from './zerops.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
@@ -196,6 +197,7 @@ async function compose(
   const provider = addProvider({
     ...common,
     platforms,
+    localAccess: LOCAL_ACCESS,
     gate: maintenance,
     ...(options.maintenancePriority === undefined
       ? {}

@@ -13,7 +13,10 @@ import { ROOT } from '../support/stack.ts';
 
 const commands = (page: string) => commandsOf(read(page)).filter(({ text }) => /^(kubectl|helm) /.test(text));
 
-test.each(PAGES.filter((page) => commands(page).length > 0))(
+/** recovery.test.ts causes the damage that this page repairs, and runs its commands. */
+const NEEDS_DAMAGE = 'docs/tasks/kubernetes-recovery.md';
+
+test.each(PAGES.filter((page) => page !== NEEDS_DAMAGE && commands(page).length > 0))(
   'B5.2 %s: every command does what the page shows',
   async (page) => {
     const belay = new Installation(`docs-${randomBytes(2).toString('hex')}`);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { hash } from '../../base/rng.ts';
 import { DAY, SECOND } from '../../base/units.ts';
 import {
   bytesText,
@@ -12,6 +13,9 @@ import {
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
 import { isMap } from '../paths.ts';
+
+/** The operator keeps a project for each name, so the drills of one database share theirs. */
+export const scratchNameInPods = (database: string): string => `drill-${hash(database).toString(36)}`;
 
 const JAVASCRIPT: ReadonlySet<string> = new Set(['$where', '$function', '$accumulator', '$code']);
 const MAX_FILTER_LENGTH = 4096;
@@ -95,6 +99,10 @@ const drillStatus = z.strictObject({
   sourceUid: z.string().optional().describe('Uid of the MongoDB that the result applies to.'),
   pointInTime: timestampText().optional().describe('Time up to which the oplog is replayed.'),
   scratch: z.string().optional().describe('Name of the scratch MongoDB.'),
+  scratchSpec: z
+    .record(z.string(), z.unknown())
+    .optional()
+    .describe('On Kubernetes, the scratch MongoDB that the operator must provide.'),
   recoveryMillis: recoveryMillis.optional().describe('Measured recovery time, in milliseconds.'),
   collections: z.int().optional().describe('Number of collections that passed validation.'),
   documents: z.number().optional().describe('Number of documents in them.'),

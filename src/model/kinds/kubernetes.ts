@@ -59,7 +59,7 @@ const NOT_IN_PODS: readonly (readonly [string, string])[] = [
   ['placement.hostSelector', 'use a node selector in the pod template'],
   ['placement.spreadLabel', 'use topology spread constraints in the pod template'],
   ['exposure', 'use a Service and a NetworkPolicy'],
-  ['backup.drill', 'the control plane cannot create the pods of a scratch database'],
+  ['backup.drill.hosts', 'the scratch pods are scheduled like those of the database'],
 ];
 
 /** Tolerates an invalid document. */

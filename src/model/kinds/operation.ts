@@ -124,6 +124,34 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
 export type OperationSpec = DeepReadonly<z.output<typeof operationSpecSchema>>;
 export type OperationType = OperationSpec['type'];
 
+/** The operations that a Kubernetes resource can request. The others are fields of the MongoDB, or resources of their own. */
+export const KUBERNETES_OPERATIONS = [
+  'Restart',
+  'Resync',
+  'Replace',
+  'ForceReconfig',
+  'RaiseFCV',
+  'RotateUsers',
+  'OverrideWindows',
+  'StartBalancer',
+  'StopBalancer',
+] as const satisfies readonly OperationType[];
+
+/** On Kubernetes, cancelling is an operation too, because scheduled backups have no resource to delete. */
+export const cancelSchema = z
+  .strictObject({
+    type: z.literal('Cancel').describe(TYPE_TEXT),
+    ...target,
+    operation: nameText('orders-restart-1')
+      .optional()
+      .describe('Operation to cancel, as the status of the MongoDB names it.'),
+    backup: nameText('orders-1').optional().describe('Backup to cancel.'),
+  })
+  .refine(({ operation, backup }) => (operation === undefined) !== (backup === undefined), {
+    path: ['operation'],
+    error: 'is required unless backup is set, and not allowed with it',
+  });
+
 /** How an operation stands. */
 export const OPERATION_STATES = [
   'Waiting',
@@ -144,6 +172,10 @@ const operationStatus = z.strictObject({
   state: z.enum(OPERATION_STATES).optional().describe('State of the backup.'),
   completedMembers: z.array(z.string()).default([]).describe('Members that the operation has completed.'),
   currentMember: z.string().optional().describe('Member in progress.'),
+  releasedPod: z
+    .string()
+    .optional()
+    .describe('Pod of a replaced member that the operator may now delete with its claim.'),
   progressPercent: z.number().optional().describe('Progress, 0 to 100.'),
   cancellable: z.boolean().optional().describe('Whether the operation can be cancelled safely now.'),
   cancelRequested: z.boolean().optional().describe('Whether cancellation has been requested.'),

@@ -16,7 +16,7 @@ import type { Secrets } from '../../security/types.ts';
 import { type Desired, everyMember, knownStatus, type State } from '../plan/index.ts';
 import { BackupIndex } from './backup/objects.ts';
 import { addBackupReconcilers } from './backup/setup.ts';
-import { Storages } from './backup/storages.ts';
+import { type LocalAccess, Storages } from './backup/storages.ts';
 import { Credentials } from './credentials.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import { isDeclaredLost, lostHostReconciler } from './lostHosts.ts';
@@ -38,6 +38,7 @@ export interface ProviderOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly installation: string;
+  readonly localAccess?: LocalAccess;
   /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;
   /** The priority of Belay's own locks relative to users' tasks. Smaller is higher. */
@@ -89,7 +90,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     userIndex,
     operationIndex,
     backupIndex: new BackupIndex(informer),
-    storages: new Storages(store, userSecrets, agents),
+    storages: new Storages(store, userSecrets, agents, options.localAccess),
     returning,
   };
   const provider = mongodbProvider(deps, (cluster) => places.learn(cluster));

@@ -88,11 +88,18 @@ const refusedFor = (retry: RetryState): Decision =>
   );
 
 /** The advice for a member whose disk is full. */
-export function freeDisk({ state }: PlannerInput, member: string): Remedy {
+export function freeDisk({ state, desired }: PlannerInput, member: string): Remedy {
   const host = memberOf(state, member)?.host ?? null;
-  const description = `free or add disk space on ${host === null ? 'the host' : `host ${host}`}`;
+  const description = desired.kubernetes
+    ? `increase the size of the volume of ${member}`
+    : `free or add disk space on ${host === null ? 'the host' : `host ${host}`}`;
   return host === null ? manual(description) : { action: 'FreeDisk', host, description };
 }
+
+const POD_VERSION = editSpec(
+  'change spec.version, use an image with that version, or set BELAY_INSTALL_MIRROR in the pods',
+  'spec.version',
+);
 
 const LOST_CLAIM = manual(
   'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary',
@@ -112,6 +119,8 @@ export function blockForFailure(
   detail: string,
 ): Decision | null {
   const { version } = input.desired;
+  if (input.observed.capabilities.externalRuntimes && (code === 'NoExecutables' || code === 'InstallFailed'))
+    return blocked('NoExecutables', 'person', detail, POD_VERSION);
   switch (code) {
     // The failure was committed under the same epoch, so the agent has seen leases that the store has lost.
     case 'StaleEpoch':

@@ -376,6 +376,8 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  /** A Replace in pods. */
+  | { readonly kind: 'ReplaceVolume'; readonly hostname: string }
   /** `before`: the members' certificate fingerprints at the start. */
   | { readonly kind: 'RotateTLS'; readonly before: Readonly<Record<string, string | null>> }
   /**

@@ -1,11 +1,13 @@
-/** Sends BackupStorage, Backup and Restore resources to the control plane and mirrors their status. */
+/** Sends BackupStorages and jobs (Backup, Restore, RestoreDrill, Operation) to the control plane and mirrors their status. */
 import { MINUTE } from '../../base/units.ts';
 import type { BackupStorage } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
 import { hasStatus, ignoreNotFound } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
+import { hashOf } from '../plan/certificates.ts';
 import { idOf, isDeleting, type KubeObject, RESOURCES } from '../plan/objects.ts';
+import { DEFAULT_PROJECT } from '../plan/recoveryResources.ts';
 import { failed, Halt, type Outcome, pending } from '../plan/status.ts';
 import { databaseOf } from '../plan/users.ts';
 import { check } from '../plan/validate.ts';
@@ -14,12 +16,17 @@ import { refuse, type Scope } from './scope.ts';
 
 const DELETE_FILES_ANNOTATION = 'belay.dev/delete-files';
 
+/** Status fields that the control plane removes again. */
+const TRANSIENT = ['stage', 'restorableUntil', 'currentMember', 'releasedPod', 'attempts', 'nextTryAt'];
+
 const savedRef = ({ status }: KubeObject): ProjectRef | undefined =>
   status?.['projectRef'] as ProjectRef | undefined;
 
-/** A recreated Restore must run again, so its name in the control plane includes the UID. */
+/** A recreated job must run again, so its name in the control plane includes the UID. */
 const remoteName = ({ kind, metadata: { name, uid } }: KubeObject): string =>
-  kind === 'Restore' ? `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}` : name;
+  kind === 'Backup' || kind === 'BackupStorage'
+    ? name
+    : `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}`;
 
 const pathOf = (resource: KubeObject): string =>
   `belay/${RESOURCES[resource.kind][1]}/${remoteName(resource)}`;
@@ -60,23 +67,64 @@ export async function publishStorage(scope: Scope, project: Project, name: strin
 export async function reconcileStorage(scope: Scope): Promise<Outcome> {
   const { resource } = scope;
   scope.validated();
-  const ref = [
-    ...scope.related('MongoDB', idOf(resource)).map(projectRefOf),
-    ...scope.related('Backup', idOf(resource)).map(savedRef),
-    savedRef(resource),
-  ].find((candidate) => candidate?.id !== undefined);
+  const databases = scope.related('MongoDB', idOf(resource)).map(projectRefOf);
+  const earlier = [...scope.related('Backup', idOf(resource)), resource].flatMap(
+    (one) => savedRef(one) ?? [],
+  );
+  const ref = databases.find(({ id }) => id !== undefined) ?? ownProject(scope, databases[0] ?? earlier[0]);
   if (ref === undefined)
-    return pending('NotUsed', 'Access is checked when a MongoDB names this storage in spec.backup');
-  const stored = await publishStorage(scope, await open(scope, ref), resource.metadata.name);
+    return pending(
+      'NotUsed',
+      'Name this storage in spec.backup of a MongoDB, or set its spec.opsManager.configMapRef.name and spec.credentials',
+    );
+  const project = await open(scope, ref);
+  const stored = await publishStorage(scope, project, resource.metadata.name).catch((error: unknown) => {
+    // A control plane that lost its store has lost the project too.
+    if (hasStatus(error, 404)) scope.context.sessions.delete(resource.metadata.uid);
+    throw error;
+  });
   const status = mapAt(stored, 'status');
   scope.status['backups'] = status['backups'];
   scope.warnings.push(...listAt(status, 'warnings').map(String));
-  return storageOutcome(
+  const outcome = storageOutcome(
     status['observedGeneration'] === valueAt(stored, ['metadata', 'generation']) ? status : {},
   );
+  return outcome.ready ? ((await showContents(scope, project)) ?? outcome) : outcome;
 }
 
-/** Reconciles a Backup or Restore. It is submitted once, and never again after the control plane has dropped it. */
+/** No MongoDB can have this name, so the project stays empty. */
+const STORAGES_PROJECT = 'backup.storages';
+
+/** The project of a storage that no deployed database uses. Storages are shared by the projects of an organization. */
+function ownProject(scope: Scope, database: ProjectRef | undefined): ProjectRef | undefined {
+  const given = projectRefOf(scope.resource);
+  const configMap = given.configMap || database?.configMap || DEFAULT_PROJECT.configMap;
+  const credentials = given.credentials || database?.credentials || DEFAULT_PROJECT.credentials;
+  return given.configMap === '' && scope.get('ConfigMap', `${scope.namespace}/${configMap}`) === undefined
+    ? undefined
+    : { database: STORAGES_PROJECT, configMap, credentials, id: undefined };
+}
+
+/** Returns an outcome only while there is no listing to show. Changing an annotation lists the storage again. */
+async function showContents(scope: Scope, project: Project): Promise<Outcome | undefined> {
+  const { metadata, status } = scope.resource;
+  const revision = hashOf(JSON.stringify(metadata.annotations ?? {}));
+  try {
+    const listed = await project.call('GET', `${pathOf(scope.resource)}/contents?revision=${revision}`);
+    const contents = listAt(listed, 'results');
+    scope.status['contents'] = contents;
+    if (listed['totalCount'] !== contents.length)
+      scope.warnings.push(
+        `status.contents has the newest ${contents.length} of ${listed['totalCount']} backups`,
+      );
+  } catch (error) {
+    if (!hasStatus(error, 409)) return ignoreNotFound(error);
+    if (status?.['contents'] === undefined) return pending('Listing', error.message);
+  }
+  return undefined;
+}
+
+/** Reconciles a job. It is submitted once, and never again after the control plane has dropped it. */
 export async function reconcileJob(scope: Scope): Promise<Outcome> {
   const { resource } = scope;
   const { kind, metadata, status = {} } = resource;
@@ -84,7 +132,7 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   const submitted = status['submittedGeneration'];
   if (submitted !== undefined && submitted !== metadata.generation)
     scope.warnings.push(`spec: changes have no effect after submission; create another ${kind}`);
-  if (kind === 'Restore' && status['finishedAt'] !== undefined) return jobOutcome(status);
+  if (kind !== 'Backup' && status['finishedAt'] !== undefined) return jobOutcome(status);
   const saved = submitted === undefined ? undefined : savedRef(resource);
   const project = await open(scope, saved ?? projectRefOf(publishedDatabase(scope, databaseOf(resource))));
   let stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
@@ -100,23 +148,54 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
     )
       return failed('NameConflict', `An earlier backup is named ${metadata.name}; choose another name`);
     stored = await submit(scope, project);
-    await scope.saveStatus({ submittedGeneration: metadata.generation });
+    // A cancellation has no object in the control plane to read its result from later.
+    await scope.saveStatus({
+      submittedGeneration: metadata.generation,
+      ...(isCancellation(resource) && mapAt(stored, 'status')),
+    });
   }
   const remote = mapAt(withoutNulls(stored), 'status');
-  Object.assign(scope.status, { stage: undefined, restorableUntil: undefined }, remote);
+  Object.assign(scope.status, Object.fromEntries(TRANSIENT.map((field) => [field, undefined])), remote);
   scope.warnings.push(...listAt(remote, 'warnings').map(String));
   return jobOutcome(remote);
+}
+
+const isCancellation = ({ kind, spec }: KubeObject): boolean =>
+  kind === 'Operation' && spec?.['type'] === 'Cancel';
+
+/** A drill takes the settings that it lacks from `spec.backup.drill` of its database. */
+function defaultsOf(scope: Scope): Loose {
+  if (scope.resource.kind !== 'RestoreDrill') return {};
+  const { cron: _, ...settings } = mapAt(
+    scope.get('MongoDB', databaseOf(scope.resource))?.spec,
+    'backup',
+    'drill',
+  );
+  return settings;
 }
 
 async function submit(scope: Scope, project: Project): Promise<Loose> {
   const { resource } = scope;
   for (const name of storageNames(resource)) await publishStorage(scope, project, name);
   const backup = scope.get('Backup', `${scope.namespace}/${textAt(resource.spec, 'backup') ?? ''}`);
-  if (backup !== undefined && !['Succeeded', 'Failed'].includes(textAt(backup.status, 'phase') ?? ''))
+  if (
+    backup !== undefined &&
+    resource.kind !== 'Operation' &&
+    !['Succeeded', 'Failed'].includes(textAt(backup.status, 'phase') ?? '')
+  )
     throw new Halt(pending('Waiting', `Waiting for Backup ${backup.metadata.name} to finish`));
   const undone = scope.get('Restore', `${scope.namespace}/${textAt(resource.spec, 'undo') ?? ''}`);
   try {
+    if (isCancellation(resource)) {
+      const cancelled = scope.get(
+        'Operation',
+        `${scope.namespace}/${textAt(resource.spec, 'operation') ?? ''}`,
+      );
+      const request = { ...resource.spec, ...(cancelled && { operation: remoteName(cancelled) }) };
+      return await scope.asLeader(project).call('POST', 'belay/cancellations', request);
+    }
     const spec = {
+      ...defaultsOf(scope),
       ...resource.spec,
       ...(undone && { undo: remoteName(undone) }),
       mongodbResourceRef: undefined,
@@ -124,10 +203,10 @@ async function submit(scope: Scope, project: Project): Promise<Loose> {
     };
     return await scope.asLeader(project).call('PUT', pathOf(resource), { spec });
   } catch (error) {
-    if (resource.kind !== 'Restore' || !hasStatus(error, 400, 404)) throw error;
-    // A Restore that was reported as failed must not replace the data later.
+    if (resource.kind === 'Backup' || !hasStatus(error, 400, 404)) throw error;
+    // A job that was reported as failed must not change the database later.
     Object.assign(scope.status, { state: 'Failed', finishedAt: new Date().toISOString() });
-    throw new Halt(failed('Failed', `${error.message} (not retried; create another Restore)`));
+    throw new Halt(failed('Failed', `${error.message} (not retried; create another ${resource.kind})`));
   }
 }
 

@@ -4,6 +4,7 @@ import { type Connection, OpsManagerClient } from '../opsmanager/client.ts';
 import { findProject, type Project } from '../opsmanager/project.ts';
 import { hashOf } from '../plan/certificates.ts';
 import { isDeleting, type KubeObject } from '../plan/objects.ts';
+import { DRILL_ANNOTATION } from '../plan/scratch.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import type { Reader, Session } from './reader.ts';
 
@@ -72,7 +73,9 @@ export async function connect(
   };
   const query = {
     orgId: setting('orgId'),
-    projectName: setting('projectName'),
+    // A named project is taken by the source of the drill.
+    projectName:
+      owner.metadata.annotations?.[DRILL_ANNOTATION] === undefined ? setting('projectName') : undefined,
     namespace,
     database: ref.database,
   };

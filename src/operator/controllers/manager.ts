@@ -13,7 +13,9 @@ import { Multimap } from '../multimap.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
+import { reconcileDrill } from './drills.ts';
 import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
+import { reconcileOperation } from './operations.ts';
 import { whyPassive } from './ownership.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
@@ -31,6 +33,8 @@ const CONTROLLERS: Partial<Record<Kind, Controller>> = {
   BackupStorage: { reconcile: reconcileStorage, finalize: finalizeStorage },
   Backup: { reconcile: reconcileJob, finalize: finalizeJob },
   Restore: { reconcile: reconcileJob, finalize: finalizeJob },
+  RestoreDrill: { reconcile: reconcileDrill, finalize: finalizeJob },
+  Operation: { reconcile: reconcileOperation, finalize: finalizeJob },
 };
 
 /** Bursts of watch events become one reconcile. */

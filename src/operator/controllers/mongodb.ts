@@ -22,6 +22,8 @@ import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { connect, reconnect } from './connect.ts';
+import { resolveDataSource } from './dataSource.ts';
+import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
 import { encodeSecret, refuse, type Scope } from './scope.ts';
@@ -67,6 +69,8 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const certificates = await readCertificates(scope, database);
   const roles = readRoles(scope, database);
   const backup = await resolveBackup(scope, project, database, stored.config);
+  const sourced = await resolveDataSource(scope, project, database, stored.config);
+  await provideScratch(scope, project, resource);
   const generated = {
     password: randomBytes(48).toString('base64'),
     key: randomBytes(384).toString('base64'),
@@ -80,7 +84,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     await scope.writeSecret(pemSecret(group), { ...mounted, ...filesOf(certificates, group) });
   }
   let observed = await observe(scope, project, stored.config);
-  const config = nextConfig(database, { isBelay, certificates, roles, backup, generated }, observed);
+  const config = nextConfig(sourced, { isBelay, certificates, roles, backup, generated }, observed);
   if (config !== undefined) {
     // A Service name that is taken must be found before it becomes part of the hostnames.
     if (observed.statefulSets.length === 0)

@@ -118,9 +118,13 @@ export class KubeClient {
   }
 
   /** Fails with 409 if the object has changed, so that a stale cache deletes nothing. */
-  async delete(object: KubeObject, propagationPolicy: 'Background' | 'Orphan' = 'Background'): Promise<void> {
+  async delete(
+    object: KubeObject,
+    propagationPolicy: 'Background' | 'Orphan' = 'Background',
+    gracePeriodSeconds?: number,
+  ): Promise<void> {
     const { uid, resourceVersion } = object.metadata;
-    const options = { preconditions: { uid, resourceVersion }, propagationPolicy };
+    const options = { preconditions: { uid, resourceVersion }, propagationPolicy, gracePeriodSeconds };
     await this.#send('DELETE', objectPath(object), options).catch(ignoreNotFound);
   }
 

@@ -12,7 +12,7 @@ export function storageNames({ kind, spec }: KubeObject): readonly string[] {
 export function jobOutcome(status: Loose): Outcome {
   const state = textAt(status, 'state') ?? 'Waiting';
   const message = textAt(status, 'message') || state;
-  if (state === 'Succeeded') return ready(state);
+  if (state === 'Succeeded') return { ...ready(state), message: textAt(status, 'message') || undefined };
   if (state === 'Running') return { phase: state, reason: state, message };
   return (state === 'Waiting' || state === 'Deleting' ? pending : failed)(state, message);
 }

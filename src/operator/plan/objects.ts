@@ -47,6 +47,8 @@ export const RESOURCES = {
   BackupStorage: ['belay.dev/v1', 'backupstorages'],
   Backup: ['belay.dev/v1', 'backups'],
   Restore: ['belay.dev/v1', 'restores'],
+  RestoreDrill: ['belay.dev/v1', 'restoredrills'],
+  Operation: ['belay.dev/v1', 'operations'],
   StatefulSet: ['apps/v1', 'statefulsets'],
   Service: ['v1', 'services'],
   Pod: ['v1', 'pods'],

@@ -94,9 +94,9 @@ test('a Restore needs a backup or a point in time', () => {
   expect(problems({ pointInTime: '2026-01-01T00:00:00Z' })).toEqual([]);
 });
 
-test('refuses a restore drill', () => {
-  const backup = { storage: 's3', drill: { cron: '0 4 * * sun' } };
-  expect(paths(check(resourceOf({ backup })).problems)).toEqual(['spec.backup.drill']);
+test('refuses the hosts of a restore drill', () => {
+  const backup = { storage: 's3', drill: { cron: '0 4 * * sun', hosts: ['db1'] } };
+  expect(paths(check(resourceOf({ backup })).problems)).toEqual(['spec.backup.drill.hosts']);
 });
 
 test('warns about backups that are stored in the pod', () => {

@@ -6,6 +6,7 @@ import { ABSENT_CONTAINERS, kubernetesFields, RESERVED_STATEFULSET_FIELDS } from
 import { merge } from './merge.ts';
 import type { Manifest } from './objects.ts';
 import { quantityProblems } from './quantities.ts';
+import { hasStorageSource, recoveryProblems, withoutStorageProject } from './recoveryResources.ts';
 
 export interface Checked {
   /** The belay.dev/v1 form, with defaults. */
@@ -20,6 +21,18 @@ export const describeProblem = ({ path, message }: Problem): string =>
 /** `previous` is the version that an update replaces. Changes of a MongoDB are checked by `changeProblems`. */
 export function check(resource: Manifest, previous?: Manifest): Checked {
   const spec = withoutNulls(resource.spec ?? {}) as Loose;
+  const problems = recoveryProblems(resource.kind, spec);
+  if (resource.kind === 'Operation' || resource.kind === 'RestoreDrill')
+    return { problems: [...problems, ...referenceProblems(resource, spec)], warnings: [] };
+  const checked = checkKind(
+    resource,
+    resource.kind === 'BackupStorage' ? withoutStorageProject(spec) : spec,
+    previous,
+  );
+  return { ...checked, problems: [...checked.problems, ...problems] };
+}
+
+function checkKind(resource: Manifest, spec: Loose, previous: Manifest | undefined): Checked {
   if (resource.kind === 'MongoDB') return checkDatabase(resource, spec);
   if (resource.kind === 'ClusterMongoDBRole') return checkRole(spec);
   const current = previous && check(previous).object;
@@ -106,11 +119,6 @@ function checkDatabase(resource: Manifest, spec: Loose): Checked {
       path: 'opsManager.configMapRef.name',
       message: 'is required: the name of the project ConfigMap',
     });
-  if (valueAt(spec, ['backup', 'drill']) !== undefined)
-    problems.push({
-      path: 'backup.drill',
-      message: 'is not supported on Kubernetes; to test a backup, create a MongoDB with spec.dataSource',
-    });
   problems.push(...quantityProblems(spec));
   const unknown = issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys' ? issue.keys.map((key) => formatPath([...issue.path, key])) : [],
@@ -135,6 +143,7 @@ function databaseFields(spec: Loose): Loose {
   const removed = [...Object.keys(kubernetesFields.shape), ...Object.keys(UNUSED)].filter(
     (key) => !key.endsWith('Manager'),
   );
+  if (hasStorageSource(spec)) removed.push('dataSource');
   // Which feature compatibility versions are possible depends on the running database.
   if (/^\d+\.\d+$/.test(textAt(spec, 'featureCompatibilityVersion') ?? ''))
     removed.push('featureCompatibilityVersion');

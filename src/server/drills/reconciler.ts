@@ -78,7 +78,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
   const key = databaseKeyOf(drill);
   const source = await store.get(key);
   const named = status.scratch === undefined ? null : await store.get({ ...key, name: status.scratch });
-  const scratch = named?.metadata.annotations[OWNER_ANNOTATION] === uid ? named : null;
+  const scratch = named !== null && isScratchOf(drill, named) ? named : null;
   const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
     (other) => !hasEnded(drillStatusOf(other)),
   );
@@ -101,6 +101,14 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     ),
   };
   return { ...deps, drill, source, scratch, input, fence };
+}
+
+/** The operator's scratch database has no annotation. The drill only reads it, and the operator deletes only its own. */
+function isScratchOf(drill: StoredObject, { metadata, spec }: StoredObject): boolean {
+  const { kubernetes, dataSource } = spec as MongoDBSpec;
+  if (kubernetes === undefined) return metadata.annotations[OWNER_ANNOTATION] === drill.metadata.uid;
+  const { backup, startedAt = '' } = drillStatusOf(drill);
+  return dataSource?.backup === backup && Date.parse(metadata.creationTimestamp) >= Date.parse(startedAt);
 }
 
 const lifecycleOf = ({ metadata }: StoredObject): Pick<DrillInput, 'uid' | 'createdAt' | 'deleting'> => ({

@@ -1,4 +1,4 @@
-/** A project's BackupStorages, Backups and Restores, for clients that have only an Ops Manager key. */
+/** A project's BackupStorages, Backups, Restores and RestoreDrills, for clients that have only an Ops Manager key. */
 import { z } from 'zod';
 import { equalValues } from '../../base/equal.ts';
 import { secret } from '../../base/secret.ts';
@@ -7,17 +7,21 @@ import type { StoredObject } from '../../engine/store.ts';
 import { someText, timestampText } from '../../model/fields.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
-import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
+import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
 import { selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { drillSummary } from '../../mongodb/plan/drill/summary.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
+import { drillStatusOf } from '../drills/objects.ts';
 import { presentObject } from '../rest/present.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
+import { OPERATION_ROUTES } from './operationRoutes.ts';
 import { derivedId, listObjects } from './records.ts';
 import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { CONTENT_ROUTES, importNamed } from './storageContents.ts';
 
 const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
 const storageSchema = jobSchema.extend({
@@ -26,9 +30,12 @@ const storageSchema = jobSchema.extend({
 /** Strict, so that a misspelt option deletes no files. */
 const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
 
-export const BACKUP_ROUTES: readonly ProjectRoute[] = ['BackupStorage', 'Backup', 'Restore'].flatMap(
-  routesOf,
-);
+export const BACKUP_ROUTES: readonly ProjectRoute[] = [
+  ...['BackupStorage', 'Backup', 'Restore', 'RestoreDrill'].flatMap(routesOf),
+  { method: 'GET', path: '/belay/drillStatus', action: 'getDrillStatus', handle: drillStatus },
+  ...CONTENT_ROUTES,
+  ...OPERATION_ROUTES,
+];
 
 function routesOf(kind: string): readonly ProjectRoute[] {
   const list = `/belay/${kind.toLowerCase()}s`;
@@ -59,7 +66,7 @@ function routesOf(kind: string): readonly ProjectRoute[] {
   ];
 }
 
-/** The project's own objects, and the scheduled backups of its database. */
+/** The project's own objects, and the scheduled backups and drills of its database. */
 async function visible(
   { deps, project }: ProjectCall,
   objects: readonly StoredObject[],
@@ -68,8 +75,21 @@ async function visible(
   return objects.filter(
     (object) =>
       owns(project, object) ||
-      (object.kind === 'Backup' && database !== null && isBackupOf(object, database)),
+      (object.kind === 'Backup' && database !== null && isBackupOf(object, database)) ||
+      (object.kind === 'RestoreDrill' && databaseKeyOf(object).name === database?.metadata.name),
   );
+}
+
+/** `active` is the drill that needs a scratch database from the operator. */
+async function drillStatus(call: ProjectCall): Promise<Json> {
+  const { deps, project } = call;
+  const database = await databaseOf(deps.store, project);
+  const all = await listObjects(deps.store, { kind: 'RestoreDrill', namespace: project.namespace });
+  const active = (await visible(call, all)).find((drill) => drillStatusOf(drill).scratchSpec !== undefined);
+  return {
+    summary: drillSummary(database?.metadata.annotations ?? {}).drills,
+    active: active && presentObject(active),
+  };
 }
 
 function nameOf({ param }: ProjectCall): string {
@@ -149,6 +169,7 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
         'the deployment does not exist or its config is not applied yet',
       );
     if (omitsBackup) spec['backup'] = await backupForTime(call, database, textAt(spec, 'pointInTime'));
+    else if (kind === 'Restore') await importNamed(call, textAt(spec, 'backup'));
     const problems = [
       ...(await storageProblems(deps.store, project, 'spec.storage', textAt(spec, 'storage'))),
       ...(await sourceProblems(

@@ -17,10 +17,11 @@ import {
 } from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
-import { storageLocation } from '../../protocol/pbm.ts';
+import { type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
+import { LOCAL_ACCESS } from '../storageAccess.ts';
 import { ref } from './openapi.ts';
 import { presentList, presentObject } from './present.ts';
 import { type Call, type Json, query, type Route } from './routes.ts';
@@ -28,7 +29,7 @@ import { type Call, type Json, query, type Route } from './routes.ts';
 const LIST_LIMIT: Millis = 4 * MINUTE;
 const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
 
-interface Entry extends DiscoveredBackup {
+export interface Entry extends DiscoveredBackup {
   readonly namespace: string;
   readonly existing: StoredObject | undefined;
 }
@@ -63,35 +64,56 @@ const present = ({ existing, namespace, name, spec, status }: Entry): Json =>
     : presentObject(existing);
 
 async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
-  const { store, secrets, agents } = deps;
-  const key = { kind: 'BackupStorage', namespace: call.param('ns'), name: call.param('name') };
-  const { namespace, name } = key;
-  const spec = storageSpecOf(await getObject(deps, key));
-  const storages = new Storages(store, new UserSecrets(secrets), agents);
-  const storage = await storages.resolve(namespace, name, '');
-  const hosts = (await backupsOn(store, key)).flatMap((backup) => backupStatusOf(backup).source?.hosts ?? []);
-  const { items } = await store.list({ kind: 'MongoDB', namespace });
-  hosts.push(...dedicatedHostsOf(items.filter((one) => textAt(one, 'spec', 'backup', 'storage') === name)));
-  const { found } = succeeded(await storages.run({ kind: 'list', storage }, [...new Set(hosts)], LIST_LIMIT));
-  const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
-  // Read after the listing, so that a backup that finished meanwhile is known.
-  const known = new Map(
-    (await backupsOn(store, key)).map((backup) => [idOf(backupStatusOf(backup)), backup]),
-  );
+  const [namespace, name] = [call.param('ns'), call.param('name')];
+  const storage = await getObject(deps, { kind: 'BackupStorage', namespace, name });
+  const found = await listStorage(deps, storage);
   const { source } = call.query;
   if (source !== undefined && !found.some(({ prefix }) => prefix === source))
     throw new BelayError('NotFound', `BackupStorage ${name} has no backups in ${source}`, {
       retry: 'never',
       fix: `list the sources with: ${belay(namespace, 'backup', 'list', '--storage', name, '-o', 'wide')}`,
     });
+  return withExisting(
+    deps,
+    storage,
+    found.filter(({ prefix }) => source === undefined || prefix === source),
+  );
+}
+
+export async function listStorage(
+  { store, secrets, agents }: ApiDeps,
+  { metadata }: StoredObject,
+): Promise<readonly StoredBackups[]> {
+  const { namespace, name } = metadata;
+  const storages = new Storages(store, new UserSecrets(secrets), agents, LOCAL_ACCESS);
+  const storage = await storages.resolve(namespace, name, '');
+  const hosts = (await backupsOn(store, metadata)).flatMap(
+    (backup) => backupStatusOf(backup).source?.hosts ?? [],
+  );
+  const { items } = await store.list({ kind: 'MongoDB', namespace });
+  hosts.push(...dedicatedHostsOf(items.filter((one) => textAt(one, 'spec', 'backup', 'storage') === name)));
+  return succeeded(await storages.run({ kind: 'list', storage }, [...new Set(hosts)], LIST_LIMIT)).found;
+}
+
+/** Call after the listing, so that a backup that finished meanwhile is known. */
+export async function withExisting(
+  { store }: ApiDeps,
+  storage: StoredObject,
+  found: readonly StoredBackups[],
+): Promise<readonly Entry[]> {
+  const { namespace, name } = storage.metadata;
+  const spec = storageSpecOf(storage);
+  const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
+  const known = new Map(
+    (await backupsOn(store, storage.metadata)).map((backup) => [idOf(backupStatusOf(backup)), backup]),
+  );
   return found
-    .filter(({ prefix }) => source === undefined || prefix === source)
     .flatMap((folder) => discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder))
     .map((backup) => ({ ...backup, namespace, existing: known.get(idOf(backup.status)) }));
 }
 
 /** Imported Backups have no finalizer, so deleting one leaves its files: another installation may still own them. */
-async function importAll({ store }: ApiDeps, entries: readonly Entry[]): Promise<readonly Json[]> {
+export async function importAll({ store }: ApiDeps, entries: readonly Entry[]): Promise<readonly Json[]> {
   const created: Json[] = [];
   for (const { existing, ...backup } of entries) {
     if (existing === undefined)

@@ -1,7 +1,8 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { NewObject, StoredObject } from '../../engine/store.ts';
-import { DEFAULT_NAMESPACE, type Operation } from '../../model/index.ts';
+import { DEFAULT_NAMESPACE, type MongoDBSpec, type Operation } from '../../model/index.ts';
+import { remedyText } from '../../model/remedy.ts';
 import {
   CANCEL_ANNOTATION,
   OPERATION_FINALIZER,
@@ -9,6 +10,8 @@ import {
   REQUESTED_BY_ANNOTATION,
 } from '../../mongodb/effects/names.ts';
 import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
+import { scopeOf } from '../../mongodb/plan/advice/scope.ts';
+import { desiredFrom } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from '../admission/annotations.ts';
 import { authorizeDocument, authorizeTarget } from '../admission/namespaceAccess.ts';
 import { changeObject } from '../admission/objects.ts';
@@ -19,6 +22,7 @@ import {
   pruneOperations,
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
+import { kubernetesOf } from '../pods/podIndex.ts';
 import { planOperation } from '../preview/planning.ts';
 import { noteAudit } from './auditRequest.ts';
 import { presentObject } from './present.ts';
@@ -31,6 +35,7 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   refuseKeyChange(document, call.param('ns'));
   authorizeDocument({ by: call.identity, dryRun: mode !== null }, document, null);
   const admitted = await admitOperation(deps, document);
+  refuseReplaceInPods(admitted);
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;
@@ -44,6 +49,16 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   const object = await deps.store.create(input);
   call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   return call.reply.status(201).send(presentObject(object));
+}
+
+/** Only the operator can delete the member's claim, and it acts only on its own resources. */
+function refuseReplaceInPods({ operation: { spec }, cluster }: AdmittedOperation): void {
+  if (spec.type !== 'Replace' || kubernetesOf(cluster) === undefined) return;
+  const scope = scopeOf(desiredFrom({ metadata: cluster.metadata, spec: cluster.spec as MongoDBSpec }));
+  throw new BelayError('Refused', `${spec.member} runs in a pod, which only the operator can replace`, {
+    retry: 'never',
+    fix: remedyText([{ action: 'ReplaceMember', member: spec.member, description: 'run' }], scope),
+  });
 }
 
 function refuseKeyChange(document: unknown, namespace: string): void {

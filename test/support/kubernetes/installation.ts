@@ -196,7 +196,12 @@ export class Installation {
   async diagnostics(): Promise<string> {
     const statuses = 'jsonpath={range .items[*]}{.kind}/{.metadata.name} {.status}{"\\n"}{end}';
     const outputs = [
-      this.kubectl('get', 'mdb,mdbu,backups.belay.dev,restores.belay.dev', '-o', statuses),
+      this.kubectl(
+        'get',
+        'mdb,mdbu,backups.belay.dev,restores.belay.dev,restoredrills,operations.belay.dev',
+        '-o',
+        statuses,
+      ),
       this.kubectl('get', 'statefulsets,pods,pvc'),
       this.kubectl('get', 'events', '--field-selector=type=Warning'),
       this.kubectl('logs', '--selector=!no-such-label', '--prefix', '--tail=20', '--ignore-errors'),
@@ -225,7 +230,8 @@ export class Installation {
     ]);
     await kubectl(['delete', 'namespace', this.namespace, '--wait=false', '--ignore-not-found']);
     // No operator is left to remove the finalizers.
-    const kinds = 'mdb,mdbu,backups.belay.dev,restores.belay.dev,backupstorages.belay.dev';
+    const kinds =
+      'mdb,mdbu,backups.belay.dev,restores.belay.dev,restoredrills,operations.belay.dev,backupstorages.belay.dev';
     const patch = ['patch', '-f', '-', '--type=merge', '-p', '{"metadata":{"finalizers":null}}'];
     await this.kubectl('get', kinds, '-o', 'json')
       .then((resources) => kubectl(patch, resources))

@@ -52,6 +52,20 @@ spec:
                   properties:
                     algorithm: {description: AES256 or aws:kms., type: string, enum: [AES256, aws:kms]}
                     kmsKeyId: {description: KMS key ID for aws:kms., type: string}
+                opsManager:
+                  description: Used while no MongoDB names this storage. Defaults to the ConfigMap belay-project.
+                  type: object
+                  required: [configMapRef]
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    configMapRef:
+                      description: The project ConfigMap.
+                      type: object
+                      required: [name]
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        name: {description: Name of the ConfigMap., type: string}
+                credentials: {description: "Secret with the API key, used with opsManager. Defaults to belay-credentials.", type: string}
                 path: {description: "Directory path, identical on every host.", type: string}
             status:
               description: The state that the operator last observed.

@@ -20,10 +20,12 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 
 {{- define "belay.rules.databases" }}
   - {apiGroups: [mongodb.com], resources: [mongodb, mongodbusers], verbs: [get, list, watch, patch]}
+  # The scratch database of a restore drill.
+  - {apiGroups: [mongodb.com], resources: [mongodb], verbs: [create, delete]}
   - {apiGroups: [mongodb.com], resources: [mongodb/status, mongodbusers/status], verbs: [update]}
   - {apiGroups: [mongodb.com], resources: [mongodb/finalizers, mongodbusers/finalizers], verbs: [update]}
-  - {apiGroups: [belay.dev], resources: [backupstorages, backups, restores], verbs: [get, list, watch, patch]}
-  - {apiGroups: [belay.dev], resources: [backupstorages/status, backups/status, restores/status], verbs: [update]}
+  - {apiGroups: [belay.dev], resources: [backupstorages, backups, restores, restoredrills, operations], verbs: [get, list, watch, patch]}
+  - {apiGroups: [belay.dev], resources: [backupstorages/status, backups/status, restores/status, restoredrills/status, operations/status], verbs: [update]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [services, secrets], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get, list, watch]}

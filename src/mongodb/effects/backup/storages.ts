@@ -68,12 +68,22 @@ export const dedicatedHostsOf = (users: readonly StoredObject[]): readonly strin
     .flatMap(({ kind, status }) => (kind === 'MongoDB' && (status as MongoDBStatus | null)?.members) || [])
     .flatMap(({ role, hostName = '' }) => (role !== 'router' && isDedicatedHost(hostName) ? hostName : []));
 
+/** Runs storage commands in the control plane's own process. */
+export interface LocalAccess {
+  serves(storage: StoredObject): boolean;
+  run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
+}
+
 export class Storages {
   readonly #store: Pick<Store, 'get'>;
   readonly #secrets: UserSecrets;
   readonly #agents: Agents;
+  readonly #local: LocalAccess | undefined;
+  /** The resolved folders that `#local` serves. */
+  readonly #reachable = new WeakSet<PbmStorage>();
 
-  constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents) {
+  constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents, local?: LocalAccess) {
+    this.#local = local;
     this.#store = store;
     this.#secrets = secrets;
     this.#agents = agents;
@@ -90,9 +100,10 @@ export class Storages {
     const [accessKeyId, secretAccessKey] = await Promise.all(
       keySecretsOf(object).map((secret) => this.#key(secret)),
     );
-    return storage.type === 's3' && accessKeyId && secretAccessKey
-      ? { ...storage, credentials: { accessKeyId, secretAccessKey } }
-      : storage;
+    if (storage.type !== 's3' || !accessKeyId || !secretAccessKey) return storage;
+    const resolved = { ...storage, credentials: { accessKeyId, secretAccessKey } };
+    if (this.#local?.serves(object)) this.#reachable.add(resolved);
+    return resolved;
   }
 
   async #key(secret: string): Promise<Secret<string>> {
@@ -127,6 +138,8 @@ export class Storages {
       (command.storage.type === 'filesystem' && (await this.#anyExists(preferred))
         ? undefined
         : usable.find((name) => !isDedicatedHost(name)));
+    if (host === undefined && this.#local !== undefined && this.#reachable.has(command.storage))
+      return this.#local.run(command, timeoutMillis);
     if (host === undefined || this.#agents.storage === undefined)
       throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', {
         retry: 'later',

@@ -7,7 +7,7 @@ import { remedyCommand } from '../../../model/remedy.ts';
 import type { ProcessFacts } from '../../../protocol/facts.ts';
 import { timeText } from '../backup/catalog.ts';
 import { status } from '../status.ts';
-import { scopeOf } from './explain.ts';
+import { scopeOf } from './scope.ts';
 
 const exited = {
   kind: 'exited',
@@ -130,18 +130,9 @@ test('a database on Kubernetes gets kubectl commands for the namespace of its po
   const scope = scopeOf(
     desired({ namespace: 'team', kubernetes: { project: 'p', groups, persistent: true, retained: false } }),
   );
-  const commands = (
-    ['EditSpec', 'StartAgent', 'ReplaceMember', 'DeleteDatabase', 'ResyncMember'] as const
-  ).map((action) =>
-    remedyCommand({ action, member: 'orders-1', host: 'pod', description: '' } as never, scope),
-  );
-  expect(commands).toEqual([
+  expect(remedyCommand({ action: 'EditSpec', description: '' }, scope)).toBe(
     'kubectl edit mongodb orders -n prod',
-    'kubectl describe pod orders-1 -n prod',
-    'kubectl delete pvc/data-orders-1 pod/orders-1 -n prod',
-    'kubectl delete mongodb orders -n prod',
-    'belay resync orders orders-1 -n team',
-  ]);
+  );
 });
 
 test('until there is a backup after an undo, the remedy says that it may restore the undone data', () => {

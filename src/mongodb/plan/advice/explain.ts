@@ -1,16 +1,9 @@
 /** Turns the advice of blocks and stalled waits into remedies and text. */
-import { type Remedy, type RemedyScope, remedyText } from '../../../model/remedy.ts';
+import { type Remedy, remedyText } from '../../../model/remedy.ts';
 import type { Advice, Block, ExplainedBlock } from '../decisions.ts';
 import type { PlannerInput } from '../planner.ts';
-import type { Desired } from '../types.ts';
 import { dataRecovery, memberRecovery, setRecovery } from './recovery.ts';
-
-export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): RemedyScope {
-  if (kubernetes === undefined || deleting !== null) return { namespace, name };
-  // A pod's hostname is POD.SERVICE.NAMESPACE.svc.DOMAIN. A project may belong to another Belay namespace.
-  const [, , inHostname, svc] = kubernetes.groups[0]?.processes[0]?.hostname.split('.') ?? [];
-  return { namespace, name, kubernetesNamespace: (svc === 'svc' && inHostname) || namespace };
-}
+import { scopeOf } from './scope.ts';
 
 export const remediesFor = (input: PlannerInput, advice: readonly Advice[]): readonly Remedy[] =>
   advice.flatMap((one) => {

@@ -52,10 +52,12 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
   const { member } = view;
   const primary = primaryOf(viewsOfSet(input, member.replicaSet));
   if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
+  const inPods = capabilitiesOf(desired).externalRuntimes;
+  // A resync cannot finish without the member's pod.
   const underRepair =
     member.lost ||
     member.stage === 'removing' ||
-    member.resync?.phase === 'leaving' ||
+    (member.resync?.phase === 'leaving' && (member.resync.newVolume || !inPods || view.facts !== null)) ||
     isBeingReplaced(state, member);
   if (
     underRepair ||
@@ -66,9 +68,8 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
   const replace: Remedy = {
     action: 'ReplaceMember',
     member: name,
-    description: `if ${name} cannot recover, replace it`,
+    description: `if ${name} cannot recover, replace it${inPods ? ' and delete its volume' : ''}`,
   };
-  const inPods = capabilitiesOf(desired).externalRuntimes;
   if (isRouter(member)) return inPods ? [] : [replace];
   if (copyOf(input, view) === 'unknown') return [replace];
   const resync: Remedy = {
@@ -76,8 +77,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
     member: name,
     description: `if the data of ${name} is damaged, copy it again from the other members`,
   };
-  // Deleting a pod and its claim passes no availability check, so it is not advised for a member that still votes.
-  return inPods && peerInContact(input, member) !== undefined ? [resync] : [resync, replace];
+  return [resync, replace];
 }
 
 /** Nothing is discarded while a member that may hold the latest writes can still return. */
@@ -172,6 +172,16 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   ];
 }
 
+/** Without any running member, only deleting its claim lets a pod start elsewhere, so that a restore can follow. */
+function lostPod(input: PlannerInput, member: MemberState, host: string): readonly Remedy[] {
+  const { name, replicaSet, volumeId } = member;
+  if (!capabilitiesOf(input.desired).externalRuntimes || isRouter(member) || volumeId === null) return [];
+  const copies = viewsOfSet(input, replicaSet).map((view) => copyOf(input, view));
+  if (copies.includes('serving') || copies.includes('returning') || isDeletingOrRestoring(input)) return [];
+  const description = `if the node and the volume of ${name} are permanently lost, give up its data`;
+  return [{ action: 'DeclareHostLost', host, member: name, description }];
+}
+
 /** For a member whose agent is silent. A member that its peers still reach needs only that agent. */
 export function hostRecovery(input: PlannerInput, member: MemberState): readonly Remedy[] {
   const { name, host } = member;
@@ -185,6 +195,7 @@ export function hostRecovery(input: PlannerInput, member: MemberState): readonly
         description: `find out why the agent of ${name} does not run`,
       },
       ...memberRecovery(input, name),
+      ...lostPod(input, member, host),
     ];
   const start: Remedy = { action: 'StartAgent', host, description: `start host ${host} and its agent` };
   if (peerInContact(input, member) !== undefined) return [start];

@@ -11,8 +11,9 @@ import { failureText, freeDisk, recover } from '../planner.ts';
 import { isDiskFull } from '../provisioning/exits.ts';
 import { type StallInput, stalledWaits } from '../stalls.ts';
 import { everyMember, isUserAction } from '../state.ts';
-import { remediesFor, scopeOf } from './explain.ts';
+import { remediesFor } from './explain.ts';
 import { hostRecovery } from './recovery.ts';
+import { scopeOf } from './scope.ts';
 
 interface Problem {
   readonly reason: string;

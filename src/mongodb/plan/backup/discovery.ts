@@ -62,7 +62,7 @@ function sourceOf({ replicaSets }: PbmBackup, folder: string): NonNullable<Backu
   const shards = others.map((name, shardIndex) => ({ name, role: 'shardServer' as const, shardIndex }));
   return {
     uid,
-    name: label(config.replace(/-cfg$/, '')),
+    name: label(config.replace(/-(cfg|config)$/, '')),
     type: 'ShardedCluster',
     replicaSets: [{ name: config, role: 'configServer' }, ...shards],
   };

@@ -1,7 +1,8 @@
 /** The status of each Backup, and the backup part of the database's status. */
-import { belay } from '../../../base/commandLine.ts';
+
 import { formatMoment } from '../../../base/units.ts';
 import type { Condition, MongoDBStatus, Phase } from '../../../model/index.ts';
+import { backUpText } from '../advice/scope.ts';
 import type { Plan } from '../decisions.ts';
 import type { EventDraft } from '../events.ts';
 import { pbmPolicyRefusal } from '../pbmVersions.ts';
@@ -141,12 +142,10 @@ export function backupCondition(
 }
 
 export function backupWarnings(input: PlannerInput): readonly string[] {
-  const { backup, namespace, name, deleting } = input.desired;
+  const { backup, name, deleting } = input.desired;
   if (backup === undefined || deleting !== null || goodBackups(input).length > 0) return [];
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
-  return [
-    `${name} has no usable backup${unscheduled}; take one with: ${belay(namespace, 'backup', 'create', name)}`,
-  ];
+  return [`${name} has no usable backup${unscheduled}; take one with: ${backUpText(input.desired)}`];
 }
 
 function policyObstacle(input: PlannerInput): Obstacle | null {

@@ -17,7 +17,7 @@ import {
   type ShardedClusterSpec,
   seriesOf,
 } from '../../../model/index.ts';
-import type { DrillStatus, RestoreDrill } from '../../../model/kinds/drill.ts';
+import { type DrillStatus, type RestoreDrill, scratchNameInPods } from '../../../model/kinds/drill.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
@@ -74,6 +74,9 @@ export type DrillAction =
 
 export const hasEnded = ({ state }: DrillStatus): boolean => state === 'Succeeded' || state === 'Failed';
 
+/** The operator creates and deletes such a database. */
+const inPods = (database: Database | null): boolean => database?.spec.kubernetes !== undefined;
+
 const report = ({ status }: DrillInput, change: DrillStatus): DrillAction => ({
   kind: 'report',
   status: { ...status, ...change },
@@ -86,6 +89,7 @@ export const concluded = ({ status, source, now }: DrillInput, result: DrillStat
   ...result,
   state: 'Running',
   stage: 'CleaningUp',
+  scratchSpec: undefined,
   message: 'deleting the scratch database',
   checkedAt: timeText(now),
 });
@@ -114,11 +118,6 @@ export function planDrill(input: DrillInput): DrillAction {
 
 function begin(input: DrillInput): DrillAction {
   const { spec, source, ahead, uid, now } = input;
-  if (source !== null && capabilitiesOf(source.spec).externalRuntimes)
-    return fail(
-      input,
-      'restore drills are not supported on Kubernetes; create a MongoDB with spec.dataSource instead',
-    );
   if (ahead !== null)
     return report(input, { state: 'Waiting', message: `drill ${ahead} is ahead in the queue` });
   const database = spec.mongodbResourceRef.name;
@@ -137,7 +136,7 @@ function begin(input: DrillInput): DrillAction {
     backup: name,
     sourceUid: status.source?.uid,
     pointInTime: spec.backup === undefined ? status.restorableUntil : undefined,
-    scratch: `drill-${uid.replaceAll('-', '').slice(-12)}`,
+    scratch: inPods(source) ? scratchNameInPods(database) : `drill-${uid.replaceAll('-', '').slice(-12)}`,
     startedAt: timeText(now),
   });
 }
@@ -155,10 +154,15 @@ function create(input: DrillInput, name: string): DrillAction {
     backup: status.backup,
   });
   if (!chosen.ok) return fail(input, chosen.error);
-  if (source !== null && capabilitiesOf(source.spec).schedulesMembers)
-    return spec.hosts === undefined
-      ? { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, null) }
-      : fail(input, 'spec.hosts is not supported on this platform, which chooses the machines');
+  if (source !== null && capabilitiesOf(source.spec).schedulesMembers) {
+    if (spec.hosts !== undefined)
+      return fail(input, 'spec.hosts is not supported on this platform, which chooses the machines');
+    const scratch = scratchSpec(input, chosen.value, null);
+    return inPods(source)
+      ? report(input, { scratchSpec: scratch, message: `waiting for the operator to create MongoDB ${name}` })
+      : { kind: 'createScratch', name, spec: scratch };
+  }
+  if (status.scratchSpec !== undefined) return fail(input, 'the database was deleted');
   const allowed = spec.hosts ?? hostsOf(source);
   const needed = DISK_FACTOR * (chosen.value.status.sizeBytes ?? 0) + DISK_RESERVE;
   const hosts = input.hosts
@@ -267,11 +271,15 @@ export function withCheck(
 
 function cleanUp(input: DrillInput): DrillAction {
   const { scratch, status, now } = input;
-  if (scratch?.deleting === false) return { kind: 'deleteScratch' };
+  if (scratch?.deleting === false && !inPods(scratch)) return { kind: 'deleteScratch' };
   if (scratch !== null) {
     const detail =
       scratch.status.phase === 'Deleting' ? `: ${scratch.status.now ?? scratch.status.message}` : '';
-    return report(input, { stage: 'CleaningUp', message: `deleting the scratch database${detail}` });
+    return report(input, {
+      stage: 'CleaningUp',
+      scratchSpec: undefined,
+      message: `deleting the scratch database${detail}`,
+    });
   }
   const failure = status.checkedAt === undefined ? 'cancelled' : status.failure;
   const state = failure === undefined ? 'Succeeded' : 'Failed';
@@ -281,6 +289,7 @@ function cleanUp(input: DrillInput): DrillAction {
       ...status,
       state,
       stage: undefined,
+      scratchSpec: undefined,
       message: failure ?? successText(status),
       finishedAt: timeText(now),
     },

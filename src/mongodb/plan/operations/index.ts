@@ -3,9 +3,12 @@
 import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
+import { capabilitiesOf } from '../../../model/platforms.ts';
 import { blockText } from '../advice/explain.ts';
+import { resumeText } from '../advice/scope.ts';
 import { isHealthy, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
+import { REPLACE_VOLUME } from '../pods/replace.ts';
 import { exclusiveRestore } from '../restore/state.ts';
 import { restartBlock } from '../rollout/availability.ts';
 import { needOf } from '../rollout/rollout.ts';
@@ -51,11 +54,14 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StopBalancer: STOP_BALANCER,
 };
 
-const ruleFor = (input: PlannerInput, request: OperationRequest): OperationRule | undefined =>
-  frozenTargets(input, request) === null ? RULES[request.spec.type] : KILL;
+function ruleFor(input: PlannerInput, request: OperationRequest): OperationRule | undefined {
+  const { type } = request.spec;
+  if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
+  return frozenTargets(input, request) === null ? RULES[type] : KILL;
+}
 
 const ruleOf = ({ type, work }: RunningOperation): OperationRule | undefined =>
-  work.kind === 'Kill' ? KILL : RULES[type];
+  work.kind === 'Kill' ? KILL : work.kind === 'ReplaceVolume' ? REPLACE_VOLUME : RULES[type];
 
 const isRepair = (input: PlannerInput, request: OperationRequest): boolean =>
   ruleFor(input, request)?.isRepair?.(input, request) === true;
@@ -353,7 +359,7 @@ function obstacleOf(input: PlannerInput, request: OperationRequest): string | nu
   if (restore !== null) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
-    return `the cluster is suspended; the operation starts after ${belay(desired.namespace, 'resume', desired.name)}`;
+    return `the cluster is suspended; the operation starts after ${resumeText(desired)}`;
   const rule = ruleFor(input, request);
   return rule?.waitFor(input, request) ?? (rule?.movesMembers ? null : unsettled(input, request.spec));
 }

@@ -89,7 +89,7 @@ export const REPLACE: OperationRule = replacing((_, { spec }) =>
 function refusal(input: PlannerInput, intent: Intent): string | null {
   const { state, desired } = input;
   if (capabilitiesOf(desired).externalRuntimes)
-    return 'pods have fixed names; to move a member, evict its pod, and to copy its data again, use belay resync';
+    return 'Kubernetes chooses the nodes; to move a member, evict its pod';
   const member = state.members.find((m) => m.name === intent.member);
   if (member === undefined)
     return memberOf(state, intent.member) === null

@@ -16,7 +16,7 @@ import type { OperationRequest } from '../types.ts';
 import { removalObstacle } from './replace.ts';
 import type { OperationRule } from './rule.ts';
 
-const nameOf = ({ spec }: OperationRequest): string => (spec.type === 'Resync' ? spec.member : '');
+const nameOf = ({ spec }: OperationRequest): string => ('member' in spec ? spec.member : '');
 const discardsData = ({ spec }: OperationRequest): boolean =>
   spec.type === 'Resync' && spec.discardData === true;
 
@@ -25,7 +25,9 @@ export const RESYNC: OperationRule = {
   refuse: (input, request) => {
     const view = findView(input, nameOf(request));
     if (view === undefined) return `member ${nameOf(request)} does not exist`;
-    return refusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
+    if (!isRouter(view.member) && view.facts !== null && view.facts.data === undefined)
+      return `the agent on host ${view.member.host} must be upgraded first`;
+    return rebuildRefusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
   },
   waitFor: (input, request) => {
     const view = findView(input, nameOf(request));
@@ -69,13 +71,12 @@ export const RESYNC: OperationRule = {
 const isLeaving = ({ state }: PlannerInput, { member }: MemberView): boolean =>
   member.stage === 'removing' || member.lost === true || isBeingReplaced(state, member);
 
-function refusal(input: PlannerInput, view: MemberView): string | null {
+/** Why the member's data cannot be copied from its peers. */
+export function rebuildRefusal(input: PlannerInput, view: MemberView): string | null {
   const { member } = view;
   const { name } = member;
   if (isRouter(member)) return `${name} is a router and has no data`;
   if (isLeaving(input, view)) return `${name} is being replaced or removed`;
-  if (view.facts !== null && view.facts.data === undefined)
-    return `the agent on host ${member.host} must be upgraded first`;
   const members = setMembers(input, member);
   if (members.length === 1)
     return `${name} is the only member, so there is nothing to copy from; restore a backup`;
@@ -92,5 +93,5 @@ function lackOfSpace(input: PlannerInput, { member, facts }: MemberView): string
   const free = facts?.volume?.freeBytes ?? needed;
   return free >= needed
     ? null
-    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or pass --discard-data to delete the member's data first`;
+    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or ${input.desired.kubernetes ? 'set spec.discardData' : 'pass --discard-data'} to delete the member's data first`;
 }

@@ -2,6 +2,7 @@ import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../decisions.ts';
 import { views } from '../interpret.ts';
 import { type PlannerInput, withoutElapsedTime } from '../planner.ts';
+import { releasedPod } from '../pods/replace.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
 import { runningOperations } from './running.ts';
@@ -68,6 +69,7 @@ function running(
   const held = plan.act ?? plan.blocks[0] ?? plan.waits[0];
   const current = told.current ?? underWay?.name ?? left.find((name) => concerns(held, name));
   const share = members.length === 0 ? 0 : Math.round((100 * completed.length) / members.length);
+  const released = releasedPod(input, operation);
   const resting =
     state.phase === 'suspended'
       ? 'the cluster is suspended; the operation continues when it is resumed'
@@ -83,6 +85,7 @@ function running(
     ...(message === undefined ? {} : { message }),
     completedMembers: [...completed],
     ...(current === undefined ? {} : { currentMember: current }),
+    ...(released === undefined ? {} : { releasedPod: released }),
     progressPercent: told.percent ?? share,
     ...nextTry(state, held),
     cancellable: told.keeps === null,

@@ -85,12 +85,12 @@ test.each([
   },
 );
 
-test('Replace is refused with the way to do it in Kubernetes', () => {
+test('Move is refused with the way to do it in Kubernetes', () => {
   const state = running(want);
   const input = { desired: want, state, observed: seen(state, want, []), now: 0 };
-  expect(operationRefusal(input, requested({ ...ref, type: 'Replace', member: 'orders-1' }))).toContain(
-    'evict',
-  );
+  expect(
+    operationRefusal(input, requested({ ...ref, type: 'Move', member: 'orders-1', avoidHosts: [] })),
+  ).toContain('evict');
 });
 
 test('B4.2 inconsistent lists, renamed replica sets and the removal of a shard are refused', () => {

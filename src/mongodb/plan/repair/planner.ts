@@ -50,7 +50,7 @@ function killFrozen(input: PlannerInput, view: MemberView): Decision | null {
 
 function resync(input: PlannerInput, view: MemberView): Decision | null {
   const { name, resync: work, activated } = view.member;
-  if (work === undefined) return null;
+  if (work === undefined || work.newVolume) return null;
   const reachable = view.facts !== null && activated !== null && pendingOf(input.state, name) === null;
   if (!reachable || !mayResetData(input, view.member)) return null;
   const detail = `${work.discardData ? 'delete' : 'set aside'} the data of ${name} and start it empty`;
@@ -94,7 +94,11 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
       { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
     );
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
-    return wait('OperationInProgress', soon(input), `${name} is being resynced`);
+    return wait(
+      'OperationInProgress',
+      soon(input),
+      `${name} is being ${member.resync.newVolume ? 'replaced' : 'resynced'}`,
+    );
   if (!database?.tooStale || isBeingReplaced(input.state, member)) return null;
   if (primaryOf(setMembers(input, member)) === null) return null;
   return blocked(

@@ -46,7 +46,11 @@ export function withDataReset(state: State, { name, resync, stage }: MemberState
 export function recreateLostVolumes(input: PlannerInput): State {
   const { state } = input;
   const member = state.members.find(
-    (m) => lacksVolume(state, m) && pendingOf(state, m.name) === null && mayResetData(input, m),
+    (m) =>
+      !m.resync?.newVolume &&
+      lacksVolume(state, m) &&
+      pendingOf(state, m.name) === null &&
+      mayResetData(input, m),
   );
   if (member === undefined) return state;
   const { newestRun: _, ...empty } = {

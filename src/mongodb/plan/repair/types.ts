@@ -34,4 +34,6 @@ export interface Resync {
   readonly phase: 'leaving' | 'syncing';
   /** The old data is deleted before the initial sync instead of after it. */
   readonly discardData: boolean;
+  /** The operator deletes the member's pod and claim, so its agent resets nothing. */
+  readonly newVolume?: true;
 }

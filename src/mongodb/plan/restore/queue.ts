@@ -1,6 +1,7 @@
 /** Restores that have not begun: what they wait for, and when they are rejected. */
 import { belay } from '../../../base/commandLine.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
+import { resumeText } from '../advice/scope.ts';
 import { startedStatus, withResult } from '../backup/jobs.ts';
 import { runningBackup, withBackup } from '../backup/state.ts';
 import type { Decision } from '../decisions.ts';
@@ -78,8 +79,7 @@ export function abandonBackup(input: PlannerInput): State {
 export function restoreObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
   const { state, desired, now } = input;
   if (desired.paused) return 'the database is paused';
-  if (desired.suspend)
-    return `the database is suspended; run ${belay(desired.namespace, 'resume', desired.name)}`;
+  if (desired.suspend) return `the database is suspended; run ${resumeText(desired)}`;
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';
@@ -125,7 +125,9 @@ function switchObstacle(input: PlannerInput): string | null {
     const absent = members.filter((view) => isUnreachable(input, view));
     const hosts = [...new Set(absent.map(({ member }) => member.host ?? ''))];
     if (absent.length === members.length && !absent.some(({ member }) => member.lost))
-      return `no member of ${name} is reachable; start the agent on ${hosts.join(' or ')}, or declare a host lost: ${belay(null, 'host', 'lost', hosts[0] ?? '')}`;
+      return input.observed.capabilities.externalRuntimes
+        ? `no pod of ${name} is running; follow status.remedies of the MongoDB`
+        : `no member of ${name} is reachable; start the agent on ${hosts.join(' or ')}, or declare a host lost: ${belay(null, 'host', 'lost', hosts[0] ?? '')}`;
     if (runsWithoutAgents(members, absent))
       return `a majority of ${name} is running without its agents and would keep serving the old data; start the agents on ${hosts.join(', ')}`;
   }

@@ -1,0 +1,48 @@
+/** Finds the backup that `spec.dataSource.storage` asks for, before any pod is created. */
+import { type Loose, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { hasStatus } from '../http.ts';
+import type { Project } from '../opsmanager/project.ts';
+import { hostnamesOf } from '../plan/automationConfig.ts';
+import type { Database } from '../plan/database.ts';
+import { hasStorageSource } from '../plan/recoveryResources.ts';
+import { failed, Halt, pending } from '../plan/status.ts';
+import { publishStorage } from './backups.ts';
+import type { Scope } from './scope.ts';
+
+/** Replaces the field by the Backup and time that it selects. The choice is made once, when the database is created. */
+export async function resolveDataSource(
+  scope: Scope,
+  project: Project,
+  database: Database,
+  config: Loose,
+): Promise<Database> {
+  scope.status['dataSource'] = undefined;
+  if (!hasStorageSource(database.spec)) return database;
+  const dataSource =
+    hostnamesOf(config).length > 0
+      ? valueAt(config, ['belay', 'spec', 'dataSource'])
+      : await choose(scope, project, { database: database.name, ...mapAt(database.spec, 'dataSource') });
+  scope.status['dataSource'] = dataSource;
+  const differs = ['backup', 'pointInTime'].some(
+    (field) => ![undefined, textAt(dataSource, field)].includes(textAt(database.spec, 'dataSource', field)),
+  );
+  if (dataSource === undefined || differs)
+    scope.warnings.push(
+      'spec.dataSource: has no effect, because the database exists; to replace its data, create a Restore',
+    );
+  return { ...database, spec: { ...database.spec, dataSource } };
+}
+
+async function choose(scope: Scope, project: Project, wanted: Loose): Promise<unknown> {
+  await publishStorage(scope, project, String(wanted['storage']));
+  try {
+    return (
+      (await scope.asLeader(project).call('POST', 'belay/dataSource', wanted))['dataSource'] ?? undefined
+    );
+  } catch (error) {
+    if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));
+    if (hasStatus(error, 400))
+      throw new Halt(failed('BackupNotFound', error.message.replace(/^invalid request: /, '')));
+    throw error;
+  }
+}

@@ -1,0 +1,50 @@
+/** Sends Operation resources to the control plane, and deletes the pod and claim of a member that it has released. */
+import { SECOND } from '../../base/units.ts';
+import { listAt, textAt } from '../../model/paths.ts';
+import { isDeleting, OWNER_LABEL } from '../plan/objects.ts';
+import type { Outcome } from '../plan/status.ts';
+import { reconcileJob } from './backups.ts';
+import type { Scope } from './scope.ts';
+
+/** The member is outside its replica set and its data is discarded, so it needs no clean shutdown. */
+const GRACE_SECONDS = 20;
+/** A pod that outlasts its grace period by this much is on a node that does not answer. */
+const FORCE_AFTER = 10 * SECOND;
+
+export async function reconcileOperation(scope: Scope): Promise<Outcome> {
+  const outcome = await reconcileJob(scope);
+  const pod = textAt(scope.status, 'releasedPod');
+  if (pod === undefined || outcome.phase !== 'Running') return outcome;
+  return { ...outcome, message: await deleteReleased(scope, pod) };
+}
+
+/** Returns what the replacement waits for. */
+async function deleteReleased(scope: Scope, name: string): Promise<string> {
+  const database = textAt(scope.resource.spec, 'mongodbResourceRef', 'name');
+  const [claim, pod] = [
+    scope.get('PersistentVolumeClaim', `${scope.namespace}/data-${name}`),
+    scope.get('Pod', `${scope.namespace}/${name}`),
+  ].map((object) => (object?.metadata.labels?.[OWNER_LABEL] === database ? object : undefined));
+  // Recorded first, because their successors have the same names.
+  if (scope.resource.status?.['replaced'] === undefined)
+    await scope.saveStatus({ replaced: { claimUid: claim?.metadata.uid, podUid: pod?.metadata.uid } });
+  const replaced = (field: string): string | undefined => textAt(scope.resource.status, 'replaced', field);
+  const oldClaim = claim?.metadata.uid === replaced('claimUid') ? claim : undefined;
+  if (oldClaim !== undefined && !isDeleting(oldClaim)) {
+    await scope.writer.delete(oldClaim);
+    await scope.event('Normal', 'Deleted', `Deleted PersistentVolumeClaim ${oldClaim.metadata.name}`);
+  }
+  // Any scheduled pod of this name keeps the old claim from going.
+  const holdsClaim =
+    oldClaim !== undefined &&
+    listAt(pod?.status, 'conditions').some(
+      (item) => textAt(item, 'type') === 'PodScheduled' && textAt(item, 'status') === 'True',
+    );
+  if (pod === undefined || !(holdsClaim || pod.metadata.uid === replaced('podUid')))
+    return `Waiting for pod ${name} to start with an empty volume`;
+  const remaining = Date.parse(pod.metadata.deletionTimestamp ?? '') - Date.now();
+  if (remaining < -FORCE_AFTER) await scope.writer.delete(pod, 'Background', 0);
+  else if (!isDeleting(pod) || remaining > GRACE_SECONDS * SECOND)
+    await scope.writer.delete(pod, 'Background', GRACE_SECONDS);
+  return `Deleting pod ${name} and its volume`;
+}

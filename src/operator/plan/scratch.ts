@@ -1,0 +1,80 @@
+/** The scratch MongoDB of a restore drill. It runs like its source, but no client of the source can reach it by mistake. */
+import { scratchNameInPods } from '../../model/kinds/drill.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { merge } from './merge.ts';
+import { type KubeObject, type Manifest, ownedBy } from './objects.ts';
+import { OPERATOR_ANNOTATION, operatorOf } from './ownership.ts';
+import { CONTAINER } from './statefulSet.ts';
+
+/** The uid of the drill in the control plane. */
+export const DRILL_ANNOTATION = 'belay.dev/drill';
+
+const COPIED = ['opsManager', 'cloudManager', 'credentials', 'clusterDomain', 'persistent', 'storage'];
+const POD_SPECS = ['podSpec', 'shardPodSpec', 'configSrvPodSpec', 'mongosPodSpec'];
+const SHAPE = [
+  ...['type', 'version', 'members', 'shardCount', 'mongodsPerShardCount', 'configServerCount', 'mongosCount'],
+  ...['maintenance', 'dataSource', 'additionalMongodConfig'],
+];
+
+const pick = (from: unknown, keys: readonly string[]): Loose =>
+  Object.fromEntries(Object.entries(mapAt(from)).filter(([key]) => keys.includes(key)));
+
+/** A Service or a disruption budget may select the source's pods by these labels. */
+const withoutLabels = (podSpec: unknown): Loose | undefined =>
+  isMap(podSpec)
+    ? merge(podSpec, podSpec['podTemplate'] && { podTemplate: { metadata: { labels: null } } })
+    : undefined;
+
+function statefulSetOf(owner: unknown, memory: string | undefined): Loose {
+  const resources = { limits: { memory }, requests: { memory } };
+  return {
+    spec: merge(pick(mapAt(owner, 'statefulSet', 'spec'), ['template', 'volumeClaimTemplates']), {
+      template: { metadata: { labels: null }, spec: { containers: [{ name: CONTAINER, resources }] } },
+    }),
+  };
+}
+
+/** `drill` is the RestoreDrill of the control plane, whose status gives the topology, version and backup. */
+export function scratchOf(source: KubeObject, drill: Loose): Manifest {
+  const { spec = {}, metadata } = source;
+  const name = scratchNameInPods(metadata.name);
+  const wanted = mapAt(drill, 'status', 'scratchSpec');
+  const memory = textAt(drill, 'spec', 'memory');
+  const header = ownedBy(source, 'MongoDB', name);
+  const options = (component: unknown): Loose => pick(component, ['additionalMongodConfig']);
+  const sharded = wanted['type'] === 'ShardedCluster' && {
+    shard: { ...pick(spec['shard'], ['storage']), ...options(wanted['shard']) },
+    configSrv: { ...pick(spec['configSrv'], ['storage']), ...options(wanted['configSrv']) },
+    shardSpecificPodSpec: listAt(spec, 'shardSpecificPodSpec').map(withoutLabels),
+    shardOverrides: Array.from({ length: Number(wanted['shardCount']) }, (_, index) => {
+      const own = listAt(spec, 'shardOverrides').find((item) =>
+        listAt(item, 'shardNames').includes(`${metadata.name}-${index}`),
+      );
+      return {
+        shardNames: [`${name}-${index}`],
+        podSpec: withoutLabels(mapAt(own)['podSpec']),
+        statefulSet: statefulSetOf(own, memory),
+        ...options(
+          listAt(wanted, 'shardOverrides').find((item) => listAt(item, 'shardIndexes').includes(index)),
+        ),
+      };
+    }),
+  };
+  const operator = operatorOf(source);
+  const annotations = {
+    [DRILL_ANNOTATION]: textAt(drill, 'metadata', 'uid') ?? '',
+    'belay.dev/delete-volumes': 'true',
+    ...(operator && { [OPERATOR_ANNOTATION]: operator }),
+  };
+  return {
+    ...header,
+    metadata: { ...header.metadata, annotations },
+    spec: {
+      ...pick(spec, COPIED),
+      ...Object.fromEntries(POD_SPECS.map((field) => [field, withoutLabels(spec[field])])),
+      ...pick(wanted, SHAPE),
+      ...sharded,
+      statefulSet: statefulSetOf(spec, memory),
+    },
+  };
+}

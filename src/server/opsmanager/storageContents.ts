@@ -1,0 +1,162 @@
+/** Lists the backups in a project's storages, and imports the one that a new database or a Restore names. */
+import { BelayError } from '../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
+import { mapAt } from '../../model/paths.ts';
+import { backupSpecOf, backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
+import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
+import { selectInStorage } from '../../mongodb/plan/backup/storageSource.ts';
+import { backupsOn } from '../admission/backups.ts';
+import type { ApiDeps } from '../deps.ts';
+import { type Entry, importAll, listStorage, withExisting } from '../rest/backupImport.ts';
+import type { Json } from '../rest/routes.ts';
+import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
+import { databaseOf, ownObject, owns } from './objects.ts';
+import { listObjects } from './records.ts';
+import type { ProjectCall, ProjectRoute } from './route.ts';
+
+/** Listing reads the metadata of every backup, so a result is reused: longer for display than for a restore. */
+const SHOWN_FOR: Millis = 10 * MINUTE;
+const RESTORED_FOR: Millis = 15 * SECOND;
+/** Shorter than the operator's timeout. A longer listing continues, and a later request collects it. */
+const WAIT: Millis = 10 * SECOND;
+const MAX_SHOWN = 200;
+
+interface Listing {
+  readonly key: string;
+  readonly found: ReturnType<typeof listStorage>;
+  /** When a request first got the result. */
+  collectedAt?: Millis;
+}
+
+/** By the uid of the storage. */
+const listings = new WeakMap<ApiDeps['store'], Map<string, Listing>>();
+
+/** Another `revision` discards the earlier result. Throws 409 while the listing runs. */
+async function contentsOf(
+  deps: ApiDeps,
+  storage: StoredObject,
+  maxAge: Millis,
+  revision: string,
+): Promise<readonly Entry[]> {
+  const { store, clock } = deps;
+  const { uid, name, generation } = storage.metadata;
+  const known = listings.get(store) ?? new Map<string, Listing>();
+  listings.set(store, known);
+  for (const [id, { collectedAt = clock.now() }] of known)
+    if (clock.now() - collectedAt > SHOWN_FOR) known.delete(id);
+  const [id, key] = [`${uid}/${maxAge}`, `${generation}/${revision}`];
+  let listing = known.get(id);
+  if (listing?.key !== key || clock.now() - (listing.collectedAt ?? clock.now()) > maxAge) {
+    listing = { key, found: listStorage(deps, storage) };
+    known.set(id, listing);
+  }
+  const timeout = Promise.withResolvers<null>();
+  const cancel = clock.at(clock.now() + WAIT, () => timeout.resolve(null));
+  const found = await Promise.race([listing.found, timeout.promise])
+    .catch((error: unknown) => {
+      known.delete(id);
+      if (!(error instanceof BelayError)) throw error;
+      throw new ApiError(
+        409,
+        'STORAGE_UNAVAILABLE',
+        `BackupStorage ${name} cannot be listed: ${error.message}`,
+      );
+    })
+    .finally(cancel);
+  if (found === null)
+    throw new ApiError(409, 'STORAGE_BEING_LISTED', `BackupStorage ${name} is being listed`);
+  listing.collectedAt ??= clock.now();
+  return withExisting(deps, storage, found);
+}
+
+async function storageNamed({ deps, project }: ProjectCall, name: string): Promise<StoredObject> {
+  const storage = await ownObject(deps.store, project, 'BackupStorage', name);
+  if (storage === null) throw notFound(`BackupStorage ${name}`);
+  return storage;
+}
+
+const nameOf = ({ existing, name }: Entry): string => existing?.metadata.name ?? name;
+
+async function listContents(call: ProjectCall): Promise<Json> {
+  const { deps, query } = call;
+  const storage = await storageNamed(call, call.param('name'));
+  const listed = await contentsOf(deps, storage, SHOWN_FOR, query['revision'] ?? '');
+  // Backup objects are newer than the listing.
+  const stored = (await backupsOn(deps.store, storage.metadata)).map((backup) => ({
+    name: backup.metadata.name,
+    spec: backupSpecOf(backup),
+    status: backupStatusOf(backup),
+  }));
+  const all = [...stored, ...listed.filter(({ existing }) => existing === undefined)]
+    .filter(({ status }) => status.state === 'Succeeded')
+    .map(({ name, spec, status }) => ({
+      name,
+      database: status.source?.name,
+      directory: status.prefix,
+      type: spec.type,
+      version: status.mongodbVersion,
+      shardCount: status.source?.replicaSets.filter(({ role }) => role === 'shardServer').length || undefined,
+      sizeBytes: status.sizeBytes,
+      restoreTo: status.restoreTo ?? '',
+      restorableUntil: status.restorableUntil,
+      problem: status.problem?.message,
+    }))
+    .sort((a, b) => b.restoreTo.localeCompare(a.restoreTo) || a.name.localeCompare(b.name));
+  return { totalCount: all.length, results: all.slice(0, MAX_SHOWN) };
+}
+
+/** A database that exists keeps its source, so that applying its resource again restores nothing. */
+async function resolveDataSource(call: ProjectCall): Promise<Json> {
+  const { deps, project, audit } = call;
+  const wanted = parse(storageSourceSchema.required({ database: true }), call.body);
+  const database = await databaseOf(deps.store, project);
+  audit.changed = false;
+  if (database?.metadata.deletionTimestamp === null)
+    return { dataSource: mapAt(database.spec)['dataSource'] ?? null };
+  const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
+  const candidates = entries.map((entry) => ({
+    entry,
+    name: nameOf(entry),
+    // A drill's verdict is not in the storage.
+    status: {
+      ...entry.status,
+      problem: entry.status.problem ?? (entry.existing && backupStatusOf(entry.existing).problem),
+    },
+  }));
+  const chosen = selectInStorage(candidates, wanted);
+  if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);
+  const { backup, pointInTime } = chosen.value;
+  audit.changed = (await importAll(deps, [backup.entry])).length > 0;
+  audit.target = `Backup/${backup.name}`;
+  return { dataSource: { backup: backup.name, pointInTime } };
+}
+
+/** Imports a backup that so far is only listed in one of the project's storages. */
+export async function importNamed({ deps, project }: ProjectCall, name: string | undefined): Promise<void> {
+  const { namespace } = project;
+  if (name === undefined || (await deps.store.get({ kind: 'Backup', namespace, name })) !== null) return;
+  for (const storage of await listObjects(deps.store, { kind: 'BackupStorage', namespace })) {
+    if (!owns(project, storage) || storageStatusOf(storage).phase !== 'Ready') continue;
+    const entries = await contentsOf(deps, storage, RESTORED_FOR, '');
+    const entry = entries.find((one) => one.name === name);
+    if (entry !== undefined) return void (await importAll(deps, [entry]));
+  }
+}
+
+export const CONTENT_ROUTES: readonly ProjectRoute[] = [
+  {
+    method: 'GET',
+    path: '/belay/backupstorages/:name/contents',
+    action: 'listBackupStorageContents',
+    handle: listContents,
+  },
+  {
+    method: 'POST',
+    path: '/belay/dataSource',
+    action: 'resolveDataSource',
+    polled: true,
+    handle: resolveDataSource,
+  },
+];

@@ -1,0 +1,13 @@
+/** Lets the control plane reach a storage while no pod can, as in a new cluster that has only the bucket. */
+
+import { textAt } from '../model/paths.ts';
+import type { LocalAccess } from '../mongodb/effects/backup/storages.ts';
+import { managerOf } from './admission/managed.ts';
+
+export const LOCAL_ACCESS: LocalAccess = {
+  // The control plane's own files and cloud identity are never used.
+  serves: (storage) =>
+    managerOf(storage) !== undefined && textAt(storage.spec, 'credentialsSecretRef', 'name') !== undefined,
+  run: async (command, timeoutMillis) =>
+    (await import('../agent/storage/run.ts')).runStorageCommand(command, timeoutMillis),
+};

@@ -1,0 +1,158 @@
+/** Restores, drills and the loss of the whole cluster, with kubectl and Helm alone. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
+import {
+  advised,
+  follow,
+  paste,
+  resource,
+  runSection,
+  s3Keys,
+  s3Storage,
+} from '../support/kubernetes/recovery.ts';
+import { startS3, type TestS3 } from '../support/s3.ts';
+
+const NODE_ADDRESS = '10.244.0.1';
+const mongodbResourceRef = { name: 'orders' };
+let belay: Installation;
+let s3: TestS3;
+let secret: string;
+
+const items = async () => (await belay.connect(secret)).db('shop').collection('items');
+const write = async (written: string) => (await items()).insertOne({ written });
+const written = async () => (await items()).distinct('written');
+const field = (name: string, path: string) => belay.kubectl('get', name, `-o=jsonpath={.status.${path}}`);
+
+async function backUp(name: string): Promise<string> {
+  await belay.apply(resource('Backup', name, { mongodbResourceRef }));
+  return String((await belay.phase(`backups.belay.dev/${name}`, 'Succeeded')).status?.['pbmName']);
+}
+
+async function scratchIsGone(): Promise<void> {
+  const left = async () => (await belay.kubectl('get', 'mdb,pods,pvc', '-o=name')).includes('drill-');
+  await until('the scratch database to go', async () => !(await left()));
+}
+
+describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
+  beforeAll(async () => {
+    s3 = await startS3({ address: NODE_ADDRESS });
+    belay = await Installation.create('lost');
+    const backup = { storage: 'main', drill: { memory: '1Gi' } };
+    await belay.apply(s3Keys(s3), s3Storage(s3), mongodb('orders', { members: 1, backup }));
+    await belay.phase('mdb/orders', 'Running');
+    secret = await belay.addUser('orders');
+    await write('first');
+    await backUp('nightly');
+  });
+  afterAll(async () => {
+    await belay?.remove();
+    await s3?.close();
+  });
+
+  test('a drill validates the backup in a scratch database, and removes it', async () => {
+    await runSection(belay, 'Test a backup');
+    expect((await belay.get('restoredrill/first-drill')).status).toMatchObject({
+      backup: 'nightly',
+      documents: 1,
+      matched: 1,
+    });
+    await scratchIsGone();
+  });
+
+  test('a scheduled drill reports a query that fails', async () => {
+    const drill = { cron: '* * * * *', query: { collection: 'shop.items', minCount: 5 } };
+    await belay.patch('mdb/orders', { spec: { backup: { drill } } });
+    await until('the scratch database', async () => (await belay.list('mdb')).length === 2);
+    await belay.patch('mdb/orders', { spec: { backup: { drill: { cron: null } } } });
+    expect(await until('the result', () => field('mdb/orders', 'drills.lastFailed.message'))).toContain(
+      'expected at least 5',
+    );
+    await scratchIsGone();
+  });
+
+  test('a restore that fails returns to the previous data', async () => {
+    const pbmName = await backUp('broken');
+    await write('second');
+    const files = (await s3.keys()).filter((key) => key.includes(pbmName) && key.includes('shop.items'));
+    expect(files).not.toEqual([]);
+    await belay.apply(resource('Restore', 'broken', { mongodbResourceRef, backup: 'broken' }));
+    await until(
+      'the check of the backup to pass',
+      async () => !['', 'verifyBackup'].includes(await field('restores.belay.dev/broken', 'stage')),
+    );
+    for (const key of files) await s3.empty(key);
+    expect((await belay.phase('restores.belay.dev/broken', 'Failed')).status).toMatchObject({
+      rolledBack: true,
+    });
+    await belay.phase('mdb/orders', 'Running');
+    expect(await written()).toEqual(['first', 'second']);
+  });
+
+  test('a restore is undone', async () => {
+    await runSection(belay, 'Restore in place');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await written()).toEqual(['first']);
+    await belay.apply(resource('Restore', 'undo', { mongodbResourceRef, undo: 'rewind' }));
+    await belay.phase('restores.belay.dev/undo', 'Succeeded');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await written()).toEqual(['first', 'second']);
+  });
+
+  test('the only member is not replaced; when its pod cannot return, the advice leads to a restore', async () => {
+    await backUp('latest');
+    await belay.apply(
+      resource('Operation', 'only', { mongodbResourceRef, type: 'Replace', member: 'orders-0' }),
+    );
+    expect((await belay.phase('operation/only', 'Failed')).status?.message).toContain('the only member');
+    await belay.kubectl('create', 'quota', 'no-pods', '--hard=pods=0');
+    await belay.kubectl('delete', 'pod/orders-0');
+    await paste(await advised(belay, 'orders', 'DeclareHostLost'));
+    await belay.kubectl('delete', 'quota/no-pods');
+    await follow(belay, 'orders', 'RestoreBackup');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await written()).toEqual(['first', 'second']);
+  });
+
+  test('a new installation recovers the latest saved write from the bucket alone', async () => {
+    await belay.patch('mdb/orders', { spec: { backup: { pitr: { enabled: true, oplogSpan: '1m' } } } });
+    await belay.phase('mdb/orders', 'Running');
+    await backUp('base');
+    await write('only in the oplog');
+    const expected = await written();
+    const time = Date.now() + 1000;
+    await until('the saved oplog', async () =>
+      (await field('mdb/orders', 'backup.restorable[*].to')).split(' ').some((to) => Date.parse(to) > time),
+    );
+    await belay.remove();
+
+    belay = await Installation.create('found');
+    await belay.apply(s3Keys(s3));
+    await runSection(belay, 'A new cluster with only the bucket', (file) =>
+      file
+        .replace('https://s3.example.com', s3.endpointUrl)
+        .replace('belay-backups', s3.bucket)
+        .replace('members: 3', 'members: 1'),
+    );
+    secret = await belay.addUser('orders');
+    expect(await written()).toEqual(expected);
+  });
+
+  test('a dataSource that matches nothing or two databases creates no pod, and a listed backup is restored by name', async () => {
+    await backUp('new');
+    const refusal = async (dataSource: object): Promise<string | undefined> => {
+      await belay.apply(mongodb('copy', { members: 1, dataSource: { storage: 'main', ...dataSource } }));
+      return (await belay.phase('mdb/copy', 'Failed')).status?.message;
+    };
+    expect(await refusal({})).toContain('has no backup of copy; it has backups of orders in');
+    expect(await refusal({ database: 'orders' })).toContain('set directory to');
+    expect(await belay.kubectl('get', 'statefulsets', '-o=name')).not.toContain('copy');
+
+    const backup = await field('backupstorage/main', 'contents[-1].name');
+    await belay.apply(resource('Restore', 'oldest', { mongodbResourceRef, backup }));
+    await belay.phase('restores.belay.dev/oldest', 'Succeeded');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await written()).toEqual(['first']);
+  });
+});
