@@ -14,7 +14,7 @@ import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
-import type { MonitorQuery, MonitorResults } from './monitor.ts';
+import type { MonitorQuery, MonitorResult } from './monitor.ts';
 import type { TunnelReply, TunnelRequest } from './tunnel.ts';
 
 /** Request handlers. A BelayError is returned to the caller with its code. */
@@ -34,7 +34,7 @@ export interface AgentHandlers {
   /** Renews and stores the certificate and trust bundle. */
   renewIdentity(): Promise<void>;
   observe(serviceId: string): Promise<MemberFacts>;
-  monitor?(query: MonitorQuery): MonitorResults[keyof MonitorResults];
+  monitor?(query: MonitorQuery): MonitorResult | Promise<MonitorResult>;
   tunnel?(request: TunnelRequest): Promise<TunnelReply>;
   certificateFile?(path: string): Promise<string> | undefined;
   services(): readonly ServiceFacts[];

@@ -1,4 +1,4 @@
-/** Queries for samples and logs. Agents answer them on demand, so monitoring causes no report and no reconcile. */
+/** Queries for samples, logs and database names. Agents answer them on demand, so monitoring causes no report and no reconcile. */
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { flag, list, number, object, text, union } from './wire.ts';
@@ -7,11 +7,13 @@ export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 /** One hour. */
 export const SAMPLES_KEPT = 240;
 export const MAX_LOG_LINES = 1_000;
+const MAX_DATABASES = 100_000;
 /** A log file's id and a byte offset in it. */
 export const LOG_CURSOR: RegExp = /^([0-9a-f]{1,16})-(\d{1,15})$/;
 
 export type MonitorQuery =
   | { readonly kind: 'latest' }
+  | { readonly kind: 'databases'; readonly serviceId: string }
   | { readonly kind: 'samples'; readonly serviceId: string; readonly since: Millis }
   | {
       readonly kind: 'log';
@@ -22,6 +24,7 @@ export type MonitorQuery =
 
 export const monitorQuery = union<MonitorQuery>('kind', {
   latest: object({}),
+  databases: object({ serviceId: text }),
   samples: object({ serviceId: text, since: number }),
   log: object({
     serviceId: text,
@@ -64,12 +67,16 @@ export type LogPage = Readonly<z.output<typeof logPage>>;
 export interface MonitorResults {
   /** Leaves out members without a recent measurement. */
   readonly latest: readonly MemberStatistics[];
+  readonly databases: readonly string[];
   readonly samples: readonly Sample[];
   readonly log: LogPage;
 }
 
+export type MonitorResult = MonitorResults[keyof MonitorResults];
+
 export const monitorResults: { readonly [K in keyof MonitorResults]: z.ZodType<MonitorResults[K]> } = {
   latest: list(statistics),
+  databases: list(text, MAX_DATABASES),
   samples: list(sample, SAMPLES_KEPT),
   log: logPage,
 };

@@ -34,10 +34,14 @@ export class AgentMonitor {
       this.#count(host, -1);
     }
     if (result != null) return decode<MonitorResults[K]>(monitorResults[query.kind], result, 'result');
-    throw new BelayError('Unsupported', `the agent of host ${host} is too old to serve logs and samples`, {
-      retry: 'never',
-      fix: 'upgrade Belay on that host; its members keep running',
-    });
+    throw new BelayError(
+      'Unsupported',
+      `the agent of host ${host} is too old to serve ${query.kind === 'databases' ? 'database names' : 'logs and samples'}`,
+      {
+        retry: 'never',
+        fix: 'upgrade Belay on that host; its members keep running',
+      },
+    );
   }
 
   #count(host: string, change: number): void {

@@ -87,6 +87,13 @@ export class OpsManagerClient {
     return this.call('PUT', `/groups/${project}/automationConfig`, config);
   }
 
+  /** Like `edit`, by a client that decodes the config into the structs of MongoDB's Go library. */
+  async editTyped(project: string, change: (config: Document) => unknown): Promise<Document> {
+    const config = asTyped(await this.call('GET', `/groups/${project}/automationConfig`));
+    await change(config);
+    return this.call('PUT', `/groups/${project}/automationConfig`, config);
+  }
+
   /** Polls the status, by default until every process has reached the goal version. */
   async until(
     project: string,
@@ -100,6 +107,39 @@ export class OpsManagerClient {
     }
   }
 }
+
+/** Drops the `belay` section, and adds the zero values of the fields that the Go library always sends. */
+export const asTyped = ({ belay: _, ...config }: Document): Document => ({
+  cpsModules: null,
+  onlineArchiveModules: null,
+  ...config,
+  auth: {
+    authoritativeSet: false,
+    autoAuthMechanism: '',
+    autoAuthRestrictions: null,
+    disabled: false,
+    usersDeleted: null,
+    ...config.auth,
+    usersWanted: config.auth.usersWanted.map((user: Document) => ({
+      authenticationRestrictions: null,
+      ...user,
+    })),
+  },
+  processes: config.processes.map((process: Document) => ({
+    disabled: false,
+    manualMode: false,
+    ...process,
+    args2_6: { net: {}, systemLog: {}, ...process.args2_6 },
+  })),
+  sharding: config.sharding.map((cluster: Document) => ({
+    collections: null,
+    draining: null,
+    managedSharding: false,
+    tags: null,
+    ...cluster,
+    shards: cluster.shards.map((shard: Document) => ({ tags: null, ...shard })),
+  })),
+});
 
 const atGoal = ({ goalVersion, processes }: AutomationStatus): boolean =>
   processes.every((process) => process.lastGoalVersionAchieved === goalVersion);

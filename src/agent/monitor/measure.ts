@@ -29,6 +29,14 @@ export async function readActivity(client: MongoClient): Promise<Activity> {
   };
 }
 
+export async function readDatabaseNames(client: MongoClient): Promise<readonly string[]> {
+  const { databases } = await client
+    .db()
+    .admin()
+    .listDatabases({ nameOnly: true, maxTimeMS: OBSERVE_TIMEOUT });
+  return databases.map(({ name }) => name);
+}
+
 export async function readOplog(client: MongoClient): Promise<Oplog> {
   const oplog = client.db('local').collection<{ ts: Timestamp }>('oplog.rs');
   const limit = { maxTimeMS: OBSERVE_TIMEOUT };

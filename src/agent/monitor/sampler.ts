@@ -1,13 +1,14 @@
 /** Keeps the last hour of a member's samples in memory. */
 import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
+import { BelayError } from '../../base/error.ts';
 import { hash } from '../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../channel/monitor.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import { bounded } from '../clock.ts';
 import type { Space } from '../host/space.ts';
-import { type Activity, type Oplog, readActivity, readOplog } from './measure.ts';
+import { type Activity, type Oplog, readActivity, readDatabaseNames, readOplog } from './measure.ts';
 
 const OPLOG_INTERVAL: Millis = MINUTE;
 
@@ -24,7 +25,8 @@ export class Sampler {
   readonly #options: SamplerOptions;
   readonly #samples: Sample[] = [];
   /** Clients with an unanswered read. A second read would take the observer's connection. */
-  readonly #busy = new WeakSet<MongoClient>();
+  readonly #busy = new WeakMap<MongoClient, Promise<unknown>>();
+  #listing: Promise<readonly string[] | null> | null = null;
   #activity: Activity | null = null;
   #oplog: Oplog | null = null;
   #oplogAt: Millis = 0;
@@ -48,8 +50,27 @@ export class Sampler {
     return this.#samples.filter(({ at }) => at > time);
   }
 
+  /** Concurrent callers share one read. */
+  async databaseNames(): Promise<readonly string[]> {
+    this.#listing ??= this.#list().finally(() => {
+      this.#listing = null;
+    });
+    const names = await this.#listing;
+    if (names === null) throw new BelayError('NotReady', 'the member did not list its databases');
+    return names;
+  }
+
   close(): void {
     this.#cancel();
+  }
+
+  async #list(): Promise<readonly string[] | null> {
+    const { clock, client: current } = this.#options;
+    for (let client = current(); client !== null && this.#busy.has(client); client = current()) {
+      const settled = Promise.allSettled([this.#busy.get(client)]);
+      if ((await bounded(clock, settled).catch(() => null)) === null) return null;
+    }
+    return this.#read(readDatabaseNames);
   }
 
   #schedule(delay: Millis): void {
@@ -84,8 +105,8 @@ export class Sampler {
   async #read<T>(read: (client: MongoClient) => Promise<T>): Promise<T | null> {
     const client = this.#options.client();
     if (client === null || this.#busy.has(client)) return null;
-    this.#busy.add(client);
     const reply = read(client).finally(() => this.#busy.delete(client));
+    this.#busy.set(client, reply);
     return bounded(this.#options.clock, reply).catch(() => null);
   }
 }

@@ -113,7 +113,6 @@ function groupProblems(name: string, spec: Loose): readonly Problem[] {
     const set = textAt(group, 'replicaSet');
     if (routers !== (set === undefined))
       refuse('replicaSet', 'is required, except for the routers, which have none');
-    else if (!sharded && set !== name) refuse('replicaSet', `must be ${name}, the name of the database`);
     else if (names.has(set ?? '')) refuse('replicaSet', `${set} is already the name of another component`);
     if (set !== undefined) names.add(set);
   }

@@ -48,6 +48,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     uid: metadata.uid,
     namespace: metadata.namespace,
     name: metadata.name,
+    ...setNameOf(source),
     generation: metadata.generation,
     ...(spec.dataSource === undefined ? {} : { clone: true }),
     type: spec.type,
@@ -86,6 +87,11 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
   };
+}
+
+function setNameOf({ metadata, spec }: DesiredSource): Pick<Desired, 'replicaSetName'> {
+  const name = spec.type === 'ShardedCluster' ? undefined : spec.kubernetes?.groups[0]?.replicaSet;
+  return name === undefined || name === metadata.name ? {} : { replicaSetName: name };
 }
 
 function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernetes'> {

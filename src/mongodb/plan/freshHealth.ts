@@ -31,6 +31,7 @@ export function freshHealth(
   const all = members.map(({ name, role, replicaSet = '', host, port }, i) => {
     const group = {
       name: replicaSet,
+      memberPrefix: replicaSet,
       role: ROLES[role ?? 'replica'],
       shardIndex: null,
     } as const;

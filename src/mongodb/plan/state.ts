@@ -45,7 +45,11 @@ export function initialState(desired: Desired): State {
 }
 
 /** The initial state of a replica set; null for the router group. */
-export function plannedSet({ name, role, shardIndex }: Omit<Group, 'component'>): ReplicaSetState | null {
+export function plannedSet({
+  name,
+  role,
+  shardIndex,
+}: Pick<Group, 'name' | 'role' | 'shardIndex'>): ReplicaSetState | null {
   if (role === 'router') return null;
   return {
     name,
@@ -61,7 +65,7 @@ export function plannedSet({ name, role, shardIndex }: Omit<Group, 'component'>)
 
 export function plannedMember(group: Omit<Group, 'component'>, index: number): MemberState {
   return {
-    name: memberName(group.name, index),
+    name: memberName(group.memberPrefix, index),
     index,
     role: group.role,
     replicaSet: group.name,
@@ -84,7 +88,7 @@ function listedMembers(
   existing: readonly MemberState[],
   firstIndex: number,
 ): readonly MemberState[] {
-  const { prefix = group.name, processes = [] } = group.pods ?? {};
+  const { memberPrefix: prefix, pods: { processes = [] } = {} } = group;
   const taken = new Set(existing.map((member) => processOf(group, member)));
   const names = new Set(existing.map(({ name }) => name));
   return processes

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, placed } from '../../../test/support/plan/fixtures.ts';
 import { hostPort } from '../../base/address.ts';
+import { successorOf } from './membership/substitutes.ts';
 import { initialState, withMember } from './state.ts';
 import {
   connectionString,
@@ -29,6 +30,17 @@ test('A7.4 URI-02 IPv6 addresses stand in brackets, in the set’s configuration
   expect(connectionString(state, d)).toBe(
     'mongodb://db1:27017,[fd00::2]:27018,db3:27017/?replicaSet=orders&tls=true',
   );
+});
+
+test('the replica set has its own name, and members are named after the database', () => {
+  const d = desired({ replicaSetName: 'My_Set' });
+  const state = placed(d);
+  const members = [...state.members, successorOf(state, state.members[0]!)];
+  expect(members.map(({ name, replicaSet }) => `${replicaSet}/${name}`)).toEqual(
+    [0, 1, 2, 3].map((i) => `My_Set/orders-${i}`),
+  );
+  expect(initialConfig(state, d)).toMatchObject({ _id: 'My_Set', members: { length: 3 } });
+  expect(connectionString(state, d)).toContain('?replicaSet=My_Set&');
 });
 
 test('TLS-08 the connection string asks for TLS exactly where members prefer or require it', () => {

@@ -8,19 +8,22 @@ import type { Desired, DesiredComponent, DesiredMember, DesiredShards, MemberSta
 
 /** A replica set, or the routers of a sharded cluster. */
 export interface Group {
-  /** The replica set name, and the prefix of the member names. */
+  /** The replica set name, which need not be a DNS name. */
   readonly name: string;
+  /** The start of the member names. It derives from the database's name. */
+  readonly memberPrefix: string;
   readonly role: MemberRole;
   readonly shardIndex: number | null;
   readonly component: DesiredComponent;
-  /** On Kubernetes: the prefix of the member names, and one process per member. */
-  readonly pods?: { readonly prefix: string; readonly processes: readonly PodProcess[] };
+  /** On Kubernetes: one process per member. */
+  readonly pods?: { readonly processes: readonly PodProcess[] };
 }
 
-/**
- * The groups in creation and rollout order: config servers, shards, routers. An unsharded replica set is named after
- * the resource, as with the Kubernetes operator.
- */
+/** The name of an unsharded database's replica set. */
+export const replicaSetName = (desired: Pick<Desired, 'name' | 'replicaSetName'>): string =>
+  desired.replicaSetName ?? desired.name;
+
+/** The groups in creation and rollout order: config servers, shards, routers. */
 export function groupsOf(desired: Desired): readonly Group[] {
   const found = groups.get(desired);
   if (found !== undefined) return found;
@@ -35,21 +38,24 @@ function makeGroups(desired: Desired): readonly Group[] {
   if (sharded === null) {
     const { members, mongodConfig, memoryBytes, cpus, volumeBytes } = desired;
     const component = { members, mongodConfig, memoryBytes, cpus, volumeBytes };
-    return [{ name, role: 'replicaSet', shardIndex: null, component }];
+    return [
+      { name: replicaSetName(desired), memberPrefix: name, role: 'replicaSet', shardIndex: null, component },
+    ];
   }
+  const named = (suffix: string) => ({ name: `${name}-${suffix}`, memberPrefix: `${name}-${suffix}` });
   const shards = Array.from(
     { length: sharded.shardCount },
     (_, i): Group => ({
-      name: `${name}-s${i}`,
+      ...named(`s${i}`),
       role: 'shardServer',
       shardIndex: i,
       component: shardComponent(sharded, i),
     }),
   );
   return [
-    { name: `${name}-cfg`, role: 'configServer', shardIndex: null, component: sharded.config },
+    { ...named('cfg'), role: 'configServer', shardIndex: null, component: sharded.config },
     ...shards,
-    { name: `${name}-mongos`, role: 'router', shardIndex: null, component: sharded.router },
+    { ...named('mongos'), role: 'router', shardIndex: null, component: sharded.router },
   ];
 }
 
@@ -58,7 +64,7 @@ function withPods(all: readonly Group[], { name, sharded, kubernetes }: Desired)
   const prefixes = sharded === null ? [] : statefulSetNames(name, sharded.shardCount);
   return all.map((group, i) => {
     const { replicaSet = group.name, processes = [] } = kubernetes.groups[i] ?? {};
-    return { ...group, name: replicaSet, pods: { prefix: prefixes[i] ?? name, processes } };
+    return { ...group, name: replicaSet, memberPrefix: prefixes[i] ?? name, pods: { processes } };
   });
 }
 
@@ -83,7 +89,8 @@ export function componentOf(
 export const wantedMembers = (desired: Desired): number =>
   groupsOf(desired).reduce((sum, g) => sum + g.component.members.length, 0);
 
-export const memberName = (group: string, index: number): string => `${group}-${index}`;
+export const memberName = (prefix: string, index: number): string => `${prefix}-${index}`;
+export const memberPrefixOf = ({ name }: Pick<MemberState, 'name'>): string => name.replace(/-\d+$/, '');
 
 export const isRouter = (member: Pick<MemberState, 'role'>): boolean => member.role === 'router';
 
@@ -185,7 +192,11 @@ const DEFAULT_SETTINGS: DesiredMember = {
  * The configuration for replSetInitiate, with all members. A member that the spec dropped after the first attempt is
  * included, and removed once the replica set runs.
  */
-export function initialConfig(state: State, desired: Desired, set = desired.name): ReplSetConfig | null {
+export function initialConfig(
+  state: State,
+  desired: Desired,
+  set = replicaSetName(desired),
+): ReplSetConfig | null {
   const members: ConfigMember[] = [];
   const own = stayingMembers(state).filter((m) => m.replicaSet === set);
   const { initiating = false, initiatedVia = null } = state.replicaSets.find((r) => r.name === set) ?? {};
@@ -227,7 +238,7 @@ function stringFor(state: State, desired: Desired): string | null {
   const hosts = (settled.length > 0 ? settled : known).map(memberHost);
   if (hosts.length === 0 || hosts.includes(null)) return null;
   const tls = clientsUseTls(known, desired);
-  const set = desired.sharded === null ? [`replicaSet=${encodeURIComponent(desired.name)}`] : [];
+  const set = desired.sharded === null ? [`replicaSet=${encodeURIComponent(replicaSetName(desired))}`] : [];
   const options = [...set, ...(tls ? ['tls=true'] : [])];
   return `mongodb://${hosts.join(',')}/${options.length === 0 ? '' : `?${options.join('&')}`}`;
 }

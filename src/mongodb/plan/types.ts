@@ -54,6 +54,8 @@ export interface Desired extends DesiredExposure {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
+  /** The name of an unsharded database's replica set, if it differs from `name`. Read it with `replicaSetName`. */
+  readonly replicaSetName?: string;
   readonly generation: number;
   readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
   readonly platform: MongoDBSpec['platform'];

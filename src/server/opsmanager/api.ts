@@ -6,6 +6,7 @@ import { INPUT_LIMITS } from '../../model/input/limits.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
 import { fromFastify, problemDocument } from '../rest/problem.ts';
+import { AGENT_ROUTES, VERSIONS_ROUTE } from './agentRoutes.ts';
 import { AUTOMATION_ROUTES } from './automationRoutes.ts';
 import { BACKUP_ADMIN_ROUTES, BACKUP_CONFIG_ROUTES } from './backupConfigRoutes.ts';
 import { BACKUP_ROUTES } from './backupRoutes.ts';
@@ -13,19 +14,23 @@ import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts'
 import { DISRUPTION_ROUTE } from './disruptionRoute.ts';
 import { ApiError, errorBody, fromProblem, invalidRequest, notFound } from './errors.ts';
 import { GROUP_ROUTES, ORGANIZATION_ROUTES } from './groupRoutes.ts';
-import { INVENTORY_ROUTES, VERSIONS_ROUTE } from './inventoryRoutes.ts';
+import { INVENTORY_ROUTES } from './inventoryRoutes.ts';
 import { type ApiKey, allowsProject, readKey } from './keys.ts';
 import { projectNotFound, readProject } from './projects.ts';
 import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
+import { SNAPSHOT_ROUTES } from './snapshotRoutes.ts';
 
 const PREFIX = '/api/public/v1.0';
+const VERSION_PATH = '/api/private/unauth/version';
 /** The Ops Manager release whose API this follows. Clients choose their requests by it. */
 const SERVICE_VERSION = 'gitHash=belay; versionString=8.0.0';
 
 const PROJECT_ROUTES: readonly ProjectRoute[] = [
   ...GROUP_ROUTES,
   ...AUTOMATION_ROUTES,
+  ...AGENT_ROUTES,
   ...INVENTORY_ROUTES,
+  ...SNAPSHOT_ROUTES,
   ...BACKUP_CONFIG_ROUTES,
   ...BACKUP_ROUTES,
   DISRUPTION_ROUTE,
@@ -41,6 +46,7 @@ export const PUBLIC_ROUTES: readonly PublicRoute[] = [
 /** Clients double the leading slash when their base URL ends in one, and end some paths with one. */
 export function normalizeUrl(url: string): string {
   const single = url.replace(/^\/+/, '/');
+  if (single === VERSION_PATH) return single;
   return single.startsWith(`${PREFIX}/`) ? single.replace(/^([^?]*)\/(?=\?|$)/, '$1') : url;
 }
 
@@ -72,6 +78,10 @@ export function addOpsManagerApi(parent: FastifyInstance, deps: ApiDeps): void {
       });
   };
   void parent.register(plugin, { prefix: PREFIX });
+  // Clients ask this before they authenticate. It does not reveal Belay's own version.
+  parent.get(VERSION_PATH, (_, reply) =>
+    reply.header('x-mongodb-service-version', SERVICE_VERSION).type('text/plain').send(SERVICE_VERSION),
+  );
 }
 
 const requestLine = ({ method, url }: FastifyRequest): string => `${method} ${url.split('?')[0]}`;

@@ -31,16 +31,27 @@ function bodyOf({ body }: ProjectCall): Loose {
   throw invalidRequest([{ path: '', message: 'the body must be a JSON object' }]);
 }
 
-/** Publishes a change, honouring If-Match. */
+function concurrentModification(status: number, version: number): ApiError {
+  const detail = `the automation config is at version ${version}; read it again`;
+  return new ApiError(status, 'AUTOMATION_CONFIG_CONCURRENT_MODIFICATION', detail);
+}
+
+/** Publishes a change, honouring If-Match. `basedOn` is the version that the client read; Go sends 0 for none. */
 export async function editConfig(
   { deps, project, request, reply, audit }: ProjectCall,
   edit: (current: Published) => Published,
+  basedOn = 0,
 ): Promise<PublishResult> {
   const { 'if-match': expected = '*' } = request.headers;
-  const result = await publish(deps, project.id, (current, { goal }) => {
-    if (expected === '*' || expected === etag(goal.version)) return edit(current);
-    const detail = `the automation config is at version ${goal.version}; read it again`;
-    throw new ApiError(412, 'AUTOMATION_CONFIG_CONCURRENT_MODIFICATION', detail);
+  const result = await publish(deps, project.id, {
+    edit: (current, { version }) => {
+      if (expected === '*' || expected === etag(version)) return edit(current);
+      throw concurrentModification(412, version);
+    },
+    // A repeated PUT whose response was lost changes nothing, and succeeds.
+    beforeChange: ({ version }) => {
+      if (basedOn > 0 && basedOn < version) throw concurrentModification(409, version);
+    },
   });
   Object.assign(audit, { changed: result.changed, detail: `version ${result.version}` });
   reply.header('etag', etag(result.version));
@@ -68,10 +79,9 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
     path: '/automationConfig',
     action: 'updateAutomationConfig',
     handle: async (call) => {
-      const { config, version } = await editConfig(call, ({ resources }) => ({
-        config: bodyOf(call),
-        resources,
-      }));
+      const body = bodyOf(call);
+      const replace = ({ resources }: Published): Published => ({ config: body, resources });
+      const { config, version } = await editConfig(call, replace, Number(body['version']));
       return { version, ...config };
     },
   },

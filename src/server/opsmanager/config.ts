@@ -13,6 +13,7 @@ const list = <T extends z.ZodType>(item: T) =>
     .max(MAX_ITEMS, { error: `must have at most ${MAX_ITEMS} entries` })
     .default([]);
 const flag = z.boolean().default(false);
+const value = z.unknown().optional();
 
 const processSchema = z.object({
   name: someText(),
@@ -26,6 +27,9 @@ const processSchema = z.object({
   cluster: z.string().optional(),
   disabled: flag,
   manualMode: flag,
+  lastRestart: value,
+  lastResync: value,
+  lastCompact: value,
   args2_6: map.default({}),
 });
 
@@ -63,7 +67,6 @@ const tlsSchema = z
   .default({});
 
 /** Admission validates the values. */
-const value = z.unknown().optional();
 const componentSchema = z.strictObject({ resources: value, storage: value }).optional();
 
 /** Fields of a belay.dev/v1 MongoDB that an automation config cannot express. */

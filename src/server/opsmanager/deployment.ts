@@ -1,9 +1,11 @@
 /** Resolves the references between an automation config's processes, replica sets and sharded cluster. */
 import type { Problem } from '../../base/error.ts';
 import { DEFAULT_PORT, type MongoDBType } from '../../model/kinds/mongodb.ts';
+import { MAX_SET_NAME_LENGTH, MAX_SHARDED_NAME_LENGTH } from '../../model/kinds/mongodbRules.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import type { Loose } from '../../model/paths.ts';
 import type { Config, ConfigMember, ConfigProcess } from './config.ts';
+import { derivedId } from './records.ts';
 
 export interface Process extends ConfigProcess {
   /** Its place in the document, for errors. */
@@ -23,6 +25,7 @@ export interface ProcessGroup {
 
 export interface Deployment {
   readonly type: MongoDBType;
+  /** The name of the replica set, sharded cluster or standalone process. */
   readonly name: string;
   readonly namePath: string;
   /** For a sharded cluster: config servers, shards, routers. */
@@ -57,6 +60,16 @@ export function readDeployment(config: Config, problems: Problem[]): Deployment 
   return deployment;
 }
 
+/** The name of the deployment's MongoDB object. A name that is already valid for one stays as it is. */
+export function databaseName({ type, name }: Pick<Deployment, 'type' | 'name'>): string {
+  const most = type === 'ShardedCluster' ? MAX_SHARDED_NAME_LENGTH : MAX_SET_NAME_LENGTH;
+  const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+  const label = [...(/^[a-z]/.test(words[0] ?? '') ? [] : ['db']), ...words].join('-');
+  if (label.length <= most) return label;
+  const suffix = `-${derivedId(name).slice(0, 6)}`;
+  return label.slice(0, most - suffix.length).replace(/-$/, '') + suffix;
+}
+
 export function duplicates(entries: readonly (readonly [path: string, value: string])[]): readonly Problem[] {
   const first = new Map(entries.map(([path, value]) => [value, path] as const).reverse());
   return entries
@@ -64,7 +77,7 @@ export function duplicates(entries: readonly (readonly [path: string, value: str
     .map(([path, value]) => ({ path, message: `${value} is already used by ${first.get(value)}` }));
 }
 
-function readProcess(process: ConfigProcess, index: number): Process {
+export function readProcess(process: ConfigProcess, index: number): Process {
   const args = Object.fromEntries(
     flattenConfig(process.args2_6).map(([key, value]) => [
       key.replace(/^net\.ssl\b/, 'net.tls').replace(/^net\.tls\.PEMKeyFile$/, 'net.tls.certificateKeyFile'),
@@ -86,6 +99,8 @@ function readReplicaSet(
   all: readonly Process[],
   problems: Problem[],
 ): ProcessGroup {
+  // Backups have a directory with this name.
+  if (/^\.+$/.test(_id)) problems.push({ path: `${path}._id`, message: 'must not consist only of dots' });
   if (members.length === 0)
     problems.push({ path: `${path}.members`, message: 'must have at least one member' });
   for (const field of ['_id', 'host'] as const)
@@ -120,7 +135,12 @@ function unsharded(
       path: `${path}.args2_6.replication.replSetName`,
       message: 'needs an entry in replicaSets',
     });
-  const group = { path, replicaSet: name, processes: [process], members: [] };
+  const group = {
+    path,
+    replicaSet: databaseName({ type: 'Standalone', name }),
+    processes: [process],
+    members: [],
+  };
   return { type: 'Standalone', name, namePath: `${path}.name`, groups: [group] };
 }
 

@@ -6,6 +6,7 @@ import { labelText } from '../../model/fields.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
+import { clusterSummaries } from './inventoryRoutes.ts';
 import {
   allowsOrganization,
   allowsProject,
@@ -89,23 +90,37 @@ export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
     path: '/orgs/:orgId/groups',
     action: 'listProjects',
     handle: async (call) =>
-      page(call, await projects(call, [await organization(call, call.param('orgId'))], call.query['name'])),
+      page(
+        call,
+        (await projects(call, [await organization(call, call.param('orgId'))], call.query['name'])).map(
+          present,
+        ),
+      ),
   },
   {
     method: 'GET',
     path: '/groups',
     action: 'listProjects',
-    handle: async (call) => page(call, await projects(call, await organizations(call))),
+    handle: async (call) => page(call, (await projects(call, await organizations(call))).map(present)),
+  },
+  { method: 'GET', path: '/clusters', action: 'listAllClusters', handle: allClusters },
+  // Policies are stored, and none is enforced.
+  {
+    method: 'GET',
+    path: '/groups/availablePolicies',
+    action: 'listPolicies',
+    handle: () => ({ policies: [] }),
   },
   {
     method: 'GET',
-    path: '/groups/byName/:name',
+    // The Go client does not escape the slash in `NAMESPACE/NAME`.
+    path: '/groups/byName/*',
     action: 'getProject',
     handle: async (call) => {
-      const name = call.param('name');
-      const [found, another] = await projects(call, await organizations(call), name);
+      const name = call.param('*');
+      const [found, another] = name === '' ? [] : await projects(call, await organizations(call), name);
       if (found === undefined) throw notFound(`project ${name}`, 'GROUP_NAME_NOT_FOUND');
-      if (another === undefined) return found;
+      if (another === undefined) return present(found);
       throw new ApiError(409, 'MULTIPLE_GROUPS', `several organisations have a project ${name}; use its id`);
     },
   },
@@ -175,12 +190,30 @@ async function projects(
   { deps, key }: PublicCall,
   orgs: readonly Organization[],
   name?: string,
-): Promise<readonly Json[]> {
+): Promise<readonly Project[]> {
   const ids = new Set(orgs.map(({ id }) => id));
   const found = name
     ? await Promise.all(orgs.map(({ id }) => findProject(deps.store, id, name)))
     : await listProjects(deps.store);
-  return found.flatMap((p) => (p !== null && ids.has(p.orgId) && allowsProject(key, p) ? [present(p)] : []));
+  return found.flatMap((p) => (p !== null && ids.has(p.orgId) && allowsProject(key, p) ? [p] : []));
+}
+
+async function allClusters(call: PublicCall): Promise<Json> {
+  const orgs = await organizations(call);
+  const entries: Json[] = [];
+  for (const project of await projects(call, orgs)) {
+    const { id: groupId, name: groupName, orgId, tags } = project;
+    const orgName = orgs.find(({ id }) => id === orgId)?.name;
+    entries.push({
+      groupId,
+      groupName,
+      orgId,
+      orgName,
+      tags,
+      clusters: await clusterSummaries(call.deps.store, project),
+    });
+  }
+  return page(call, entries);
 }
 
 /** The operator names projects `NAMESPACE/NAME`. */

@@ -1,32 +1,71 @@
-/** Agents, hosts and clusters. They are views of the project's deployment. */
+/** Hosts, their databases, and clusters. They are views of the project's deployment. */
 import { z } from 'zod';
+import { hostPort } from '../../base/address.ts';
+import type { Agents } from '../../channel/agents.ts';
+import type { Store } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
+import { AgentMonitor } from '../agentMonitor.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, notFound, parse } from './errors.ts';
 import { databaseOf } from './objects.ts';
-import type { Project } from './projects.ts';
+import { deploymentName, type Project } from './projects.ts';
 import { derivedId } from './records.ts';
-import { type ProjectCall, type ProjectRoute, type PublicRoute, page } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page } from './route.ts';
 import { memberOf } from './status.ts';
 
-type Entity = Json & { readonly id: string };
-
-export const VERSIONS_ROUTE: PublicRoute = {
-  method: 'GET',
-  path: '/softwareComponents/versions',
-  action: 'getVersions',
-  handle: ({ deps }) => ({ automationVersion: deps.version, automationMinimumVersion: deps.version }),
-};
+export type Entity = Json & { readonly id: string };
 
 export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
-  { method: 'GET', path: '/agents/:type', action: 'listAgents', handle: (call) => page(call, agents(call)) },
   {
     method: 'GET',
     path: '/hosts',
     action: 'listHosts',
-    handle: async (call) => page(call, await hosts(call)),
+    handle: async (call) => {
+      const all = await hosts(call);
+      const { clusterId: id } = call.query;
+      if (!id || id === clusterId(call.project)) return page(call, all);
+      const set = await cluster(call, id);
+      return page(
+        call,
+        all.filter((one) => one['replicaSetName'] === set['replicaSetName']),
+      );
+    },
+  },
+  {
+    method: 'GET',
+    // A named parameter is too short for the hostname of a pod.
+    path: '/hosts/byName/*',
+    action: 'getHost',
+    handle: async (call) => {
+      const name = call.param('*');
+      const found = (await hosts(call)).find(({ hostname, port }) =>
+        [`${hostname}:${port}`, hostPort(String(hostname), Number(port))].includes(name),
+      );
+      if (found === undefined) throw notFound(`host ${name}`, 'HOST_NOT_FOUND');
+      return found;
+    },
+  },
+  {
+    method: 'GET',
+    path: '/hosts/:hostId/databases',
+    action: 'listHostDatabases',
+    handle: async (call) =>
+      page(
+        call,
+        (await databaseNames(call)).map((databaseName) => ({ databaseName })),
+      ),
+  },
+  {
+    method: 'GET',
+    path: '/hosts/:hostId/databases/:name',
+    action: 'getHostDatabase',
+    handle: async (call) => {
+      const databaseName = call.param('name');
+      if ((await databaseNames(call)).includes(databaseName)) return { databaseName };
+      throw notFound(`database ${databaseName}`, 'DATABASE_NOT_FOUND');
+    },
   },
   { method: 'GET', path: '/hosts/:hostId', action: 'getHost', handle: host },
   {
@@ -60,7 +99,14 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
     action: 'listClusters',
     handle: async (call) => page(call, await clusters(call)),
   },
-  { method: 'GET', path: '/clusters/:clusterId', action: 'getCluster', handle: cluster },
+  { method: 'GET', path: '/clusters/:clusterId', action: 'getCluster', handle: (call) => cluster(call) },
+  // These silence Ops Manager's alerts, and cannot be created here. They are not Belay's maintenance windows.
+  {
+    method: 'GET',
+    path: '/maintenanceWindows',
+    action: 'listMaintenanceWindows',
+    handle: (call) => page(call, []),
+  },
 ];
 
 const managedHosts = (): ApiError =>
@@ -69,20 +115,6 @@ const managedHosts = (): ApiError =>
     'HOST_MANAGED_BY_AUTOMATION',
     'Belay monitors exactly the processes of the automation config; change that instead',
   );
-
-/** One agent has all three functions. */
-function agents({ deps, project, param }: ProjectCall): readonly Json[] {
-  const typeName = param('type');
-  if (!['AUTOMATION', 'MONITORING', 'BACKUP'].includes(typeName))
-    throw new ApiError(400, 'INVALID_AGENT_TYPE_NAME', 'the type must be AUTOMATION, MONITORING or BACKUP');
-  return deps.pods.agentsOf(project.id).map(({ hostname, connected, seenAt }) => ({
-    hostname,
-    typeName,
-    stateName: connected ? 'ACTIVE' : 'DISCONNECTED',
-    // Configuration is pushed, so a connected agent is always current.
-    lastConf: new Date(connected ? deps.clock.now() : (seenAt ?? 0)).toISOString(),
-  }));
-}
 
 export const clusterId = ({ id, database }: Project): string => derivedId(id, database);
 
@@ -120,13 +152,49 @@ async function host(call: ProjectCall): Promise<Entity> {
   return found;
 }
 
+const monitors = new WeakMap<Agents, AgentMonitor>();
+
+async function databaseNames(call: ProjectCall): Promise<readonly string[]> {
+  const { deps, project } = call;
+  const { hostname, port } = await host(call);
+  const process = project.goal.processes.find((p) => p.hostname === hostname && p.port === port);
+  const { hostName, serviceId } = (process && memberOf(await databaseOf(deps.store, project), process)) ?? {};
+  if (hostName === undefined || serviceId === undefined)
+    throw new ApiError(409, 'HOST_NOT_RUNNING', `${hostname}:${port} is not running; see automationStatus`);
+  const monitor = monitors.get(deps.agents) ?? new AgentMonitor(deps.agents);
+  monitors.set(deps.agents, monitor);
+  return monitor.ask<'databases'>(hostName, { kind: 'databases', serviceId });
+}
+
+/** The deployment as an entry of the list of all projects' clusters; empty without one. */
+export async function clusterSummaries(store: Store, project: Project): Promise<readonly Json[]> {
+  const database = await databaseOf(store, project);
+  if (database === null || project.goal.processes.length === 0) return [];
+  const { type, backup, security } = database.spec as MongoDBSpec;
+  const { phase, members = [] } = knownStatus(database.status) ?? {};
+  const healthy = members.filter(({ health }) => health === 'healthy').length;
+  const summary = {
+    clusterId: clusterId(project),
+    name: deploymentName(project),
+    type: type === 'ShardedCluster' ? 'sharded cluster' : 'replica set',
+    availability: healthy === 0 ? 'dead' : phase === 'Ready' ? 'available' : 'warning',
+    versions: [...new Set(members.flatMap(({ version }) => version ?? []))],
+    backupEnabled: backup?.enabled === true,
+    authEnabled: true,
+    sslEnabled: security.tls.mode !== 'disabled',
+    nodeCount: project.goal.processes.length,
+  };
+  return [summary];
+}
+
 /** The deployment, followed by the replica sets of a sharded cluster. */
 export async function clusters({ deps, project }: ProjectCall): Promise<readonly Entity[]> {
   const database = await databaseOf(deps.store, project);
   if (database === null || project.goal.processes.length === 0) return [];
-  const whole = { id: clusterId(project), groupId: project.id, clusterName: project.database };
-  if ((database.spec as MongoDBSpec).type !== 'ShardedCluster')
-    return [{ ...whole, typeName: 'REPLICA_SET', replicaSetName: project.database }];
+  const whole = { id: clusterId(project), groupId: project.id, clusterName: deploymentName(project) };
+  const { type, kubernetes } = database.spec as MongoDBSpec;
+  if (type !== 'ShardedCluster')
+    return [{ ...whole, typeName: 'REPLICA_SET', replicaSetName: kubernetes?.groups[0]?.replicaSet }];
   const sets = (knownStatus(database.status)?.replicaSets ?? []).map(({ name, role }) => ({
     ...whole,
     id: derivedId(whole.id, name),
@@ -138,8 +206,8 @@ export async function clusters({ deps, project }: ProjectCall): Promise<readonly
   return [{ ...whole, typeName: 'SHARDED_REPLICA_SET' }, ...sets];
 }
 
-export async function cluster(call: ProjectCall): Promise<Entity> {
-  const found = (await clusters(call)).find(({ id }) => id === call.param('clusterId'));
-  if (found === undefined) throw notFound(`cluster ${call.param('clusterId')}`, 'CLUSTER_NOT_FOUND');
+export async function cluster(call: ProjectCall, id = call.param('clusterId')): Promise<Entity> {
+  const found = (await clusters(call)).find((other) => other.id === id);
+  if (found === undefined) throw notFound(`cluster ${id}`, 'CLUSTER_NOT_FOUND');
   return found;
 }

@@ -22,6 +22,16 @@ export interface ProcessAddress {
   readonly port: number;
 }
 
+/** A restart or resync of one process, requested by a timestamp in the automation config. */
+export interface ProcessRequest {
+  readonly type: 'Restart' | 'Resync';
+  readonly process: ProcessAddress;
+  readonly timestamp: string;
+  /** The config version that made the request. */
+  readonly version: number;
+  readonly acceptedAt: Millis;
+}
+
 /** The part of the automation config that the status needs. It contains no secrets. */
 export interface Goal {
   readonly version: number;
@@ -32,6 +42,10 @@ export interface Goal {
   readonly removed: readonly ProcessAddress[];
   readonly featureCompatibilityVersion: string | null;
   readonly warnings: readonly string[];
+  /** The deployment's name in the config. Defaults to the database's. */
+  readonly deployment?: string;
+  /** Includes finished requests until the next version. */
+  readonly requests?: readonly ProcessRequest[];
 }
 
 export interface ProjectSpec {
@@ -54,6 +68,8 @@ export interface ProjectStatus {
   readonly users: readonly string[];
   /** The last version that the deployment reached, and the names of its processes. */
   readonly achieved: { readonly version: number; readonly processes: readonly string[] };
+  /** The last finished request of each process and type. */
+  readonly finished?: readonly ProcessRequest[];
   /** Why a version could not be carried out. */
   readonly failure: { readonly version: number; readonly message: string } | null;
 }
@@ -61,6 +77,8 @@ export interface ProjectStatus {
 export interface Project extends ProjectSpec {
   readonly status: ProjectStatus;
 }
+
+export const deploymentName = ({ goal, database }: ProjectSpec): string | null => goal.deployment ?? database;
 
 export const projectOf = ({ spec, status }: StoredObject): Project => ({
   ...(spec as ProjectSpec),

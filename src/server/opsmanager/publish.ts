@@ -9,15 +9,20 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { admit } from '../admission/admission.ts';
 import { applyDocument } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { configSchema, withDefaults } from './config.ts';
+import { databaseName, readDeployment } from './deployment.ts';
 import { ApiError, invalidConfig, parse, problemText } from './errors.ts';
-import { managerFor, ownObject, referenceProblems } from './objects.ts';
+import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
+import { operationProblems } from './processOperations.ts';
+import { nextRequests } from './processRequests.ts';
 import {
+  deploymentName,
   type Goal,
+  type ProcessRequest,
   type Project,
   projectNotFound,
   projectSecrets,
@@ -26,7 +31,7 @@ import {
 } from './projects.ts';
 import { hasCode, randomId } from './records.ts';
 import { atOrigin, type Translation, translate } from './translate.ts';
-import { LOG_ROTATION } from './unsupported.ts';
+import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';
 
 export interface Published {
@@ -73,16 +78,24 @@ export interface PublishResult extends Published {
   readonly changed: boolean;
 }
 
-/** `edit` runs again after a concurrent change. An unchanged or refused document causes no write. */
+/** Both functions run again after a concurrent change, and throw to refuse. */
+interface Edit {
+  readonly edit: (current: Published, goal: Goal) => Published;
+  /** Runs only if the edit changes something. */
+  readonly beforeChange?: (goal: Goal) => void;
+}
+
+/** An unchanged or refused document causes no write. */
 export async function publish(
   deps: ApiDeps,
   id: string,
-  edit: (current: Published, project: Project) => Published,
+  { edit, beforeChange }: Edit,
 ): Promise<PublishResult> {
   let result = { config: {}, resources: {}, changed: false };
   const updated = await updateProject(deps.store, id, async (project) => {
     const current = await readPublished(deps, project);
-    const { config: input, resources } = edit(current, project);
+    const { config: given, resources } = edit(current, project.goal);
+    const input = await withBelaySection(deps, project, given, current.config);
     const users = (config: Loose) => parse(configSchema, config, invalidConfig).auth.usersWanted;
     const next = {
       config: withDefaults(await withHashedPasswords(input, users(input), users(current.config))),
@@ -90,13 +103,42 @@ export async function publish(
     };
     result = { ...next, changed: !equalValues(next, current) };
     if (!result.changed) return {};
+    beforeChange?.(project.goal);
     const translation = translate(next.config, project);
-    if (translation !== null) await checkAdmission(deps, project, translation);
-    const goal = nextGoal(project, translation, next);
+    const { requests, problems } = nextRequests(project, current.config, next.config, deps.clock.now());
+    problems.push(...unsupportedChanges(current.config, input));
+    if (problems.length > 0) throw invalidConfig(problems);
+    if (translation !== null) await checkAdmission(deps, project, translation, requests);
+    const goal = { ...nextGoal(project, translation, next), requests };
     await deps.secrets.put(configSecret(id, goal), secret(JSON.stringify(next)));
     return { goal, database: translation?.name ?? project.database };
   });
   return { ...result, version: updated.goal.version };
+}
+
+/** Typed clients drop the sections that they do not know, so a document without `belay` keeps the stored one. */
+async function withBelaySection(
+  deps: ApiDeps,
+  project: Project,
+  given: Loose,
+  stored: Loose,
+): Promise<Loose> {
+  if (given['belay'] != null) return given;
+  const { belay: _, ...document } = given;
+  if (stored['belay'] == null) return document;
+  // `restored` ends with the next PUT.
+  const { restored: __, ...section } = mapAt(stored, 'belay');
+  if (listAt(given, 'processes').length === 0) return { ...document, belay: section };
+  const { deleteData: ___, ...lasting } = section;
+  return (await replacesDatabase(deps, project, given)) ? document : { ...document, belay: lasting };
+}
+
+/** A new database must not inherit the settings of a removed one, such as the backup that it was cloned from. */
+async function replacesDatabase({ store }: ApiDeps, project: Project, given: Loose): Promise<boolean> {
+  if (project.database === null || project.goal.processes.length > 0) return false;
+  const deployment = readDeployment(parse(configSchema, given, invalidConfig), []);
+  const resumes = deployment !== null && databaseName(deployment) === project.database;
+  return !resumes || (await databaseOf(store, project)) === null;
 }
 
 function nextGoal(
@@ -115,6 +157,7 @@ function nextGoal(
       (old) => !processes.some((p) => p.hostname === old.hostname && p.port === old.port),
     ),
     featureCompatibilityVersion,
+    ...(translation !== null && { deployment: translation.deployment }),
     warnings: [
       ...warnings.map(problemText),
       ...rotations.map((name) => `${name}: has no effect: ${LOG_ROTATION}`),
@@ -122,18 +165,27 @@ function nextGoal(
   };
 }
 
-async function checkAdmission(deps: ApiDeps, project: Project, translation: Translation): Promise<void> {
+async function checkAdmission(
+  deps: ApiDeps,
+  project: Project,
+  translation: Translation,
+  requests: readonly ProcessRequest[],
+): Promise<void> {
   const { name, document, origins, users } = translation;
   const current = await ownObject(deps.store, project, 'MongoDB', name);
   checkSequence(project, translation, current);
   const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB') };
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current === null);
+  let admitted: StoredObject | null = null;
   const refused =
     references.length > 0
       ? references
-      : await problemsOf(() => applyDocument(deps, document, project.namespace, conditions));
+      : await problemsOf(async () => {
+          admitted = (await applyDocument(deps, document, project.namespace, conditions)).object;
+        });
   const problems = [
+    ...(await operationProblems(deps, project, admitted, translation.processes, requests)),
     ...refused.map((p) => atOrigin(origins, p)),
     ...fcvProblems(project.goal, translation, current),
   ];
@@ -154,12 +206,13 @@ async function checkAdmission(deps: ApiDeps, project: Project, translation: Tran
 
 /** The reconciler carries out only the latest version, so a removal must be applied before another deployment follows. */
 function checkSequence(
-  { goal, status, database }: Project,
-  { name, origins }: Translation,
+  project: Project,
+  { deployment, origins }: Translation,
   current: StoredObject | null,
 ): void {
-  if (goal.processes.length > 0 && database !== name) {
-    const message = `this project runs ${database}; remove its processes first, or create another project`;
+  const { goal, status, database } = project;
+  if (goal.processes.length > 0 && deploymentName(project) !== deployment) {
+    const message = `this project runs ${deploymentName(project)}; remove its processes first, or create another project`;
     throw invalidConfig([atOrigin(origins, { path: 'metadata.name', message })]);
   }
   const removing = database !== null && goal.processes.length === 0 && status.appliedVersion !== goal.version;

@@ -18,6 +18,7 @@ import { ignoring } from '../drills/objects.ts';
 import { newOperation } from '../rest/operationHandlers.ts';
 import { ApiError, problemText } from './errors.ts';
 import { databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
+import { runRequests } from './processOperations.ts';
 import {
   PROJECT_KIND,
   type Project,
@@ -101,7 +102,11 @@ async function advance(work: Work): Promise<ProjectStatus> {
   const { deps, project } = work;
   const { version, processes } = project.goal;
   const applied = project.status.appliedVersion === version ? {} : await applyConfig(work);
-  const status = { ...project.status, ...applied, failure: null };
+  const written = { ...project.status, ...applied };
+  const status = {
+    ...written,
+    ...(await runRequests(deps, { ...project, status: written }, work.checkLease)),
+  };
   const observation = await observeProject(deps.store, { ...project, status });
   const { ready, reason } = automationStatus(observation).belay;
   if (reason === RAISE_FCV && observation.database !== null) await raiseFcv(work, observation.database);

@@ -48,14 +48,19 @@ const count = z
   .optional();
 const pageSchema = z.object({ pageNum: count, itemsPerPage: count });
 
+/** The request's URL without its query. */
+export const urlOf = ({ request }: PublicCall): string =>
+  `${request.protocol}://${request.host}${request.url.split('?')[0]}`;
+
 /** As in Ops Manager, zero means the default. */
-export function page({ request, query }: PublicCall, items: readonly unknown[]): Json {
+export function page(call: PublicCall, items: readonly unknown[]): Json {
+  const { query } = call;
   const { pageNum, itemsPerPage } = parse(pageSchema, query);
   const number = Number(pageNum) || 1;
   const size = Math.min(Number(itemsPerPage) || DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE);
   const link = (rel: string, to: number): Json => {
     const search = new URLSearchParams({ ...query, pageNum: String(to), itemsPerPage: String(size) });
-    return { rel, href: `${request.protocol}://${request.host}${request.url.split('?')[0]}?${search}` };
+    return { rel, href: `${urlOf(call)}?${search}` };
   };
   return {
     totalCount: items.length,

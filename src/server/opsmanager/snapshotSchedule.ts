@@ -3,6 +3,9 @@ import { z } from 'zod';
 import { wholeNumber } from '../../model/fields.ts';
 import type { Loose } from '../../model/paths.ts';
 
+const OFFSET = /^(?:Z|([+-])(0\d|1[0-4]):?([0-5]\d)?)$/;
+const MINUTES_PER_DAY = 24 * 60;
+
 /** With Ops Manager's defaults. */
 export const snapshotScheduleSchema = z.looseObject({
   snapshotIntervalHours: z.literal([6, 8, 12, 24]).default(6),
@@ -13,14 +16,24 @@ export const snapshotScheduleSchema = z.looseObject({
   pointInTimeWindowHours: wholeNumber(0, 8760).default(24),
   referenceHourOfDay: wholeNumber(0, 23).default(0),
   referenceMinuteOfHour: wholeNumber(0, 59).default(0),
+  referenceTimeZoneOffset: z
+    .string()
+    .refine((text) => text === '' || OFFSET.test(text), {
+      error: 'must be an offset from UTC such as "+0200"',
+    })
+    .optional(),
 });
 
+function offsetMinutes(text = ''): number {
+  const [, sign, hours = 0, minutes = 0] = OFFSET.exec(text) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
+}
+
 export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>): Loose {
-  const {
-    snapshotIntervalHours: interval,
-    referenceHourOfDay: hour,
-    referenceMinuteOfHour: minute,
-  } = schedule;
+  const interval = schedule.snapshotIntervalHours;
+  const local = schedule.referenceHourOfDay * 60 + schedule.referenceMinuteOfHour;
+  const utc = (local - offsetMinutes(schedule.referenceTimeZoneOffset) + MINUTES_PER_DAY) % MINUTES_PER_DAY;
+  const [hour, minute] = [Math.floor(utc / 60), utc % 60];
   const hours = Array.from({ length: 24 / interval }, (_, i) => (hour % interval) + i * interval);
   // The oplog is kept from the oldest backup on, so one backup must predate the window.
   const keep = Math.max(

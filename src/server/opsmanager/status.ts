@@ -3,15 +3,19 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
+import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
 import { userSpec } from '../../mongodb/effects/userObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { databaseOf, ownObject } from './objects.ts';
+import { describeRequests, operationsOf, pendingRequests } from './processRequests.ts';
 import type { ProcessAddress, Project } from './projects.ts';
 
 export interface ProjectObservation {
   readonly project: Project;
   readonly database: StoredObject | null;
   readonly users: readonly StoredObject[];
+  /** The Operations of restart and resync requests. Read only while a request is pending. */
+  readonly operations: readonly StoredObject[];
 }
 
 /** Why the goal is not reached. */
@@ -63,6 +67,7 @@ export async function observeProject(store: Store, project: Project): Promise<Pr
     project,
     database: await databaseOf(store, project),
     users: users.filter((user) => user !== null),
+    operations: pendingRequests(project).length === 0 ? [] : await operationsOf(store, project),
   };
 }
 
@@ -86,7 +91,7 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
   const { project, database } = observation;
   const status = knownStatus(database?.status);
   const users = observation.users.map((user) => userStatus(project, user));
-  const ofDatabase = databaseObstacle(project, database);
+  const ofDatabase = databaseObstacle(project, database) ?? requestObstacle(observation);
   const obstacle = ofDatabase ?? (isStopped(database) ? null : userObstacle(users));
   const observed = isApplied(project) && (database === null || isObserved(database));
   const leaving = removedProcesses(project, database).filter(
@@ -145,6 +150,16 @@ function databaseObstacle(project: Project, database: StoredObject | null): Obst
   if (!settled || status.phase !== (isStopped(database) ? 'Suspended' : 'Ready'))
     return plannerObstacle(status);
   return isStopped(database) ? null : fcvObstacle(goal.featureCompatibilityVersion, status);
+}
+
+function requestObstacle({ project, operations }: ProjectObservation): Obstacle | null {
+  const pending = pendingRequests(project);
+  const [first] = pending;
+  if (first === undefined) return null;
+  const open = operations.find((operation) => !hasEnded(operation));
+  const requested = describeRequests(pending.filter(({ type }) => type === first.type));
+  const progress = open && `; operation ${open.metadata.name}: ${textAt(open.status, 'message')}`;
+  return waiting(first.type, `the ${requested} has not finished${progress ?? ''}`);
 }
 
 const fcvObstacle = (wanted: string | null, status: MongoDBStatus): Obstacle | null =>

@@ -4,7 +4,13 @@ import type { Problem } from '../../base/error.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
 import { type Config, configSchema } from './config.ts';
-import { type Deployment, type Process, type ProcessGroup, readDeployment } from './deployment.ts';
+import {
+  type Deployment,
+  databaseName,
+  type Process,
+  type ProcessGroup,
+  readDeployment,
+} from './deployment.ts';
 import { invalidConfig, parse } from './errors.ts';
 import { metadataFor, type Owner } from './objects.ts';
 import type { ProcessAddress } from './projects.ts';
@@ -15,7 +21,10 @@ import { type TranslatedUser, translateUsers } from './users.ts';
 export type Origins = Readonly<Record<string, string>>;
 
 export interface Translation {
+  /** The name of the MongoDB object. */
   readonly name: string;
+  /** The name in the automation config. */
+  readonly deployment: string;
   readonly document: Loose;
   readonly origins: Origins;
   readonly users: readonly TranslatedUser[];
@@ -40,7 +49,8 @@ export function translate(input: Loose, owner: Owner): Translation | null {
     problems.push({ path: 'belay.deleteData', message: 'is allowed only in a config without processes' });
   if (problems.length > 0) throw invalidConfig(problems);
   if (deployment === null) return null;
-  const { name, namePath, groups } = deployment;
+  const { namePath, groups } = deployment;
+  const name = databaseName(deployment);
   const origins = { ...ORIGINS, 'metadata.name': namePath };
   const context: Context = { config, problems, origins, warnings: ignoredSettings(input) };
   const processes = groups.flatMap((group) => group.processes);
@@ -51,6 +61,7 @@ export function translate(input: Loose, owner: Owner): Translation | null {
   if (problems.length > 0) throw invalidConfig(problems);
   return {
     name,
+    deployment: deployment.name,
     document: {
       apiVersion: API_VERSION,
       kind: 'MongoDB',

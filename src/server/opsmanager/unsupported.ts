@@ -1,7 +1,9 @@
-/** Known settings of an automation config that Belay does not carry out. Each is refused or gives a warning. */
+/** Known settings of an automation config that Belay does not carry out. */
+import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { NO_ARBITERS } from '../../model/kinds/mongodbRules.ts';
-import { formatPath, isMap, type Loose, valueAt } from '../../model/paths.ts';
+import { formatPath, isMap, type Loose, listAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
+import { mapsAt } from './config.ts';
 
 export const LOG_ROTATION = 'the agent rotates logs by size';
 
@@ -13,45 +15,159 @@ const REFUSED: Readonly<Record<string, string>> = {
   oidcProviderConfigs: 'OIDC authentication to MongoDB is not supported',
 };
 
-const IGNORED: Readonly<Record<string, string>> = {
-  'auth.disabled': 'Belay always enables authentication, so clients need a user',
-  'auth.authoritativeSet': 'Belay drops only the users that it created',
-  'auth.usersDeleted': 'a user is dropped when it leaves auth.usersWanted',
-  'processes.*.args2_6.security.clusterAuthMode': 'members authenticate to each other with a keyfile',
-  'processes.*.logRotate': LOG_ROTATION,
-  'processes.*.auditLogRotate': LOG_ROTATION,
-  'processes.*.lastRestart': 'use belay restart',
-  'processes.*.lastResync': 'delete the volume and pod of the member instead',
-  'processes.*.lastCompact': 'run the compact command',
-  'processes.*.defaultRWConcern': 'run the setDefaultRWConcern command',
-  'replicaSets.*.settings': 'replica sets use the default settings',
-  'sharding.*.collections': 'run the shardCollection command',
-  'sharding.*.tags': 'run the updateZoneKeyRange command',
-  'sharding.*.shards.*.tags': 'run the addShardToZone command',
-  balancer: 'use belay balancer on NAME, or belay balancer off NAME',
-  indexConfigs: 'run the createIndexes command',
-  mongosqlds: 'Belay does not run the BI Connector',
-  mongots: 'Belay does not run mongot',
-  'prometheus.enabled': 'scrape /metrics of the control plane',
-};
-
-const isSet = (value: unknown): boolean =>
-  Array.isArray(value) || isMap(value) ? Object.keys(value).length > 0 : Boolean(value);
-
-function matches(value: unknown, [key, ...rest]: readonly string[]): readonly PropertyKey[][] {
-  if (key === undefined) return isSet(value) ? [[]] : [];
-  const keys: PropertyKey[] = key === '*' && Array.isArray(value) ? [...value.keys()] : [key];
-  return keys.flatMap((at) => matches(valueAt(value, [at]), rest).map((path) => [at, ...path]));
+interface Change {
+  readonly stored: Loose;
+  readonly next: Loose;
 }
 
-/** The first occurrence of each setting. */
-const find = (document: Loose, settings: Readonly<Record<string, string>>): Problem[] =>
-  Object.entries(settings).flatMap(([pattern, message]) => {
-    const [path] = matches(document, pattern.split('.'));
-    return path === undefined ? [] : { path: formatPath(path), message };
-  });
+interface Setting {
+  /** What Belay does, or what the user can do instead. */
+  readonly advice: string;
+  /** The value describes what Belay does anyway. Defaults to empty and zero values. */
+  readonly inEffect?: (value: unknown) => boolean;
+  /** A new value is accepted, because it asks for nothing that Belay leaves undone. */
+  readonly accepts?: (value: unknown, change: Change) => boolean;
+}
 
-export const refusedSettings = (document: Loose): Problem[] => find(document, REFUSED);
+/** Typed clients fill unset fields with these. */
+const isEmpty = (value: unknown): boolean =>
+  Array.isArray(value) ? value.length === 0 : isMap(value) ? Object.values(value).every(isEmpty) : !value;
+
+const hasOnly =
+  (defaults: Loose) =>
+  (value: unknown): boolean =>
+    isMap(value) && Object.entries(value).every(([name, given]) => equalValues(given, defaults[name]));
+
+const REPLICA_SET_DEFAULTS: Loose = {
+  chainingAllowed: true,
+  heartbeatIntervalMillis: 2_000,
+  heartbeatTimeoutSecs: 10,
+  electionTimeoutMillis: 10_000,
+  catchUpTimeoutMillis: -1,
+  catchUpTakeoverDelayMillis: 30_000,
+  getLastErrorModes: {},
+  getLastErrorDefaults: { w: 1, wtimeout: 0 },
+};
+
+/** Ops Manager and its clients write these defaults into every process. */
+const LOG_ROTATE: Setting = {
+  advice: LOG_ROTATION,
+  accepts: hasOnly({ sizeThresholdMB: 1000, timeThresholdHrs: 24 }),
+};
+
+const hasProcesses = (config: Loose): boolean => listAt(config, 'processes').length > 0;
+
+/** The entry of `usersDeleted` names only users that this change removes from `usersWanted`. */
+function isDropped(entry: unknown, { stored, next }: Change): boolean {
+  const databases = [...listAt(entry, 'dbs'), textAt(entry, 'db')].filter(Boolean);
+  const wants = (config: Loose, db: unknown): boolean =>
+    mapsAt(config, 'auth', 'usersWanted').some((u) => u['user'] === textAt(entry, 'user') && u['db'] === db);
+  return databases.length > 0 && databases.every((db) => wants(stored, db) && !wants(next, db));
+}
+
+/** A new value is refused. One that is already stored gives a warning, so that clients can still send it back. */
+const UNSUPPORTED: Readonly<Record<string, Setting>> = {
+  'auth.disabled': {
+    advice: 'Belay always enables authentication, so clients need a user',
+    accepts: (_, { next }) => !hasProcesses(next),
+  },
+  'auth.authoritativeSet': {
+    advice: 'Belay drops only the users that it created',
+    // A new database has no other users.
+    accepts: (_, { stored }) => !hasProcesses(stored),
+  },
+  'auth.usersDeleted.*': {
+    advice: 'a user is dropped when it leaves auth.usersWanted; for any other, run the dropUser command',
+    accepts: (entry, change) => !hasProcesses(change.stored) || isDropped(entry, change),
+  },
+  'processes.*.args2_6.security.clusterAuthMode': {
+    advice: 'members authenticate to each other with a keyfile',
+    inEffect: (value) => !value || value === 'keyFile',
+  },
+  'processes.*.logRotate': LOG_ROTATE,
+  'processes.*.auditLogRotate': LOG_ROTATE,
+  'processes.*.defaultRWConcern': { advice: 'run the setDefaultRWConcern command' },
+  'processes.*.lastKmipMasterKeyRotation': { advice: 'Belay does not rotate encryption keys' },
+  'processes.*.backupRestoreUrl': { advice: 'create a Restore under belay/restores' },
+  'processes.*.cpuAffinity': { advice: 'limit the CPU of the pod' },
+  'processes.*.numCores': { advice: 'limit the CPU of the pod' },
+  'replicaSets.*.settings': {
+    advice: 'replica sets use the default settings',
+    inEffect: hasOnly(REPLICA_SET_DEFAULTS),
+  },
+  'replicaSets.*.writeConcernMajorityJournalDefault': {
+    advice: 'majority writes always wait for the journal',
+    inEffect: (value) => String(value) !== 'false',
+  },
+  'sharding.*.collections.*': { advice: 'run the shardCollection command' },
+  'sharding.*.tags.*': { advice: 'run the updateZoneKeyRange command' },
+  'sharding.*.shards.*.tags.*': { advice: 'run the addShardToZone command' },
+  balancer: { advice: 'use belay balancer on NAME, or belay balancer off NAME' },
+  'indexConfigs.*': { advice: 'run the createIndexes command' },
+  'mongosqlds.*': { advice: 'Belay does not run the BI Connector' },
+  'mongots.*': { advice: 'Belay does not run mongot' },
+  'prometheus.enabled': { advice: 'scrape /metrics of the control plane' },
+};
+
+interface Match {
+  readonly path: readonly PropertyKey[];
+  readonly value: unknown;
+}
+
+function matches(value: unknown, [key, ...rest]: readonly string[]): readonly Match[] {
+  if (key === undefined) return value == null ? [] : [{ path: [], value: withoutNulls(value) }];
+  const keys: PropertyKey[] = key === '*' && Array.isArray(value) ? [...value.keys()] : [key];
+  return keys.flatMap((at) =>
+    matches(valueAt(value, [at]), rest).map((match) => ({ ...match, path: [at, ...match.path] })),
+  );
+}
+
+const occurrences = (document: Loose, pattern: string, inEffect = isEmpty): readonly Match[] =>
+  matches(document, pattern.split('.')).filter(({ value }) => !inEffect(value));
+
+const atFirst = ([first]: readonly Match[], message: string): Problem[] =>
+  first === undefined ? [] : [{ path: formatPath(first.path), message }];
+
+const ALL_PROCESSES: Readonly<Record<string, string>> = {
+  disabled:
+    'Belay shuts down only a whole deployment; disable all processes, or take a maintenance lock on this one',
+  manualMode: 'Belay suspends the automation of only a whole deployment; set it in all processes',
+};
+
+export const refusedSettings = (document: Loose): Problem[] => [
+  ...Object.entries(REFUSED).flatMap(([pattern, message]) =>
+    atFirst(
+      occurrences(document, pattern, (value) =>
+        isMap(value) ? Object.keys(value).length === 0 : isEmpty(value),
+      ),
+      message,
+    ),
+  ),
+  ...Object.entries(ALL_PROCESSES).flatMap(([field, message]) => {
+    const set = occurrences(document, `processes.*.${field}`);
+    return set.length < listAt(document, 'processes').length ? atFirst(set, message) : [];
+  }),
+];
 
 export const ignoredSettings = (document: Loose): Problem[] =>
-  find(document, IGNORED).map(({ path, message }) => ({ path, message: `has no effect: ${message}` }));
+  Object.entries(UNSUPPORTED).flatMap(([pattern, { advice, inEffect }]) =>
+    atFirst(occurrences(document, pattern, inEffect), `has no effect: ${advice}`),
+  );
+
+/** A typed client adds zero values to what it has read. */
+function withoutEmpty(value: unknown): unknown {
+  if (!isMap(value)) return value;
+  const entries = Object.entries(value).filter(([, item]) => !isEmpty(item));
+  return Object.fromEntries(entries.map(([key, item]) => [key, withoutEmpty(item)]));
+}
+
+/** `next` is the document as the client sent it, without defaults. */
+export const unsupportedChanges = (stored: Loose, next: Loose): Problem[] =>
+  Object.entries(UNSUPPORTED).flatMap(([pattern, { advice, inEffect, accepts }]) => {
+    const known = occurrences(stored, pattern, inEffect).map(({ value }) => withoutEmpty(value));
+    const added = occurrences(next, pattern, inEffect).filter(
+      ({ value }) =>
+        !known.some((old) => equalValues(old, withoutEmpty(value))) && !accepts?.(value, { stored, next }),
+    );
+    return atFirst(added, `is not supported: ${advice}`);
+  });

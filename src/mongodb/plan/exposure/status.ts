@@ -7,7 +7,7 @@ import type { Condition } from '../../../model/meta.ts';
 import { blockText } from '../advice/explain.ts';
 import { configOf, primaryOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
-import { clientsUseTls, memberHost, stayingMembers } from '../topology.ts';
+import { clientsUseTls, memberHost, replicaSetName, stayingMembers } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { hasPublicDnsName, publicEndpoint, wantedHorizons, wantsPublicHorizon } from './horizons.ts';
 import { isExposed, isPublic, lacksPublicName } from './policy.ts';
@@ -64,7 +64,7 @@ function publicString(input: Input): string | undefined {
   if (configOf(all) === null) return before?.publicConnectionString;
   const seeds = advertised(input, horizon);
   if (seeds.length > 0 || supportsDiscovery(input))
-    return uri(seeds, `replicaSet=${encodeURIComponent(desired.name)}`, 'tls=true');
+    return uri(seeds, `replicaSet=${encodeURIComponent(replicaSetName(desired))}`, 'tls=true');
   const primary = members.filter(({ name }) => name === primaryOf(all)?.member.name);
   return uri(endpoints([...primary, ...members]).slice(0, 1), 'directConnection=true', ...tls);
 }

@@ -2,7 +2,7 @@
 import { configRowOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { plannedMember, withMember } from '../state.ts';
-import { isReplacement, positionOf, wantedMember } from '../topology.ts';
+import { isReplacement, memberPrefixOf, positionOf, wantedMember } from '../topology.ts';
 import type { DesiredMember, MemberState, Replacement, State } from '../types.ts';
 
 type Constraints = Pick<Replacement, 'host' | 'avoidHosts' | 'because'>;
@@ -13,7 +13,10 @@ export const ANY_HOST: Constraints = { host: null, avoidHosts: [], because: 'Rep
 export function successorOf(state: State, old: MemberState): MemberState {
   const { replicaSet: name, role, shardIndex } = old;
   return {
-    ...plannedMember({ name, role, shardIndex }, state.nextMemberIndex[name] ?? 0),
+    ...plannedMember(
+      { name, memberPrefix: memberPrefixOf(old), role, shardIndex },
+      state.nextMemberIndex[name] ?? 0,
+    ),
     place: positionOf(old),
   };
 }
