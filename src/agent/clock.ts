@@ -4,14 +4,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
 import { OBSERVE_TIMEOUT } from './limits.ts';
 
-export const systemClock: Clock = {
-  now: () => Date.now(),
-  at: (time, call) => {
-    const timer = setTimeout(call, Math.min(Math.max(0, time - Date.now()), 2 ** 31 - 1));
-    timer.unref();
-    return () => clearTimeout(timer);
-  },
-};
+export { systemClock } from '../engine/systemClock.ts';
 
 /** The answer, or a failure after the time one observation may take (A7.1). */
 export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBSERVE_TIMEOUT): Promise<T> {

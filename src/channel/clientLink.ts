@@ -1,6 +1,7 @@
 /** An agent's connection to one control plane. */
 
 import { WebSocket } from 'ws';
+import { backoff } from '../base/backoff.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
@@ -148,8 +149,7 @@ export class ControlPlaneLink {
   #backoff(code: number): Millis {
     const random = this.#options.random ?? Math.random;
     if (code === CLOSE.replaced || code === CLOSE.refused) return REPLACED_WAIT;
-    const wait = Math.min(RECONNECT_CAP, RECONNECT_FIRST * 2 ** this.#attempts);
-    this.#attempts = Math.min(this.#attempts + 1, 16);
+    const wait = backoff(++this.#attempts, RECONNECT_FIRST, RECONNECT_CAP);
     return wait * (0.5 + random() / 2);
   }
 

@@ -5,6 +5,7 @@
  * effect carries the lease's fence.
  */
 
+import { backoff } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
@@ -400,7 +401,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const before = cache.refused.get(key);
     const times = before?.why === why ? before.times + 1 : 1;
     cache.refused.set(key, { why, times });
-    return Math.min(REFUSAL_BACKOFF_CAP, SETTLE * 2 ** Math.max(0, times - REFUSALS_BEFORE_BACKOFF));
+    return backoff(Math.max(0, times - REFUSALS_BEFORE_BACKOFF) + 1, SETTLE, REFUSAL_BACKOFF_CAP);
   }
 
   /** Runs effects concurrently and commits outcomes in batches. Returns true if the state was deleted. */

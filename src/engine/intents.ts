@@ -1,5 +1,6 @@
 /** An intent is open until it has an outcome. An equal step reuses its id so that the receiver can deduplicate it. */
 
+import { backoff } from '../base/backoff.ts';
 import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
 import type { AnyStep, IntentMatching } from './provider.ts';
@@ -94,7 +95,7 @@ export class OpenIntents<Step extends AnyStep> {
   unknown(item: Identified<Step>, now: Millis): void {
     const open = this.#open.get(this.#key(item.step));
     if (open === undefined) return;
-    const wait = Math.min(RESEND_CAP, RESEND_FIRST * 2 ** Math.min(open.tries, 10));
+    const wait = backoff(open.tries + 1, RESEND_FIRST, RESEND_CAP);
     this.#open.set(this.#key(item.step), { ...open, tries: open.tries + 1, notBefore: now + wait });
   }
 

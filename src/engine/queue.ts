@@ -1,3 +1,4 @@
+import { backoff } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Millis } from '../base/units.ts';
 import {
@@ -168,7 +169,7 @@ export class WorkQueue {
 
   #failed(entry: Entry, cancel: () => void, startedAt: Millis, failure: unknown): void {
     entry.failures++;
-    const wait = Math.min(RECONCILE_RETRY_CAP, RECONCILE_RETRY_FIRST * 2 ** Math.min(entry.failures - 1, 16));
+    const wait = backoff(entry.failures, RECONCILE_RETRY_FIRST, RECONCILE_RETRY_CAP);
     const at = this.#options.clock.now() + wait;
     this.#options.onFailure?.(entry.key, failure, at);
     this.#requeue(entry, cancel, startedAt, at);

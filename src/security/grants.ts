@@ -2,8 +2,10 @@
 
 import { tokenCommand } from '../base/commandLine.ts';
 import { BelayError } from '../base/error.ts';
+import type { Role } from '../protocol/responses.ts';
 
-export type Role = 'admin' | 'operator' | 'viewer';
+export type { Role };
+
 /** Each role includes those after it. */
 export const ROLES: readonly Role[] = ['admin', 'operator', 'viewer'];
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import type { TaskRow } from '../../src/cli/commands/taskText.ts';
+import type { TaskRow } from '../../src/protocol/responses.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_8_3 } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';

@@ -2,10 +2,11 @@
  * MongoDB is the oracle: request a strong lock on each member, stop that member, and write.
  * BELAY_ORACLE_SEED and BELAY_ORACLE_CASES select other generated cases.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ActionRow, TaskRow } from '../../src/cli/commands/taskText.ts';
 import { MEMBER_SETTLE } from '../../src/maintenance/availability/index.ts';
+import type { ActionRow, TaskRow } from '../../src/protocol/responses.ts';
 import { Database } from '../support/database.ts';
 import { type OracleCase, oracleCases } from '../support/maintenance/oracleCases.ts';
 import { ELECTION_MILLIS, type Member, OracleSet, run } from '../support/maintenance/oracleSet.ts';

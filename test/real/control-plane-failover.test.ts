@@ -1,8 +1,9 @@
 /** Two control planes on PostgreSQL, whose clocks are a minute fast and a minute slow. */
+
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { TaskRow } from '../../src/cli/commands/taskText.ts';
+import type { TaskRow } from '../../src/protocol/responses.ts';
 import { Database } from '../support/database.ts';
 import { CONTROL, createNetwork, HOSTS, isolated, onHost } from '../support/namespaces.ts';
 import { LONG, type Server, Stack } from '../support/stack.ts';

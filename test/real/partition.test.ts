@@ -1,8 +1,9 @@
 /** A replica set on three hosts under a majority writer, while the network between the hosts fails. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { TaskRow } from '../../src/cli/commands/taskText.ts';
 import { objectPath } from '../../src/cli/connection/client.ts';
+import type { TaskRow } from '../../src/protocol/responses.ts';
 import { ActionState_ActionStatus, AvailabilityMode } from '../../src/server/grpc/gen/maintenance_pb.js';
 import { Database } from '../support/database.ts';
 import { MaintenanceClient } from '../support/grpc/client.ts';

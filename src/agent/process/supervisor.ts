@@ -2,6 +2,7 @@
  * Keeps one database process as it should be: started, adopted after this agent's own restart, restarted when it ends
  * or its snapshot changes, stopped. The process never depends on the agent's life (fail-static).
  */
+import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
@@ -448,7 +449,7 @@ export class Supervisor {
   }
 
   #wait(): Millis {
-    return Math.min(RESTART_CAP, RESTART_FIRST * 2 ** Math.max(0, this.#failures - 1));
+    return backoff(Math.max(1, this.#failures), RESTART_FIRST, RESTART_CAP);
   }
 
   #redact(message: string): string {

@@ -1,8 +1,10 @@
 /** The questions before a restore, and before backups are deleted. */
+
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { listAt, textAt } from '../../model/paths.ts';
-import { type PlanAnswer, planText } from '../commands/plan.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
+import { planText } from '../commands/plan.ts';
 import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
 import { inLine, table } from '../display/output.ts';

@@ -1,7 +1,9 @@
 /** `belay host drain`. Its only state is the Host's `unschedulable` and the Move operations, so it can be repeated. */
+
 import { BelayError } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
 import { booleanAt, listAt, textAt } from '../../model/paths.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
 import { confirm } from '../backup/confirm.ts';
 import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
@@ -9,7 +11,7 @@ import { asText, inLine } from '../display/output.ts';
 import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { followed, hasEnded, outcome } from './operations.ts';
-import { type PlanAnswer, planText } from './plan.ts';
+import { planText } from './plan.ts';
 
 /** Label on the moves of a drain: the uid of the Host. */
 const DRAIN_LABEL = 'belay.dev/drained-host';

@@ -2,13 +2,13 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
+import type { ActionRow, SwitchRow, TaskRow } from '../../protocol/responses.ts';
 import { type Context, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { pause } from './pause.ts';
 import { Reconnector } from './reconnector.ts';
 import {
-  type ActionRow,
   actionLines,
   detailsOf,
   type HostRow,
@@ -19,9 +19,7 @@ import {
   nodesTable,
   offText,
   refreshDelay,
-  type SwitchRow,
   staleText,
-  type TaskRow,
   taskLines,
   tasksTable,
   waiting,

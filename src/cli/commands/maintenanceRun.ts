@@ -7,6 +7,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../base/units.ts';
+import type { ActionRow, TaskRow } from '../../protocol/responses.ts';
 import type { Context } from '../context.ts';
 import { makePainter } from '../display/progress.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -14,15 +15,7 @@ import { send, type TaskRequest, taskPath } from './maintenance.ts';
 import { pause } from './pause.ts';
 import { Reconnector } from './reconnector.ts';
 import { type CommandTarget, checkCommand, type Started, start, targetOf } from './rollCommand.ts';
-import {
-  type ActionRow,
-  type HostRow,
-  type NodeRow,
-  nameOf,
-  refreshDelay,
-  type TaskRow,
-  waiting,
-} from './taskText.ts';
+import { type HostRow, type NodeRow, nameOf, refreshDelay, waiting } from './taskText.ts';
 
 export interface RunOptions {
   readonly command: readonly string[];

@@ -4,6 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../model/index.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
@@ -11,7 +12,7 @@ import { follow } from '../display/progress.ts';
 import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { get } from './get.ts';
-import { type PlanAnswer, showPlans } from './plan.ts';
+import { showPlans } from './plan.ts';
 
 /** What is asked for: an operation's spec without its target. */
 export type Wish = Readonly<Record<string, unknown>> & { readonly type: string };

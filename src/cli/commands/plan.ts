@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import {
@@ -16,40 +17,6 @@ import {
 import { EXIT, Exit } from '../exit.ts';
 import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
 import { readSources } from '../input/documents.ts';
-
-/** The server's answer to a plan. */
-export interface PlanAnswer {
-  readonly kind: string;
-  readonly namespace: string;
-  readonly name: string;
-  /** Of an operation: what it does to what. */
-  readonly about?: string;
-  /** The data that a restore destroys. */
-  readonly destroys?: string;
-  readonly generation: { readonly from: number | null; readonly to: number | null };
-  readonly changes: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
-  readonly steps: readonly {
-    readonly number: number;
-    readonly verb: string;
-    readonly targets: readonly string[];
-    readonly detail: string;
-    readonly impact: string;
-    readonly reason: string;
-    /** Votes of the set before and while it is done. */
-    readonly votes?: { readonly before: VotesRow; readonly after: VotesRow } | null;
-    /** The median of earlier steps here; null: there is none. Not given for what only stores something. */
-    readonly expected?: { readonly millis: number; readonly of: number; readonly bytes?: number } | null;
-  }[];
-  readonly refusals: readonly { readonly by: string; readonly detail: string; readonly fix: string }[];
-  readonly warnings: readonly { readonly path: string; readonly message: string }[];
-  readonly waits?: readonly { readonly on: string; readonly detail: string }[];
-  readonly converges: boolean;
-}
-interface VotesRow {
-  readonly voters: number;
-  readonly healthyVoters: number;
-  readonly needed: number;
-}
 
 /** `belay plan -f FILE`: every step, before anything is touched. Exit 0 nothing to do, 10 changes, 4 refused. */
 export async function plan(context: Context, files: readonly string[]): Promise<void> {

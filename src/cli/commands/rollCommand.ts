@@ -1,8 +1,10 @@
 /** Runs the user's command for one host or node of a rolling task. */
+
 import { spawn } from 'node:child_process';
 import { BelayError } from '../../base/error.ts';
+import type { ActionRow } from '../../protocol/responses.ts';
 import type { Context } from '../context.ts';
-import type { ActionRow, NodeRow } from './taskText.ts';
+import type { NodeRow } from './taskText.ts';
 
 /** The host or node that a command works on. */
 export interface CommandTarget {

@@ -2,7 +2,8 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { formatDuration, HOUR, type Millis } from '../../base/units.ts';
-import { actionNames, staleText, type TaskRow, waiting } from './taskText.ts';
+import type { TaskRow } from '../../protocol/responses.ts';
+import { actionNames, staleText, waiting } from './taskText.ts';
 
 export interface Finding {
   readonly level: 'ok' | 'warning' | 'problem';

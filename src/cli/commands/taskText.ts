@@ -1,60 +1,9 @@
-/** The response types of the maintenance API and their text output. */
+/** Text output of the maintenance API's responses. */
 
 import { belay } from '../../base/commandLine.ts';
 import { formatCount } from '../../base/units.ts';
+import type { ActionRow, SwitchRow, TaskRow } from '../../protocol/responses.ts';
 import { table } from '../display/output.ts';
-
-export interface ActionRow {
-  readonly id: string | null;
-  readonly scope: {
-    readonly host?: string;
-    readonly node?: string;
-    readonly disk?: {
-      readonly node?: string;
-      readonly host?: string;
-      readonly id?: number;
-      readonly path?: string;
-    };
-  };
-  readonly state: 'pending' | 'performed' | 'in_progress';
-  /** The requested duration. */
-  readonly durationMillis: number;
-  readonly reason: string;
-  readonly message: string;
-  readonly deadline: string | null;
-  readonly retryAfter: string | null;
-  /** Force mode would grant the action. */
-  readonly forceHelps?: boolean;
-  readonly members?: readonly string[];
-  /** The affected primaries that could step down first. */
-  readonly primaries?: readonly string[];
-}
-
-export interface TaskRow {
-  readonly name: string;
-  readonly owner: string | null;
-  /** Set for Belay's own locks, which users cannot release: `MongoDB default/orders`. */
-  readonly holder?: string | null;
-  readonly reason: string;
-  readonly mode: string | null;
-  readonly priority: number | null;
-  readonly maxInFlight?: number;
-  readonly stepDown?: boolean;
-  readonly createTime: string | null;
-  readonly lastRefreshTime: string | null;
-  /** The task was not refreshed in time and blocks no other task. */
-  readonly stale: boolean;
-  readonly retryAfter: string | null;
-  readonly groups: readonly (readonly ActionRow[])[];
-  /** Present in the reply to `explain`. */
-  readonly switch?: SwitchRow;
-}
-
-export interface SwitchRow {
-  readonly disabled: boolean;
-  readonly since?: string | null;
-  readonly by?: string | null;
-}
 
 export interface HolderRow {
   readonly task: string;

@@ -1,4 +1,5 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream';
+import { backoff } from '../../base/backoff.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
@@ -138,7 +139,7 @@ export class ApiClient {
         else if (!worked || (error instanceof BelayError && error.retry === 'never')) throw error;
         if (++failures > RECONNECTS) throw error;
       }
-      await sleep(Math.min(RECONNECT_LIMIT, RECONNECT_AFTER * 2 ** failures), signal);
+      await sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
     }
   }
 

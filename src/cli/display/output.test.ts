@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { makeCli } from '../../../test/support/cli/rig.ts';
 import { TOPOLOGY } from '../../../test/support/cli/topology.ts';
-import { type PlanAnswer, planText } from '../commands/plan.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
+import { planText } from '../commands/plan.ts';
 import { asText, inBlock, inLine, table, terminalOf } from './output.ts';
 
 const EVIL = 'a\nb\u001b[31mred\u009b2J\u007f\r';

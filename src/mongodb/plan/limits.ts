@@ -6,8 +6,6 @@ import { DEFAULT_TIMING } from '../../model/kinds/timing.ts';
 export const RETRY_CAP: Millis = 10 * MINUTE;
 /** Consecutive failures after which the status reports KeepsFailing. */
 export const RETRY_KEEPS_FAILING = 10;
-/** The requeue interval with pending work. Events usually trigger a reconcile sooner. */
-export const REQUEUE_PENDING: Millis = 5 * SECOND;
 /** The default of `spec.timing.certificateRenewBefore`, which also applies to the control plane's CA. */
 export const CERTIFICATE_RENEWAL: Millis = DEFAULT_TIMING.certificateRenewBefore;
 

@@ -8,6 +8,7 @@ import {
   operationWait,
   type State,
 } from '../../mongodb/plan/index.ts';
+import type { PlanAnswer, PlannedSteps } from '../../protocol/responses.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -22,7 +23,7 @@ export async function planDocument(
   deps: ApiDeps,
   applied: Applied,
   current: StoredObject | null,
-): Promise<Json> {
+): Promise<PlanAnswer> {
   const { object, name } = applied;
   if (name === null)
     return {
@@ -70,7 +71,10 @@ export async function planDocument(
 }
 
 /** Previews an operation. */
-export async function planOperation(deps: ApiDeps, { operation, cluster }: AdmittedOperation): Promise<Json> {
+export async function planOperation(
+  deps: ApiDeps,
+  { operation, cluster }: AdmittedOperation,
+): Promise<PlanAnswer> {
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
   const request = {
     uid: 'planned',
@@ -111,7 +115,7 @@ async function previewOf(
   object: StoredObject,
   current: StoredObject | null,
   generation: number,
-): Promise<Json> {
+): Promise<PlannedSteps> {
   const uid = current?.metadata.uid ?? 'new';
   const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
   const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
@@ -125,7 +129,7 @@ async function annotatePlan(
   cluster: StoredObject,
   state: State,
   { observed: _, state: __, disruptions, ...seen }: DetailedPreview,
-): Promise<Json> {
+): Promise<PlannedSteps> {
   const clusterUid = cluster.metadata.uid;
   const expected = expectationsOf(await deps.store.journal({ clusterUid, limit: JOURNAL_ROWS }));
   const steps = withExpected(seen.steps, expected);

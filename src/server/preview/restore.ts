@@ -1,4 +1,5 @@
 /** `?dryRun=plan` of a new Restore: its stages, what they destroy, and what it would wait for. */
+
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Backup, Restore } from '../../model/kinds/backup.ts';
@@ -7,16 +8,14 @@ import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
 import { describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
 import { restoreObstacle } from '../../mongodb/plan/restore/queue.ts';
+import type { PlannedSteps } from '../../protocol/responses.ts';
 import { getObject } from '../admission/objects.ts';
 import { sceneOf } from '../admission/operationDocuments.ts';
 import { restoreTarget } from '../admission/restores.ts';
 import type { ApiDeps } from '../deps.ts';
 import { waitsForLocks } from './planLocks.ts';
 
-export async function planRestore(
-  deps: ApiDeps,
-  object: StoredObject,
-): Promise<Readonly<Record<string, unknown>>> {
+export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<PlannedSteps> {
   const spec = object.spec as Restore['spec'];
   const cluster = await getObject(deps, restoreTarget(object.metadata.namespace, spec));
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));

@@ -1,4 +1,5 @@
 /** Request schemas and response bodies of the maintenance routes. */
+
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
@@ -23,6 +24,7 @@ import {
   lockDuration,
   maintenanceTaskSchema,
 } from '../../model/index.ts';
+import type { ActionRow, TaskRow } from '../../protocol/responses.ts';
 import type { AffectedMembers } from './affectedMembers.ts';
 import type { Json } from './routes.ts';
 
@@ -105,7 +107,7 @@ export function taskJson(
   reply: TaskReply,
   topology: string | undefined,
   carried: (scope: Scope) => AffectedMembers,
-): Json {
+): TaskRow & Json {
   const { entry } = reply;
   const hold = entry === null ? null : holdOf(entry);
   return {
@@ -130,7 +132,7 @@ function actionJson(
   view: ActionView,
   topology: string | undefined,
   carried: (scope: Scope) => AffectedMembers,
-): Json {
+): ActionRow & Json {
   const { scope, type, duration } = actionDocument(view.action, topology);
   const { members, primaries } = carried(view.action.scope);
   return {
@@ -139,7 +141,7 @@ function actionJson(
     scope,
     duration,
     durationMillis: view.action.duration ?? DEFAULT_DURATION,
-    state: view.status.toLowerCase(),
+    state: view.status.toLowerCase() as Lowercase<typeof view.status>,
     reason: view.reason ?? 'NotTried',
     message: view.details,
     deadline: iso(view.deadline),

@@ -1,7 +1,9 @@
 /** Browser sessions, which begin with an API token, a sign-in link or OIDC. */
+
 import { z } from 'zod';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { HOUR, MINUTE } from '../../base/units.ts';
+import type { Session } from '../../protocol/responses.ts';
 import type { Grants } from '../../security/grants.ts';
 import type { Credential } from '../../security/tokens.ts';
 import { OidcClient } from '../auth/oidc.ts';
@@ -10,7 +12,7 @@ import type { ApiDeps } from '../deps.ts';
 import { noteAudit } from './auditRequest.ts';
 import { bearerOf } from './authorize.ts';
 import { clearCookie, csrfTokenOf, readCookie, requireSameOrigin, setCookie } from './cookies.ts';
-import { type Call, type Json, jsonBody, type Route } from './routes.ts';
+import { type Call, jsonBody, type Route } from './routes.ts';
 
 const SESSION = '/api/v1/session';
 const OIDC = `${SESSION}/oidc`;
@@ -210,7 +212,7 @@ const findSession = ({ tokens }: ApiDeps, token = ''): Promise<Credential | null
     throw failure;
   });
 
-async function present(deps: ApiDeps, call: Call, token = ''): Promise<Json> {
+async function present(deps: ApiDeps, call: Call, token = ''): Promise<Session> {
   const session = await findSession(deps, token);
   return {
     identity: session?.identity ?? null,

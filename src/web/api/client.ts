@@ -2,6 +2,7 @@
  * The REST client. Pages poll while their tab is visible. Watches would each hold one of the six HTTP/1.1 connections
  * that a browser shares between all tabs.
  */
+
 import {
   QueryClient,
   type UseMutationResult,
@@ -9,15 +10,17 @@ import {
   useMutation,
   useQuery,
 } from '@tanstack/react-query';
-import type { FieldProblem, List, ObjectName, Session } from './types.ts';
+import type { Problem } from '../../base/error.ts';
+import type { Session } from '../../protocol/responses.ts';
+import type { List, ObjectName } from './types.ts';
 
 export class ApiError extends Error {
   /** 0 if there was no response. */
   readonly status: number;
   readonly fix: string | undefined;
-  readonly problems: readonly FieldProblem[];
+  readonly problems: readonly Problem[];
 
-  constructor(status: number, body: { detail?: string; fix?: string; errors?: readonly FieldProblem[] }) {
+  constructor(status: number, body: { detail?: string; fix?: string; errors?: readonly Problem[] }) {
     super(body.detail ?? `the control plane answered with status ${status}`);
     this.status = status;
     this.fix = body.fix;

@@ -1,6 +1,6 @@
 import { createContext, useContext } from 'react';
+import type { Role, Session } from '../../protocol/responses.ts';
 import { queries, request } from './client.ts';
-import type { Role, Session } from './types.ts';
 
 type Identity = NonNullable<Session['identity']>;
 const ROLES: readonly unknown[] = ['viewer', 'operator', 'admin'];

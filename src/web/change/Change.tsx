@@ -1,4 +1,5 @@
 /** The editor beside the plan of what it contains. */
+
 import { SegmentedControl } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import { type ReactNode, useEffect, useMemo, useState } from 'react';
@@ -9,6 +10,7 @@ import type { MongoDB } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { DEFAULT_SERIES } from '../../model/series.ts';
 import { parseDocuments } from '../../model/yaml.ts';
+import type { Plan } from '../../protocol/responses.ts';
 import {
   ApiError,
   collectionPath,
@@ -20,7 +22,6 @@ import {
   request,
 } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
-import type { Plan } from '../api/types.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
 import { editable, metadataChanges, rebase, sameDocument, withFields } from './draft.ts';

@@ -1,7 +1,7 @@
 import { Group, Loader } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { formatDuration } from '../../base/units.ts';
-import type { Plan, PlanStep, Quorum } from '../api/types.ts';
+import type { Plan, PlanStep, VotesRow } from '../../protocol/responses.ts';
 import { words } from '../ui/format.ts';
 import { Notice, Pill, Stat } from '../ui/parts.tsx';
 import { isDestructive, isDisruptive, isRestart, type StepProgress, stepTitle } from './steps.ts';
@@ -104,7 +104,7 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
   );
 }
 
-export const Votes = ({ voters, healthyVoters, needed }: Quorum): ReactNode => (
+export const Votes = ({ voters, healthyVoters, needed }: VotesRow): ReactNode => (
   <span className="votes small" data-tone={healthyVoters < needed ? 'bad' : 'good'}>
     {[...Array(voters).keys()].map((vote) => (
       <i key={vote} data-up={vote < healthyVoters} />

@@ -1,12 +1,14 @@
 /** The review of a plan. Every change, operation and restore is applied from here. */
+
 import { Button, Checkbox, TextInput } from '@mantine/core';
 import { keepPreviousData, type UseQueryResult, useMutation, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { formatCount } from '../../base/units.ts';
 import type { MongoDB } from '../../model/index.ts';
+import type { Plan } from '../../protocol/responses.ts';
 import { collectionPath, hasStatus, jobOf, objectPath, request } from '../api/client.ts';
-import type { ObjectName, Plan } from '../api/types.ts';
+import type { ObjectName } from '../api/types.ts';
 import { Dialog } from '../ui/FormDialog.tsx';
 import { databaseUrl } from '../ui/format.ts';
 import { Failure, Loading, Notice, SmallButton } from '../ui/parts.tsx';

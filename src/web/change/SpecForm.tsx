@@ -1,13 +1,14 @@
 /** The most used fields. All others are kept, and can be edited as YAML. */
+
 import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
+import type { Problem } from '../../base/error.ts';
 import type { BackupStorage } from '../../model/index.ts';
 import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
 import { SUPPORTED_SERIES } from '../../model/series.ts';
 import { collectionPath, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
-import type { FieldProblem } from '../api/types.ts';
 import { TYPE_OPTIONS } from '../ui/format.ts';
 
 const COUNTS = [
@@ -24,7 +25,7 @@ const NEW_POLICY = { 'spec.backup.schedules': [NIGHTLY], 'spec.backup.pitr.enabl
 interface Props {
   readonly document: unknown;
   readonly isNew: boolean;
-  readonly problems: readonly FieldProblem[];
+  readonly problems: readonly Problem[];
   readonly set: (fields: Loose) => void;
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import type { JournalEntry, Plan, PlanStep } from '../api/types.ts';
+import type { Plan, PlanStep } from '../../protocol/responses.ts';
+import type { JournalEntry } from '../api/types.ts';
 import { rebase, withFields } from './draft.ts';
 import { isRestart, matchJournal, needsNewReview } from './steps.ts';
 

@@ -1,9 +1,10 @@
 /** The document being edited. Its YAML text is the only state; the form reads and rewrites that text. */
+
 import { isCollection, parseDocument } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
 import type { MongoDB } from '../../model/kinds/mongodb.ts';
 import { isMap, type Loose, mapAt } from '../../model/paths.ts';
-import type { Plan } from '../api/types.ts';
+import type { Plan } from '../../protocol/responses.ts';
 
 /** The fields that a user owns. */
 export function editable({ apiVersion, kind, metadata, spec }: MongoDB): Loose {

@@ -1,6 +1,8 @@
 /** Interprets a plan, and matches it with the journal of steps that really ran. */
+
 import { equalValues } from '../../base/equal.ts';
-import type { JournalEntry, Plan, PlanStep } from '../api/types.ts';
+import type { Plan, PlanStep } from '../../protocol/responses.ts';
+import type { JournalEntry } from '../api/types.ts';
 import { words } from '../ui/format.ts';
 
 const TITLES: Readonly<Record<string, string>> = {

@@ -2,20 +2,21 @@ import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { belay } from '../../base/commandLine.ts';
+import type { ActionRow, TaskRow } from '../../protocol/responses.ts';
 import { get, hasStatus, request, uniqueName, useGet } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
-import type { List, Task, TaskAction } from '../api/types.ts';
+import type { List } from '../api/types.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
 import { utc, words } from '../ui/format.ts';
 import { Card, Copyable, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
 const TASKS = '/maintenance/tasks';
 const PREFIX = 'console';
-const taskPath = ({ name }: Task): string => `${TASKS}/${encodeURIComponent(name)}`;
-const isGranted = ({ state }: TaskAction): boolean => state === 'performed';
-const isWaiting = ({ state }: TaskAction): boolean => state === 'pending';
-const holdsLocks = ({ groups }: Task): boolean => groups.flat().some(({ id }) => id !== null);
-const subjectOf = ({ scope }: TaskAction): string => scope.host ?? scope.node ?? JSON.stringify(scope);
+const taskPath = ({ name }: TaskRow): string => `${TASKS}/${encodeURIComponent(name)}`;
+const isGranted = ({ state }: ActionRow): boolean => state === 'performed';
+const isWaiting = ({ state }: ActionRow): boolean => state === 'pending';
+const holdsLocks = ({ groups }: TaskRow): boolean => groups.flat().some(({ id }) => id !== null);
+const subjectOf = ({ scope }: ActionRow): string => scope.host ?? scope.node ?? JSON.stringify(scope);
 
 /** No amount of waiting would get the request granted. */
 const isImpossible = (error: unknown): boolean => hasStatus(error, 422);
@@ -33,7 +34,7 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
   const query = useQuery({
     queryKey: ['explain', host],
     queryFn: () =>
-      request<Task & { switch: { disabled: boolean } }>('POST', '/maintenance/explain', { hosts: [host] }),
+      request<TaskRow & { switch: { disabled: boolean } }>('POST', '/maintenance/explain', { hosts: [host] }),
     gcTime: 0,
     refetchInterval: ({ state }) => !isImpossible(state.error) && 2000,
   });
@@ -134,11 +135,11 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
 export function Tasks(): ReactNode {
   const { name: me } = useIdentity();
   const [operate, admin] = [useCan('operator'), useCan('admin')];
-  const [dropping, setDropping] = useState<Task>();
-  const [extending, setExtending] = useState<Task>();
+  const [dropping, setDropping] = useState<TaskRow>();
+  const [extending, setExtending] = useState<TaskRow>();
   const off = useGet<{ disabled: boolean; by: string | null }>('/maintenance/switch', 10_000).data;
   // A waiting task is granted only when its client asks again. Other clients' tasks are left to them.
-  const retries = (task: Task): boolean =>
+  const retries = (task: TaskRow): boolean =>
     operate &&
     !off?.disabled &&
     task.owner === me &&
@@ -147,9 +148,9 @@ export function Tasks(): ReactNode {
   const tasks = useQuery({
     queryKey: [TASKS],
     queryFn: async () => {
-      const { items } = await get<List<Task>>(`${TASKS}?all=true`);
+      const { items } = await get<List<TaskRow>>(`${TASKS}?all=true`);
       return Promise.all(
-        items.map((task) => (retries(task) ? request<Task>('POST', `${taskPath(task)}/refresh`) : task)),
+        items.map((task) => (retries(task) ? request<TaskRow>('POST', `${taskPath(task)}/refresh`) : task)),
       );
     },
   });

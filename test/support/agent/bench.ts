@@ -18,6 +18,7 @@ import {
   createAgentServer,
   createJoinHandler,
 } from '../../../src/channel/index.ts';
+import { systemClock } from '../../../src/engine/systemClock.ts';
 import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -26,7 +27,6 @@ import type {
   MemberGoalConfig,
   ServiceSpec,
 } from '../../../src/protocol/goalConfig.ts';
-import { realClock } from '../channel/clock.ts';
 import { quiet } from '../channel/facts.ts';
 import { makeTestCa, type TestCa } from '../channel/pki.ts';
 import { freePort } from '../engine/freePort.ts';
@@ -89,7 +89,7 @@ export async function openBench(
       response.writeHead(403).end(JSON.stringify({ code: asBelayError(failure).code }));
     }
   });
-  const agents = createAgentServer({ verifyHost: (peer) => peer.commonName, clock: realClock, log: quiet });
+  const agents = createAgentServer({ verifyHost: (peer) => peer.commonName, clock: systemClock, log: quiet });
   agents.attachTo(https);
   await new Promise<void>((resolve) => https.listen(0, '127.0.0.1', resolve));
   const url = `https://localhost:${(https.address() as AddressInfo).port}`;

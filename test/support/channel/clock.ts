@@ -1,16 +1,7 @@
-/** A clock for tests: real time, or time that only moves when told. */
+/** A clock for tests that moves only when it is advanced. */
 
 import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
-
-export const realClock: Clock = {
-  now: () => Date.now(),
-  at: (time, call) => {
-    const timer = setTimeout(call, Math.max(0, time - Date.now()));
-    timer.unref();
-    return () => clearTimeout(timer);
-  },
-};
 
 export interface ManualClock extends Clock {
   /** Moves on, calling what is due in order; calls made meanwhile are due too when their time has come. */

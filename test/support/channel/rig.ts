@@ -11,8 +11,8 @@ import {
   connectAgent,
 } from '../../../src/channel/index.ts';
 import { type AgentServer, type AgentServerOptions, createAgentServer } from '../../../src/channel/server.ts';
+import { systemClock } from '../../../src/engine/systemClock.ts';
 import type { OperationFacts } from '../../../src/protocol/facts.ts';
-import { realClock } from './clock.ts';
 import { hostFacts, quiet } from './facts.ts';
 import type { TestCa } from './pki.ts';
 
@@ -37,7 +37,7 @@ export async function startControlPlane(
   });
   const agents = createAgentServer({
     verifyHost: (peer) => peer.commonName,
-    clock: realClock,
+    clock: systemClock,
     log: quiet,
     ...options,
   });
@@ -90,7 +90,7 @@ export async function startAgent(
       member: (id) => members.get(id) ?? null,
     },
     fences: new FenceGate({ load: () => ({}), save: () => {} }),
-    clock: realClock,
+    clock: systemClock,
     log: quiet,
     ...options,
   });

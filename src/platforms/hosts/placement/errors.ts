@@ -1,6 +1,8 @@
-import type { Millis } from '../../../base/units.ts';
-import { REQUEUE_PENDING } from '../../../mongodb/plan/limits.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
+
+/** A host's report usually ends the wait sooner. */
+const PLACEMENT_RETRY: Millis = 5 * SECOND;
 
 type Wait = Extract<PlacementError, { kind: 'wait' }>;
 type Blocked = Extract<PlacementError, { kind: 'blocked' }>;
@@ -9,7 +11,7 @@ export function wait(on: Wait['on'], now: Millis, detail: string, member?: strin
   return {
     kind: 'wait',
     on,
-    until: now + REQUEUE_PENDING,
+    until: now + PLACEMENT_RETRY,
     detail,
     ...(member === undefined ? {} : { member }),
   };
