@@ -34,7 +34,7 @@ export const MODULES: readonly Module[] = [
     imports: ['base', 'model', 'protocol', 'mongodb/plan'],
     pure: true,
   },
-  { name: 'net', purpose: 'HTTP requests through a proxy', imports: [] },
+  { name: 'net', purpose: 'HTTP requests, direct or through a proxy', imports: [] },
   { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
   { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: WITHOUT_PLANNERS },
   {
@@ -42,7 +42,7 @@ export const MODULES: readonly Module[] = [
     purpose: 'certificate authorities, encrypted secrets, tokens',
     imports: WITHOUT_PLANNERS,
   },
-  { name: 'channel', purpose: 'both ends of the agent channel', imports: WITHOUT_PLANNERS },
+  { name: 'channel', purpose: 'both ends of the agent channel', imports: [...WITHOUT_PLANNERS, 'net'] },
   {
     name: 'platforms',
     purpose: 'placement, runtimes and volumes of members',
@@ -92,7 +92,11 @@ export const MODULES: readonly Module[] = [
     purpose: 'process supervision and MongoDB commands',
     imports: [...WITHOUT_PLANNERS, 'channel', 'net'],
   },
-  { name: 'operator', purpose: 'the Kubernetes operator', imports: ['base', 'model', 'engine', 'security'] },
+  {
+    name: 'operator',
+    purpose: 'the Kubernetes operator',
+    imports: ['base', 'model', 'engine', 'security', 'net'],
+  },
   {
     name: 'cli',
     purpose: 'the belay command',

@@ -4,10 +4,9 @@
  */
 
 import { createHash, X509Certificate } from 'node:crypto';
-import { request as httpRequest } from 'node:http';
-import { request as httpsRequest } from 'node:https';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
+import { requestText } from '../net/request.ts';
 import type { AgentIdentity } from './clientOptions.ts';
 import { makeSigningRequest } from './csr.ts';
 import { JOIN_TIMEOUT, MAX_JOIN_BODY } from './limits.ts';
@@ -117,43 +116,29 @@ interface CallOptions {
   readonly allowHttp?: boolean;
 }
 
-export function call(url: URL, options: CallOptions): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const body = options.body === undefined ? undefined : JSON.stringify(options.body);
-    const request = (url.protocol === 'http:' && options.allowHttp ? httpRequest : httpsRequest)(url, {
-      method: body === undefined ? 'GET' : 'POST',
-      agent: false,
-      timeout: JOIN_TIMEOUT,
-      checkServerIdentity: checkControlPlaneIdentity,
-      rejectUnauthorized: !options.insecure,
-      ...(options.ca ? { ca: options.ca } : {}),
-      headers:
-        body === undefined
-          ? {}
-          : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
-    });
-    request.on('timeout', () => request.destroy(new Error('timed out')));
-    request.on('error', (error) =>
-      reject(new BelayError('ControlPlaneUnreachable', `${url.host}: ${error.message}`)),
-    );
-    request.on('response', (response) => {
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > MAX_JOIN_BODY) request.destroy(new Error('the response is too large'));
-      });
-      response.on('error', (error) => request.emit('error', error));
-      response.on('end', () => {
-        if (response.statusCode === 200) return resolve(body === undefined ? text : parse(text));
-        reject(refusal(response.statusCode ?? 0, text));
-      });
-    });
-    request.end(body);
-  });
+export async function call(url: URL, options: CallOptions): Promise<unknown> {
+  if (url.protocol !== 'https:' && !(url.protocol === 'http:' && options.allowHttp))
+    throw new BelayError('Usage', `${url.origin} is not an https URL`, { retry: 'never' });
+  const body = options.body === undefined ? undefined : JSON.stringify(options.body);
+  const request = {
+    method: body === undefined ? 'GET' : 'POST',
+    agent: false,
+    signal: AbortSignal.timeout(JOIN_TIMEOUT),
+    checkServerIdentity: checkControlPlaneIdentity,
+    rejectUnauthorized: !options.insecure,
+    ...(options.ca ? { ca: options.ca } : {}),
+    headers: body === undefined ? {} : { 'content-type': 'application/json' },
+  };
+  const { status, text } = await requestText(url, request, body ?? '', MAX_JOIN_BODY).catch(
+    (error: Error) => {
+      throw new BelayError('ControlPlaneUnreachable', `${url.host}: ${error.message}`);
+    },
+  );
+  if (status !== 200) throw refusal(status, text);
+  return body === undefined ? text : parse(text);
 }
 
-async function parse(text: string): Promise<unknown> {
+function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (failure) {

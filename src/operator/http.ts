@@ -1,7 +1,8 @@
 /** One bounded HTTP request with a JSON response. Redirects are not followed. */
-import http from 'node:http';
-import https from 'node:https';
+import type http from 'node:http';
+import type https from 'node:https';
 import { MIB, SECOND } from '../base/units.ts';
+import { requestText } from '../net/request.ts';
 
 const TIMEOUT = 20 * SECOND;
 const MAX_RESPONSE = 128 * MIB;
@@ -43,33 +44,18 @@ export async function requestJson(
   body?: unknown,
 ): Promise<JsonResponse> {
   const payload = body === undefined ? '' : JSON.stringify(body);
-  const headers = { ...options.headers, 'content-length': Buffer.byteLength(payload) };
   const signal = options.signal ?? AbortSignal.timeout(TIMEOUT);
   try {
-    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      (url.protocol === 'https:' ? https : http)
-        .request(url, { ...options, headers, signal }, resolve)
-        .on('error', reject)
-        .end(payload);
-    });
-    return { status: response.statusCode ?? 0, headers: response.headers, body: await readJson(response) };
+    const { text, ...response } = await requestText(url, { ...options, signal }, payload, MAX_RESPONSE);
+    return { ...response, body: parseJson(text) };
   } catch (error) {
-    throw new Error(`Request to ${url.origin} failed: ${signal.aborted ? 'timed out' : messageOf(error)}`, {
-      cause: error,
-    });
+    throw new Error(`Request to ${url.origin} failed: ${messageOf(error)}`, { cause: error });
   }
 }
 
-async function readJson(response: AsyncIterable<Buffer>): Promise<unknown> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of response) {
-    size += chunk.length;
-    if (size > MAX_RESPONSE) throw new Error('the response is too large');
-    chunks.push(chunk);
-  }
+function parseJson(text: string): unknown {
   try {
-    return JSON.parse(Buffer.concat(chunks).toString());
+    return JSON.parse(text);
   } catch {
     return undefined;
   }

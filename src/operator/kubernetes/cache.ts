@@ -1,5 +1,6 @@
 /** The watched objects, indexed by the resource that they belong to. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoff } from '../../base/backoff.ts';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
@@ -164,7 +165,7 @@ export class Cache {
           namespace,
           error: messageOf(error),
         });
-        await sleep(Math.min(MAX_RETRY, 500 * 2 ** failures++), undefined, { ref: false });
+        await sleep(backoff(++failures, 500, MAX_RETRY), undefined, { ref: false });
       }
     }
   }
