@@ -10,6 +10,7 @@ import { apiRoutes } from '../src/server/rest/api.ts';
 import { openApiDocument } from '../src/server/rest/openapi.ts';
 import { chartFiles } from './chart.ts';
 import { cliReference } from './cliReference.ts';
+import { fieldReference } from './fieldReference.ts';
 import { MODULES } from './layers.ts';
 
 const BEGIN = '<!-- generated: modules -->';
@@ -58,6 +59,7 @@ const UNUSED = { version } as ApiDeps;
 const FILES: Readonly<Record<string, () => string>> = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
+  'docs/reference/mongodb-com.md': fieldReference,
   'docs/reference/belay.schema.json': () => json(documentJsonSchema()),
   'docs/reference/openapi.json': () =>
     json(

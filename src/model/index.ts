@@ -1,10 +1,14 @@
 /** The language: kinds, one schema each, and everything derived from it. Pure: no I/O, no clock, no Node types. */
 export * from './builds.ts';
 export * from './catalog.ts';
-export { KEPT_FIELDS_ANNOTATION, ORIGIN_ANNOTATION, type ReportEntry } from './convert/conversion.ts';
+export {
+  KEPT_FIELDS_ANNOTATION,
+  keptFields,
+  ORIGIN_ANNOTATION,
+  type ReportEntry,
+} from './convert/conversion.ts';
 export type { SecretDocument } from './convert/kubernetes.ts';
-export { convertMongodbCom, keptFields, MONGODB_COM } from './convert/mongodbCom.ts';
-export { operatorRules } from './convert/operatorRules.ts';
+export { convertMongodbCom, MONGODB_COM } from './convert/mongodbCom.ts';
 export * from './explain.ts';
 export { type DeepReadonly, lineText } from './fields.ts';
 export * from './kinds/backup.ts';

@@ -1,5 +1,5 @@
 import type { Problem } from '../base/error.ts';
-import type { ConversionResult, ReportEntry } from './convert/conversion.ts';
+import type { ConversionResult, ReportEntry, Target } from './convert/conversion.ts';
 import { readSecretDocument, type SecretDocument, skipReason } from './convert/kubernetes.ts';
 import { convertMongodbCom, MONGODB_COM } from './convert/mongodbCom.ts';
 import { refuseOtherOperator } from './convert/otherOperators.ts';
@@ -42,6 +42,8 @@ export interface ValidateOptions {
    * breaks become warnings, so that a stricter rule never locks an existing cluster (UPG-02).
    */
   readonly current?: CurrentObject;
+  /** Where a `mongodb.com/v1` resource will run. Defaults to hosts. */
+  readonly target?: Target;
   /** Accept kinds that only the server writes: set by the server for its own objects. */
   readonly readOnlyKinds?: boolean;
   /**
@@ -68,7 +70,7 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
   if (tooLarge !== undefined) return failed([tooLarge]);
   const apiVersion = document['apiVersion'];
   if (apiVersion === MONGODB_COM)
-    return checkConverted(document, convertMongodbCom(document, options.current), options);
+    return checkConverted(document, convertMongodbCom(document, options.current, options.target), options);
   const refusal = refuseOtherOperator(document);
   if (refusal !== undefined) return checkConverted(document, refusal, options);
   const skipped = skipReason(document);

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
 import { isMap, type Loose, listAt, numberAt, textAt } from '../model/paths.ts';
+import { checkAdmission } from './controllers/admission.ts';
 import { projectRefOf, reconnect } from './controllers/connect.ts';
 import { owned } from './controllers/mongodb.ts';
 import { belongsToAnother } from './controllers/ownership.ts';
@@ -14,7 +15,7 @@ import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } fro
 import { operatorOf } from './plan/ownership.ts';
 import { isAboutToStop, isRunning } from './plan/pods.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
-import { check, describeProblem } from './plan/validate.ts';
+import { describeProblem } from './plan/validate.ts';
 import { changeProblems, changeWarnings } from './plan/volumes.ts';
 
 /** Below the webhook's timeout, after which kubectl drain would fail instead of retrying. */
@@ -31,7 +32,7 @@ const denied = (message: string): Verdict => ({
   status: { code: 400, reason: 'BadRequest', message },
 });
 
-export function reviewResource(context: Context, request: Loose): Verdict {
+export async function reviewResource(context: Context, request: Loose): Promise<Verdict> {
   const id = `${textAt(request, 'namespace')}/${textAt(request, 'name')}`;
   if (textAt(request, 'resource', 'resource') === 'statefulsets') return reviewStatefulSetScale(context, id);
   // A Scale omits zero.
@@ -43,13 +44,17 @@ export function reviewResource(context: Context, request: Loose): Verdict {
   return resource === undefined ? { allowed: true } : reviewSpec(context, resource, previous);
 }
 
-function reviewSpec(context: Context, resource: KubeObject, previous: KubeObject | undefined): Verdict {
+async function reviewSpec(
+  context: Context,
+  resource: KubeObject,
+  previous: KubeObject | undefined,
+): Promise<Verdict> {
   const reader = new Reader(context);
   // Finalizers and labels of an invalid resource must stay editable.
   if (previous !== undefined && equalValues(resource.spec, previous.spec)) return { allowed: true };
   if (resource.kind === 'MongoDB' && previous !== undefined && belongsToAnother(reader, resource))
     return { allowed: true };
-  const checked = check(resource, previous);
+  const checked = await checkAdmission(reader, resource, previous);
   if (checked.problems.length > 0) return denied(checked.problems.map(describeProblem).join('; '));
   const warnings = checked.warnings.map(describeProblem);
   if (checked.object?.kind !== 'MongoDB') return { allowed: true, warnings };
@@ -72,7 +77,7 @@ function outageWarnings({ groups }: Database): readonly string[] {
 
 const SCALE_FIELDS = 'spec.shardCount, mongodsPerShardCount, configServerCount or mongosCount';
 
-function reviewScale(context: Context, id: string, members: number): Verdict {
+async function reviewScale(context: Context, id: string, members: number): Promise<Verdict> {
   const database = context.cache.get('MongoDB', id);
   if (database === undefined) return { allowed: true };
   const type = textAt(database.spec, 'type');

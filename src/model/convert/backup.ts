@@ -1,19 +1,20 @@
 /** `spec.backup` of a mongodb.com/v1 MongoDB: the operator's `mode`, and Belay's own fields beside it. */
-import { backupSchema } from '../kinds/mongodbParts.ts';
-import { booleanAt, type Loose, mapAt, textAt } from '../paths.ts';
+import { booleanAt } from '../paths.ts';
 import type { Conversion } from './conversion.ts';
+import { BACKUP_EXTENSIONS } from './mongodbComSchema.ts';
+import type { Spec } from './read.ts';
 
-export function convertBackup(spec: Loose, conversion: Conversion, stored: unknown): void {
-  const backup = mapAt(spec, 'backup');
-  const mode = textAt(backup, 'mode');
-  if (backup['storage'] !== undefined) {
-    for (const key of Object.keys(backupSchema.shape)) conversion.set(`backup.${key}`, backup[key]);
+export function convertBackup(spec: Spec, conversion: Conversion, stored: unknown): void {
+  const { backup = {} } = spec;
+  const { mode } = backup;
+  if (backup.storage !== undefined) {
+    for (const key of BACKUP_EXTENSIONS) conversion.set(`backup.${key}`, backup[key]);
     if (mode !== undefined) conversion.set('backup.enabled', mode === 'enabled', 'backup.mode');
     if (mode === 'terminated')
       conversion.warn('backup.mode', 'stops backups but deletes none; delete them with belay backup delete');
     return;
   }
-  const disables = mode === 'disabled' || mode === 'terminated' || backup['enabled'] === false;
+  const disables = mode === 'disabled' || mode === 'terminated' || backup.enabled === false;
   // A warning would be lost among those that every operator resource produces.
   if (!disables && booleanAt(stored, 'spec', 'backup', 'enabled') === true)
     conversion.problem(
@@ -22,7 +23,7 @@ export function convertBackup(spec: Loose, conversion: Conversion, stored: unkno
     );
   conversion.ignored(
     'backup',
-    spec['backup'],
+    spec.backup,
     'no backups are taken; to enable them, name a BackupStorage in spec.backup.storage and add spec.backup.schedules',
   );
 }

@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose, splitPath } from '../paths.ts';
+import { formatPath, isMap, type Loose, mapAt, splitPath, textAt } from '../paths.ts';
 
 /** How one field of an operator resource was converted. */
 export interface ReportEntry {
@@ -28,7 +28,10 @@ export function unsupported(path: string, message: string): ConversionResult {
 
 /** The warning for pod, service and other Kubernetes settings. */
 export const KUBERNETES_ONLY = 'has no effect outside Kubernetes';
-export const AGENT = 'has no effect: Belay does not use the Ops Manager agent';
+
+/** Where a resource runs: on Belay's hosts, or in pods with Belay's control plane or with Ops Manager. */
+export const TARGETS = ['hosts', 'kubernetes', 'opsManager'] as const;
+export type Target = (typeof TARGETS)[number];
 
 export const withoutUndefined = (map: Loose): Loose =>
   Object.fromEntries(Object.entries(map).filter(([, value]) => value !== undefined));
@@ -45,7 +48,12 @@ export class Conversion {
   readonly report: ReportEntry[] = [];
   readonly spec: Record<string, unknown> = {};
   readonly kept: Record<string, unknown> = {};
+  readonly target: Target;
   readonly #origins = new Map<string, string>();
+
+  constructor(target: Target) {
+    this.target = target;
+  }
 
   /** Sets a field unless the value is undefined. Two sources that disagree are an error. */
   set(to: string, value: unknown, from: string = to): void {
@@ -109,3 +117,12 @@ export class Conversion {
 
 const parentEnd = (path: string, end: number): number =>
   Math.max(path.lastIndexOf('.', end - 1), path.lastIndexOf('[', end - 1));
+
+/** Reads the ignored and unknown fields back from the annotations of a converted object. */
+export function keptFields(annotations: Loose): Loose {
+  try {
+    return mapAt(JSON.parse(textAt(annotations, KEPT_FIELDS_ANNOTATION) ?? '{}'));
+  } catch {
+    return {};
+  }
+}

@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { quotedText, someText, wholeNumber } from '../fields.ts';
+import { type DeepReadonly, quotedText, someText, wholeNumber } from '../fields.ts';
 import { backupSchema } from '../kinds/mongodbParts.ts';
 
-// Field names, types and bounds of the operator's CRDs. Like the CRDs, objects allow unknown fields; the converter
-// reports them.
+// The one schema of mongodb.com/v1, from which the CRDs are generated. Objects allow unknown fields; the converter reports
+// them. fieldTable.ts says what each field does.
 
 const count = (): z.ZodInt => wholeNumber(0, 1_000);
-const open = <Shape extends z.ZodRawShape>(shape: Shape) => z.looseObject(shape);
 const anyMap = z.record(z.string(), z.unknown());
 const textMap = z.record(z.string(), z.string());
-const secretRef = open({ name: z.string().optional(), key: z.string().optional() });
+const amount = z.union([z.string(), z.number()], { error: 'must be a quantity such as 2, 700M or 4Gi' });
+const secretRef = z.object({ name: z.string().optional(), key: z.string().optional() });
 
 /** A belay.dev/v1 field that is also accepted in mongodb.com/v1. It is validated after conversion. */
 const extension = z.unknown().optional();
@@ -35,7 +35,9 @@ export const USER_EXTENSIONS = {
   customData: extension,
 } as const;
 
-const persistenceVolume = open({
+export const BACKUP_EXTENSIONS = backupSchema.keyof().options;
+
+const persistenceVolume = z.object({
   storage: z
     .string({ error: 'must be a quoted string such as "10Gi"' })
     .optional()
@@ -44,27 +46,35 @@ const persistenceVolume = open({
   labelSelector: anyMap.optional().describe('Selects the PersistentVolumes that the claim may bind.'),
 });
 
-/** Pod settings: only resources and the data volume are converted. */
-export const podSpecSchema = open({
-  persistence: open({
-    single: persistenceVolume.optional().describe('One volume for data, journal and logs.'),
-    multiple: open({
-      data: persistenceVolume.optional(),
-      journal: persistenceVolume.optional(),
-      logs: persistenceVolume.optional(),
-    }).optional(),
-  })
+const podSpecSchema = z.object({
+  persistence: z
+    .object({
+      single: persistenceVolume.optional().describe('One volume for data, journal and logs.'),
+      multiple: z
+        .object({
+          data: persistenceVolume.optional(),
+          journal: persistenceVolume.optional(),
+          logs: persistenceVolume.optional(),
+        })
+        .optional(),
+    })
     .optional()
     .describe('Volume claims of each pod.'),
   // Older operator versions have these outside the template.
-  cpu: z.unknown().optional(),
-  memory: z.unknown().optional(),
-  podTemplate: anyMap.optional().describe('A pod template that is merged into the generated one.'),
+  cpu: amount.optional(),
+  memory: amount.optional(),
+  podTemplate: z
+    .object({ metadata: anyMap.optional(), spec: anyMap.optional() })
+    .optional()
+    .describe('A pod template that is merged into the generated one.'),
 });
 
-const statefulSet = open({ spec: anyMap.optional(), metadata: anyMap.optional() });
+const statefulSet = z.object({
+  spec: anyMap.optional(),
+  metadata: z.object({ labels: textMap.optional(), annotations: textMap.optional() }).optional(),
+});
 
-const memberConfig = open({
+const memberConfig = z.object({
   votes: wholeNumber(0, 1).optional(),
   priority: z.union([z.string(), z.number()], { error: 'must be a quoted string such as "1.5"' }).optional(),
   tags: textMap.optional(),
@@ -73,13 +83,13 @@ const memberConfig = open({
   arbiterOnly: extension,
 });
 
-const agent = open({
+const agent = z.object({
   startupOptions: textMap.optional(),
   logLevel: z.string().optional().describe("Log level of Ops Manager's agent."),
   maxLogFileDurationHours: z.int().optional(),
 });
 
-const component = open({
+const component = z.object({
   additionalMongodConfig: anyMap.optional(),
   agent: agent.optional().describe("Settings of Ops Manager's agent."),
   clusterSpecList: z.array(z.unknown()).optional(),
@@ -87,14 +97,14 @@ const component = open({
 
 const dataComponent = component.extend({ memberConfig: z.array(memberConfig).optional() });
 
-const role = open({
+const role = z.object({
   role: z.string(),
   db: z.string(),
   privileges: z
     .array(
-      open({
+      z.object({
         actions: z.array(z.string()),
-        resource: open({
+        resource: z.object({
           db: z.string().optional(),
           collection: z.string().optional(),
           cluster: z.boolean().optional(),
@@ -102,15 +112,18 @@ const role = open({
       }),
     )
     .optional(),
-  roles: z.array(open({ role: z.string(), db: z.string() })).optional(),
+  roles: z.array(z.object({ role: z.string(), db: z.string() })).optional(),
   authenticationRestrictions: z
     .array(
-      open({ clientSource: z.array(z.string()).optional(), serverAddress: z.array(z.string()).optional() }),
+      z.object({
+        clientSource: z.array(z.string()).optional(),
+        serverAddress: z.array(z.string()).optional(),
+      }),
     )
     .optional(),
 });
 
-const authentication = open({
+const authentication = z.object({
   enabled: z.boolean(),
   modes: z
     .array(z.enum(['X509', 'SCRAM', 'SCRAM-SHA-1', 'MONGODB-CR', 'SCRAM-SHA-256', 'LDAP', 'OIDC']))
@@ -118,34 +131,36 @@ const authentication = open({
   internalCluster: z.string().optional(),
   ignoreUnknownUsers: z.boolean().optional(),
   requireClientTLSAuthentication: z.boolean().optional(),
-  agents: open({ mode: z.string(), automationUserName: z.string().optional() }).optional(),
+  agents: z.object({ mode: z.string(), automationUserName: z.string().optional() }).optional(),
   ldap: anyMap.optional(),
   oidcProviderConfigs: z.array(anyMap).optional(),
 });
 
-const security = open({
+const security = z.object({
   certsSecretPrefix: z
     .string()
     .optional()
     .describe('Enables TLS with the certificates in the Secrets PREFIX-NAME-cert.'),
-  tls: open({
-    enabled: z.boolean().optional(),
-    mode: extension,
-    ca: z.string().optional().describe('ConfigMap whose key ca-pem holds the CA certificates.'),
-    additionalCertificateDomains: z.array(z.string()).optional(),
-  }).optional(),
+  tls: z
+    .object({
+      enabled: z.boolean().optional(),
+      mode: extension,
+      ca: z.string().optional().describe('ConfigMap whose key ca-pem holds the CA certificates.'),
+      additionalCertificateDomains: z.array(z.string()).optional(),
+    })
+    .optional(),
   authentication: authentication.optional().describe('How clients and members authenticate.'),
   roles: z.array(role).optional(),
   roleRefs: z
-    .array(open({ name: z.string(), kind: z.enum(['ClusterMongoDBRole']) }))
+    .array(z.object({ name: z.string(), kind: z.enum(['ClusterMongoDBRole']) }))
     .optional()
     .describe('ClusterMongoDBRoles to create in this database.'),
 });
 
-const project = open({ configMapRef: open({ name: z.string().optional() }).optional() });
+const project = z.object({ configMapRef: z.object({ name: z.string().optional() }).optional() });
 
 /** Spec of a `mongodb.com/v1` MongoDB. */
-export const operatorMongodbSpec = open({
+export const operatorMongodbSpec = z.object({
   type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']),
   version: quotedText('8.0.12').describe('MongoDB version, such as "8.0.23".'),
   members: wholeNumber(0, 50).optional(),
@@ -177,7 +192,7 @@ export const operatorMongodbSpec = open({
     .describe('Pods and volumes of each shard, in order.'),
   shardOverrides: z
     .array(
-      open({
+      z.object({
         shardNames: z
           .array(z.string())
           .min(1)
@@ -198,28 +213,45 @@ export const operatorMongodbSpec = open({
   shard: dataComponent.optional(),
   configSrv: dataComponent.optional(),
   mongos: component.optional(),
-  connectivity: open({ replicaSetHorizons: z.array(textMap).optional() })
+  connectivity: z
+    .object({ replicaSetHorizons: z.array(textMap).optional() })
     .optional()
     .describe('Names of the members for clients in other networks.'),
-  externalAccess: open({ externalDomain: z.string().optional() })
+  externalAccess: z
+    .object({
+      externalDomain: z
+        .string()
+        .optional()
+        .describe('Members are named POD.DOMAIN. You provide the DNS records.'),
+      externalService: z
+        .object({ spec: anyMap.optional(), annotations: textMap.optional() })
+        .optional()
+        .describe('Merged into the Service of each pod.'),
+    })
     .optional()
     .describe('Access from outside the Kubernetes cluster.'),
-  prometheus: open({
-    port: z.int().optional(),
-    username: z.string(),
-    passwordSecretRef: secretRef,
-    metricsPath: z
-      .string()
-      .regex(/^\/[a-z0-9]+$/, { error: 'must be a path such as "/metrics"' })
-      .optional(),
-  })
+  prometheus: z
+    .object({
+      port: z.int().optional(),
+      username: z.string(),
+      passwordSecretRef: secretRef,
+      metricsPath: z
+        .string()
+        .regex(/^\/[a-z0-9]+$/, { error: 'must be a path such as "/metrics"' })
+        .optional(),
+    })
     .optional()
     .describe("Metrics endpoint of Ops Manager's agent."),
   agent: agent.optional().describe("Settings of Ops Manager's agent."),
-  backup: open({
-    mode: z.enum(['enabled', 'disabled', 'terminated']).optional(),
-    ...Object.fromEntries(Object.keys(backupSchema.shape).map((key) => [key, extension])),
-  }).optional(),
+  backup: z
+    .object({
+      mode: z.enum(['enabled', 'disabled', 'terminated']).optional(),
+      ...(Object.fromEntries(BACKUP_EXTENSIONS.map((key) => [key, extension])) as Record<
+        (typeof BACKUP_EXTENSIONS)[number],
+        typeof extension
+      >),
+    })
+    .optional(),
   security: security.optional(),
   topology: z.enum(['SingleCluster', 'MultiCluster']).optional().describe('Only SingleCluster is supported.'),
   duplicateServiceObjects: z.boolean().optional().describe('Has no effect in a single cluster.'),
@@ -227,17 +259,21 @@ export const operatorMongodbSpec = open({
 });
 
 /** Spec of a `mongodb.com/v1` MongoDBUser. */
-export const operatorUserSpec = open({
+export const operatorUserSpec = z.object({
   username: someText(),
   db: z.string().optional(),
-  mongodbResourceRef: open({ name: z.string(), namespace: z.string().optional() }),
-  passwordSecretKeyRef: open({ name: z.string(), key: z.string().optional() })
+  mongodbResourceRef: z.object({ name: z.string(), namespace: z.string().optional() }),
+  passwordSecretKeyRef: z
+    .object({ name: z.string(), key: z.string().optional() })
     .optional()
     .describe('Secret that holds the password.'),
-  roles: z.array(open({ name: z.string(), db: z.string() })).optional(),
+  roles: z.array(z.object({ name: z.string(), db: z.string() })).optional(),
   connectionStringSecretName: z
     .string()
     .optional()
     .describe('Name of the Secret to create. Defaults to MONGODB-USER-DB.'),
   ...USER_EXTENSIONS,
 });
+
+export type MongodbComSpec = DeepReadonly<z.output<typeof operatorMongodbSpec>>;
+export type PodSpec = DeepReadonly<z.output<typeof podSpecSchema>>;

@@ -1,60 +1,59 @@
 import type { Problem } from '../../base/error.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
-import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
+import type { Spec } from './read.ts';
 
 /** Whether TLS is enabled by a certificate prefix, the deprecated `tls.enabled`, or Belay's `tls.mode`. */
-export function usesTls(spec: Loose): boolean {
-  const security = mapAt(spec, 'security');
-  if ((textAt(security, 'tls', 'mode') ?? 'disabled') !== 'disabled') return true;
-  return security['certsSecretPrefix'] !== undefined || booleanAt(security, 'tls', 'enabled') === true;
+export function usesTls({ security = {} }: Spec): boolean {
+  if ((security.tls?.mode ?? 'disabled') !== 'disabled') return true;
+  return security.certsSecretPrefix !== undefined || security.tls?.enabled === true;
 }
+
+export const isFcv = (text: string): boolean => /^(\d+\.\d+|AlwaysMatchVersion)$/.test(text);
 
 /**
  * The documented validation rules of mongodb.com/v1. Their messages are part of that interface: scripts match on them.
  */
-export function operatorRules(spec: Loose): Problem[] {
+export function operatorRules(spec: Spec): Problem[] {
   return [...topologyRules(spec), ...authenticationRules(spec), ...horizonRules(spec), ...roleRules(spec)];
 }
 
-function topologyRules(spec: Loose): Problem[] {
+function topologyRules(spec: Spec): Problem[] {
   const problems: Problem[] = [];
   const add = (path: string, message: string): void => void problems.push({ path, message });
-  const type = textAt(spec, 'type');
-  if (spec['opsManager'] !== undefined && spec['cloudManager'] !== undefined) {
+  const { type, featureCompatibilityVersion: fcv } = spec;
+  if (spec.opsManager !== undefined && spec.cloudManager !== undefined) {
     add('spec.cloudManager', 'either spec.cloudManager or spec.opsManager can be set');
   }
-  if (type === 'ReplicaSet' && (spec['members'] ?? 0) === 0) {
+  if (type === 'ReplicaSet' && (spec.members ?? 0) === 0) {
     add('spec.members', "'spec.members' must be specified if type of MongoDB is ReplicaSet");
   }
   if (type === 'ShardedCluster') problems.push(...shardedRules(spec));
-  const sharded = ['mongos', 'configSrv', 'shard'].find((key) => isMap(spec[key]));
+  const sharded = (['mongos', 'configSrv', 'shard'] as const).find((key) => spec[key] !== undefined);
   if (sharded !== undefined && (type === 'ReplicaSet' || type === 'Standalone')) {
     const text = `'spec.mongos', 'spec.configSrv', 'spec.shard' cannot be specified if type of MongoDB is ${type}`;
     add(`spec.${sharded}`, text);
   }
-  const fcv = textAt(spec, 'featureCompatibilityVersion');
-  if (fcv !== undefined && fcv !== 'AlwaysMatchVersion' && !/^\d+\.\d+$/.test(fcv)) {
+  if (fcv !== undefined && !isFcv(fcv)) {
     const text = `invalid feature compatibility version "${fcv}", possible values are: 'AlwaysMatchVersion' or 'major.minor'`;
     add('spec.featureCompatibilityVersion', text);
   }
   return problems;
 }
 
-function shardedRules(spec: Loose): Problem[] {
+function shardedRules(spec: Spec): Problem[] {
   const problems: Problem[] = [];
-  if (isMap(spec['additionalMongodConfig'])) {
+  if (spec.additionalMongodConfig !== undefined) {
     const message = "'spec.additionalMongodConfig' cannot be specified if type of MongoDB is ShardedCluster";
     problems.push({ path: 'spec.additionalMongodConfig', message });
   }
-  const shards = spec['shardCount'] ?? null;
+  const shards = spec.shardCount ?? null;
   if (shards === null || shards === 0) {
     const message = `shardCount must be ${shards === null ? 'specified' : 'at least 1'}`;
     problems.push({ path: 'spec.shardCount', message });
   }
-  const names = ['mongodsPerShardCount', 'mongosCount', 'configServerCount'];
+  const names = ['mongodsPerShardCount', 'mongosCount', 'configServerCount'] as const;
   for (const name of names)
-    if (numberAt(spec, name) === 0)
-      problems.push({ path: `spec.${name}`, message: `${name} must be at least 1` });
+    if (spec[name] === 0) problems.push({ path: `spec.${name}`, message: `${name} must be at least 1` });
   const missing = names.filter((name) => spec[name] === undefined);
   if (missing.length > 0) {
     const message = `The following fields must be specified in single cluster topology: ${missing.join(', ')}`;
@@ -63,17 +62,17 @@ function shardedRules(spec: Loose): Problem[] {
   return problems;
 }
 
-function authenticationRules(spec: Loose): Problem[] {
+function authenticationRules(spec: Spec): Problem[] {
   const problems: Problem[] = [];
   const at = 'spec.security.authentication';
-  const authentication = mapAt(spec, 'security', 'authentication');
-  const modes = listAt(authentication, 'modes').map((mode) => (typeof mode === 'string' ? mode : ''));
-  const agentMode = textAt(authentication, 'agents', 'mode');
+  const authentication = spec.security?.authentication ?? {};
+  const modes: readonly string[] = authentication.modes ?? [];
+  const agentMode = authentication.agents?.mode;
   if (modes.includes('X509') && !usesTls(spec)) {
     const message = 'Cannot have a non-tls deployment when x509 authentication is enabled';
     problems.push({ path: `${at}.modes`, message });
   }
-  if (authentication['enabled'] === true && modes.length === 0) {
+  if (authentication.enabled === true && modes.length === 0) {
     problems.push({ path: `${at}.modes`, message: 'Cannot enable authentication without modes specified' });
   }
   if (agentMode !== undefined && agentMode !== '' && modes.length > 0 && !modes.includes(agentMode)) {
@@ -93,7 +92,7 @@ function authenticationRules(spec: Loose): Problem[] {
   }
   for (const [index, mode] of modes.entries()) {
     if (mode !== 'LDAP' && mode !== 'OIDC') continue;
-    const enterprise = /-ent$/.test(textAt(spec, 'version') ?? '');
+    const enterprise = /-ent$/.test(spec.version ?? '');
     const message = enterprise
       ? `${mode} is not supported by Belay; accepted: SCRAM, SCRAM-SHA-256, SCRAM-SHA-1, X509`
       : `Cannot enable ${mode} authentication with MongoDB Community Builds`;
@@ -102,21 +101,20 @@ function authenticationRules(spec: Loose): Problem[] {
   return problems;
 }
 
-function horizonRules(spec: Loose): Problem[] {
+function horizonRules(spec: Spec): Problem[] {
   const path = 'spec.connectivity.replicaSetHorizons';
-  const horizons = listAt(spec, 'connectivity', 'replicaSetHorizons');
+  const horizons = spec.connectivity?.replicaSetHorizons ?? [];
   if (horizons.length === 0) return [];
   const problems: Problem[] = [];
   if (!usesTls(spec))
     problems.push({ path, message: 'TLS must be enabled in order to use replica set horizons' });
-  if (horizons.length !== numberAt(spec, 'members')) {
+  if (horizons.length !== spec.members) {
     const message = 'Number of horizons must be equal to number of members in replica set';
     problems.push({ path, message });
   }
   const seen = new Set<string>();
   for (const [index, horizon] of horizons.entries()) {
-    for (const [name, address] of Object.entries(isMap(horizon) ? horizon : {})) {
-      if (typeof address !== 'string') continue;
+    for (const [name, address] of Object.entries(horizon)) {
       const host = address.replace(/:\d+$/, '');
       const where = `${path}[${index}].${name}`;
       if (!isDnsName(host.toLowerCase()) || isIpLiteral(host)) {
@@ -130,17 +128,8 @@ function horizonRules(spec: Loose): Problem[] {
   return problems;
 }
 
-function roleRules(spec: Loose): Problem[] {
-  const problems: Problem[] = [];
-  const security = mapAt(spec, 'security');
-  if (listAt(security, 'roles').length > 0 && listAt(security, 'roleRefs').length > 0) {
-    const message = 'At most one of roles or roleRefs can be non-empty';
-    problems.push({ path: 'spec.security', message });
-  }
-  if (listAt(security, 'roleRefs').length > 0) {
-    const message =
-      'ClusterMongoDBRole is supported only in Kubernetes; copy the roles into spec.security.roles and remove roleRefs';
-    problems.push({ path: 'spec.security.roleRefs', message });
-  }
-  return problems;
+function roleRules({ security }: Spec): Problem[] {
+  return security?.roles?.length && security.roleRefs?.length
+    ? [{ path: 'spec.security', message: 'At most one of roles or roleRefs can be non-empty' }]
+    : [];
 }

@@ -1,8 +1,12 @@
-/** Converts the CPU, memory and data volume of pod and StatefulSet settings, and reports the rest as ignored. */
-import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
+/** On hosts, converts the CPU, memory and data volume of pod and StatefulSet settings, and reports the rest as ignored. */
+import { type Loose, listAt, mapAt, textAt, valueAt } from '../paths.ts';
 import { type Conversion, KUBERNETES_ONLY } from './conversion.ts';
+import type { PodSpec } from './mongodbComSchema.ts';
+import type { Read, Spec } from './read.ts';
+import { overridesOf, shardNamesOf } from './topology.ts';
 
 export const DATABASE_CONTAINER = 'mongodb-enterprise-database';
+export const NO_SUCH_SHARD = 'has no effect: there is no such shard';
 
 /** A source field and the belay.dev/v1 field it can be converted to. */
 interface Candidate {
@@ -11,25 +15,70 @@ interface Candidate {
   readonly value: unknown;
 }
 
-/**
- * Converts `spec[field]` into the component with the given prefix (`shard.`, or empty for the whole database).
- * Limits take precedence over requests, and `statefulSet` over the pod spec.
- */
-export function convertPodSpec(spec: Loose, field: string, prefix: string, conversion: Conversion): void {
-  const podSpec = mapAt(valueAt(spec, splitPath(field)));
+/** A pod spec, and the StatefulSet settings that override it, with their paths. */
+interface Source {
+  readonly path: string;
+  readonly podSpec: Read<PodSpec> | undefined;
+  readonly statefulSet?: Spec['statefulSet'];
+}
+
+/** Every pod spec of the resource, with the prefix of the belay.dev/v1 component that it describes. */
+export function podSpecsOf(spec: Spec): readonly (Source & { readonly prefix: string })[] {
+  return [
+    { path: 'podSpec', prefix: '', podSpec: spec.podSpec, statefulSet: spec.statefulSet },
+    { path: 'shardPodSpec', prefix: 'shard.', podSpec: spec.shardPodSpec },
+    { path: 'configSrvPodSpec', prefix: 'configSrv.', podSpec: spec.configSrvPodSpec },
+    { path: 'mongosPodSpec', prefix: 'mongos.', podSpec: spec.mongosPodSpec },
+    ...overridesOf(spec).map(({ podSpec, statefulSet }, i) => ({
+      path: `shardOverrides[${i}].podSpec`,
+      prefix: `shardOverrides[${i}].`,
+      podSpec,
+      statefulSet,
+    })),
+  ];
+}
+
+export function convertPodSpecs(name: string, given: Spec, conversion: Conversion): void {
+  const sharded = given.type === 'ShardedCluster';
+  if (sharded)
+    conversion.ignored(
+      'statefulSet',
+      given.statefulSet,
+      'has no effect on a sharded cluster; set resources and volumes in spec.shardPodSpec, spec.configSrvPodSpec and spec.mongosPodSpec',
+    );
+  const spec = sharded ? { ...given, statefulSet: undefined } : given;
+  for (const source of podSpecsOf(spec)) convertPodSpec(source, source.prefix, conversion);
+  const [names, overrides] = [shardNamesOf(name, spec), overridesOf(spec)];
+  let next = overrides.length;
+  for (const [index, podSpec] of (spec.shardSpecificPodSpec ?? []).entries()) {
+    const [path, shard] = [`shardSpecificPodSpec[${index}]`, names[index]];
+    if (Object.keys(podSpec).length === 0) continue;
+    if (shard === undefined) conversion.ignored(path, podSpec, NO_SUCH_SHARD);
+    else if (overrides.some(({ shardNames }) => shardNames?.includes(shard)))
+      conversion.problem(path, `move it into the podSpec of the spec.shardOverrides entry for ${shard}`);
+    else {
+      const prefix = `shardOverrides[${next++}].`;
+      conversion.set(`${prefix}shardIndexes`, [index], path);
+      convertPodSpec({ path, podSpec }, prefix, conversion);
+    }
+  }
+}
+
+/** Limits take precedence over requests, and `statefulSet` over the pod spec. */
+function convertPodSpec(
+  { path: field, podSpec = {}, statefulSet }: Source,
+  prefix: string,
+  conversion: Conversion,
+): void {
   const setPath = `${prefix}statefulSet`;
-  const hasOwnSet = prefix === '' ? spec['type'] !== 'ShardedCluster' : field === `${prefix}podSpec`;
-  const statefulSet = hasOwnSet ? valueAt(spec, splitPath(setPath)) : undefined;
   const candidates = [
     ...['limits', 'requests'].flatMap((bound) => [
-      ...containerResources(mapAt(statefulSet, 'spec', 'template'), `${setPath}.spec.template`, bound),
-      ...containerResources(podSpec['podTemplate'], `${field}.podTemplate`, bound),
+      ...containerResources(statefulSet?.spec?.['template'], `${setPath}.spec.template`, bound),
+      ...containerResources(podSpec.podTemplate, `${field}.podTemplate`, bound),
     ]),
     ...resources(podSpec, field),
     ...volumeClaim(statefulSet, setPath),
-    ...(prefix === 'mongos.'
-      ? []
-      : volumes(mapAt(podSpec, 'persistence'), `${field}.persistence`, conversion)),
+    ...volumes(podSpec, `${field}.persistence`, conversion),
   ];
   const used = convertFirst(candidates, prefix, conversion);
   const ignoreRest = (path: string, value: unknown): void => {
@@ -45,8 +94,6 @@ export function convertPodSpec(spec: Loose, field: string, prefix: string, conve
   ignoreRest(setPath, statefulSet);
   if (Object.keys(podSpec).some((key) => !['persistence', 'cpu', 'memory'].includes(key)))
     ignoreRest(field, podSpec);
-  if (prefix === 'mongos.')
-    conversion.ignored(`${field}.persistence`, podSpec['persistence'], 'has no effect: mongos has no volume');
 }
 
 /** Converts the first candidate for each target field and returns those. */
@@ -98,21 +145,18 @@ function volumeClaim(statefulSet: unknown, at: string): readonly Candidate[] {
   }));
 }
 
-function volumes(persistence: Loose, path: string, conversion: Conversion): readonly Candidate[] {
-  const multiple = mapAt(persistence, 'multiple');
-  const single = isMap(persistence['single']);
-  const at = `${path}.${single ? 'single' : 'multiple.data'}`;
-  const volume = single ? mapAt(persistence, 'single') : mapAt(multiple, 'data');
-  if (single) conversion.ignored(`${path}.multiple.data`, multiple['data'], `is overridden by spec.${at}`);
-  for (const name of ['journal', 'logs'])
-    conversion.ignored(
-      `${path}.multiple.${name}`,
-      multiple[name],
-      'has no effect: a member has only one volume',
-    );
-  conversion.ignored(`${at}.labelSelector`, volume['labelSelector'], KUBERNETES_ONLY);
+function volumes(podSpec: Read<PodSpec>, path: string, conversion: Conversion): readonly Candidate[] {
+  const { at, volume } = dataVolume(podSpec, path, conversion);
   return [
-    { from: `${at}.storage`, to: 'storage.size', value: volume['storage'] },
-    { from: `${at}.storageClass`, to: 'storage.class', value: volume['storageClass'] },
+    { from: `${at}.storage`, to: 'storage.size', value: volume?.storage },
+    { from: `${at}.storageClass`, to: 'storage.class', value: volume?.storageClass },
   ];
+}
+
+/** `single` takes precedence. `path` is that of the persistence settings. */
+export function dataVolume({ persistence = {} }: Read<PodSpec>, path: string, conversion: Conversion) {
+  const { single, multiple } = persistence;
+  if (single === undefined) return { at: `${path}.multiple.data`, volume: multiple?.data };
+  conversion.ignored(`${path}.multiple.data`, multiple?.data, `is overridden by spec.${path}.single`);
+  return { at: `${path}.single`, volume: single };
 }

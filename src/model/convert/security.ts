@@ -1,9 +1,12 @@
-import { isMap, type Loose, listAt, mapAt, textAt } from '../paths.ts';
-import type { Conversion } from './conversion.ts';
+import { equalValues } from '../../base/equal.ts';
+import { type AuthMode, securitySchema } from '../kinds/security.ts';
+import { mapAt, textAt } from '../paths.ts';
+import { Conversion, keptFields } from './conversion.ts';
 import type { TlsSetting } from './mongodbConfig.ts';
 import { usesTls } from './operatorRules.ts';
+import type { Spec } from './read.ts';
 
-const MODES: Readonly<Record<string, string>> = {
+const MODES: Readonly<Record<string, AuthMode>> = {
   SCRAM: 'SCRAM-SHA-256',
   'SCRAM-SHA-256': 'SCRAM-SHA-256',
   'SCRAM-SHA-1': 'SCRAM-SHA-1',
@@ -11,29 +14,43 @@ const MODES: Readonly<Record<string, string>> = {
   X509: 'X509',
 };
 
+const REQUIRE_CLIENT = 'security.authentication.requireClientTLSAuthentication';
+const NO_TLS = 'has no effect while TLS is disabled';
+
 /** Converts `spec.security`. `settings` has one entry per component of the database. */
-export function convertSecurity(spec: Loose, settings: readonly TlsSetting[], conversion: Conversion): void {
-  const security = mapAt(spec, 'security');
+export function convertSecurity(
+  spec: Spec,
+  settings: readonly TlsSetting[],
+  conversion: Conversion,
+  stored: unknown,
+): void {
   convertTls(spec, settings, conversion);
-  convertAuthentication(security, conversion);
-  if (!Array.isArray(security['roles'])) return;
-  conversion.set('security.roles', listAt(security, 'roles'), 'security.roles');
+  convertAuthentication(spec, conversion);
+  conversion.set('security.roles', spec.security?.roles);
+  if (conversion.target === 'hosts') convertCertificates(spec, conversion, stored);
+  else if (conversion.target === 'kubernetes')
+    conversion.set(
+      REQUIRE_CLIENT,
+      spec.security?.authentication?.requireClientTLSAuthentication || undefined,
+    );
 }
 
-function convertTls(spec: Loose, settings: readonly TlsSetting[], conversion: Conversion): void {
-  const security = mapAt(spec, 'security');
-  const tls = mapAt(security, 'tls');
-  conversion.set('security.tls.mode', tls['mode']);
-  conversion.set('security.tls.additionalCertificateDomains', tls['additionalCertificateDomains']);
-  const issued = 'is not read: Belay issues the certificates, and clients must trust its CA';
-  conversion.ignored('security.certsSecretPrefix', security['certsSecretPrefix'], issued);
-  conversion.ignored('security.tls.ca', tls['ca'], issued);
-  const enabled = usesTls(spec);
-  if (enabled) enableTls(textAt(tls, 'mode') ?? 'requireTLS', settings, conversion);
-  else disableTls(tls['enabled'] === false || tls['mode'] !== undefined, settings, conversion);
-  if (enabled && (tls['mode'] === 'disabled' ? tls['enabled'] === true : tls['enabled'] === false)) {
-    const field = tls['mode'] === undefined ? 'certsSecretPrefix' : 'tls.mode';
-    conversion.ignored('security.tls.enabled', tls['enabled'], `is overridden by spec.security.${field}`);
+function convertTls(spec: Spec, settings: readonly TlsSetting[], conversion: Conversion): void {
+  const { mode, enabled, ca, additionalCertificateDomains: domains } = spec.security?.tls ?? {};
+  conversion.set('security.tls.mode', mode);
+  conversion.set('security.tls.additionalCertificateDomains', domains);
+  if (!usesTls(spec)) {
+    disableTls(enabled === false || mode !== undefined, settings, conversion);
+    conversion.ignored('security.tls.ca', ca, NO_TLS);
+    // On hosts, admission warns about the converted field.
+    if (conversion.target !== 'hosts')
+      conversion.ignored('security.tls.additionalCertificateDomains', domains, NO_TLS);
+    return;
+  }
+  enableTls(textAt(mode) ?? 'requireTLS', settings, conversion);
+  if (enabled === (mode === 'disabled')) {
+    const field = mode === undefined ? 'certsSecretPrefix' : 'tls.mode';
+    conversion.ignored('security.tls.enabled', enabled, `is overridden by spec.security.${field}`);
   }
 }
 
@@ -66,30 +83,72 @@ function disableTls(explicit: boolean, settings: readonly TlsSetting[], conversi
     );
 }
 
-function convertAuthentication(security: Loose, conversion: Conversion): void {
+function convertAuthentication({ security }: Spec, conversion: Conversion): void {
   const at = 'security.authentication';
-  const authentication = mapAt(security, 'authentication');
-  if (authentication['enabled'] !== true) {
+  const { enabled, modes = [] } = security?.authentication ?? {};
+  if (enabled !== true && conversion.target !== 'opsManager')
     conversion.warn(
       at,
       'Belay always enables authentication, so clients without credentials are rejected; create a MongoDBUser for them',
     );
+  const known = [...new Set(modes.flatMap((mode) => MODES[mode] ?? []))];
+  if (known.length > 0) conversion.set(`${at}.modes`, known);
+}
+
+interface Move {
+  readonly from: string;
+  readonly to: string;
+  readonly value: unknown;
+}
+
+/** Supplied and client certificates on hosts. In pods, the operator mounts the Secrets. */
+function convertCertificates(spec: Spec, conversion: Conversion, stored: unknown): void {
+  const { certsSecretPrefix: prefix, tls, authentication } = spec.security ?? {};
+  const moves: Move[] = [];
+  const issued =
+    'has no effect without a prefix in spec.security.certsSecretPrefix: Belay issues the certificates';
+  if (prefix) {
+    moves.push({ from: 'security.certsSecretPrefix', to: 'security.tls.certsSecretPrefix', value: prefix });
+    if (tls?.ca) moves.push({ from: 'security.tls.ca', to: 'security.tls.ca', value: tls.ca });
+  } else if (usesTls(spec)) {
+    conversion.ignored('security.certsSecretPrefix', prefix, 'is empty, so Belay issues the certificates');
+    conversion.ignored('security.tls.ca', tls?.ca, issued);
   }
-  const modes = listAt(authentication, 'modes').flatMap(
-    (mode) => Object.entries(MODES).find(([name]) => name === mode)?.[1] ?? [],
+  if (authentication?.requireClientTLSAuthentication === true) {
+    if (textAt(conversion.spec, 'security', 'tls', 'mode') === 'requireTLS')
+      moves.push({ from: REQUIRE_CLIENT, to: REQUIRE_CLIENT, value: true });
+    else conversion.ignored(REQUIRE_CLIENT, true, 'has no effect unless the TLS mode is requireTLS');
+  }
+  const deferred = deferredMoves(moves, conversion, stored);
+  for (const move of moves) {
+    const { from, to, value } = move;
+    if (deferred.includes(move)) {
+      conversion.ignored(from, value, DEFERRED);
+      continue;
+    }
+    conversion.set(to, value, from);
+    if (from !== to) conversion.mapped(from, `became spec.${to}`);
+    if (from === 'security.tls.ca')
+      conversion.warn(
+        from,
+        `names a Secret on hosts, not a ConfigMap; the Secret ${value} needs the key ca-pem`,
+      );
+  }
+}
+
+const DEFERRED =
+  'is not in effect yet: an earlier release ignored it, and it can lock clients out. It applies with the next change of spec.security; to apply it now, apply the document once without it and then with it';
+
+/** The fields that a database has run without, as long as its security settings stay the same. */
+function deferredMoves(moves: readonly Move[], conversion: Conversion, stored: unknown): readonly Move[] {
+  const kept = keptFields(mapAt(stored, 'metadata', 'annotations'));
+  const ignored = moves.filter(({ from, value }) => kept[from] === value);
+  if (ignored.length === 0) return [];
+  const without = new Conversion(conversion.target);
+  without.set('security', conversion.spec['security']);
+  for (const move of moves) if (!ignored.includes(move)) without.set(move.to, move.value);
+  const [before, after] = [mapAt(stored, 'spec'), without.spec].map(
+    ({ security }) => securitySchema.safeParse(security).data,
   );
-  if (modes.length > 0) conversion.set(`${at}.modes`, [...new Set(modes)], `${at}.modes`);
-  const reasons: Readonly<Record<string, string>> = {
-    internalCluster: 'members authenticate to each other with a keyfile managed by Belay',
-    ignoreUnknownUsers: 'Belay never changes users that have no MongoDBUser',
-    requireClientTLSAuthentication: 'clients can connect without a certificate',
-    agents: 'Belay manages the credentials of its agents',
-    ldap: 'LDAP is not supported',
-    oidcProviderConfigs: 'OIDC is not supported',
-  };
-  for (const [key, reason] of Object.entries(reasons)) {
-    const value = authentication[key];
-    if (isMap(value) && Object.keys(value).length === 0) continue;
-    conversion.ignored(`${at}.${key}`, value, `has no effect: ${reason}`);
-  }
+  return equalValues(before, after) ? ignored : [];
 }

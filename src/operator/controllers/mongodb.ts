@@ -3,16 +3,11 @@ import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
 import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
 import type { Project } from '../opsmanager/project.ts';
-import {
-  BELAY_FIELDS,
-  hostnamesOf,
-  otherDeployment,
-  roleId,
-  withoutDeployment,
-} from '../plan/automationConfig.ts';
+import { hostnamesOf, otherDeployment, roleId, withoutDeployment } from '../plan/automationConfig.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
+import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
@@ -20,6 +15,7 @@ import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
@@ -44,7 +40,8 @@ export function owned(
 export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { resource, context } = scope;
   scope.status['defaults'] = defaultsStatus(resource);
-  const database = describeDatabase(resource, scope.validated<MongoDB>().spec, context.clusterDomain);
+  const server = serverOf(resource) ?? (await discoverServer(scope));
+  const database = describeDatabase(resource, scope.validated<MongoDB>(server).spec, context.clusterDomain);
   refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
   const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
   const { isBelay } = project;
@@ -56,8 +53,6 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     scope.warnings.push(
       'sslRequireValidMMSServerCertificates: has no effect on agents; set sslMMSCAConfigMap',
     );
-  for (const field of isBelay ? [] : BELAY_FIELDS)
-    if (field in database.spec) scope.warnings.push(`spec.${field}: has no effect with Ops Manager`);
 
   const stored = await project.read();
   const other = otherDeployment(stored.config, resource);
@@ -83,6 +78,9 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     const mounted = decodeSecret(await scope.content('Secret', `${scope.namespace}/${pemSecret(group)}`));
     await scope.writeSecret(pemSecret(group), { ...mounted, ...filesOf(certificates, group) });
   }
+  // Recorded first, so that a setting is still removed later if the operator stops right after publishing.
+  if (!isBelay)
+    await scope.saveStatus({ configuredSettings: unlessEmpty(configuredSettings(database, false)) });
   let observed = await observe(scope, project, stored.config);
   const config = nextConfig(sourced, { isBelay, certificates, roles, backup, generated }, observed);
   if (config !== undefined) {
@@ -129,8 +127,15 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     await scope.writeSecret(pemSecret(group), filesOf(certificates, group));
   Object.assign(scope.status, achieved(database, observed), {
     configuredRoles: unlessEmpty(roles.map(roleId)),
+    configuredSettings: isBelay ? undefined : unlessEmpty(configuredSettings(database, true)),
   });
   return plan.outcome;
+}
+
+/** For a MongoDB that has not been deployed. What Ops Manager's rules refuse, Belay's refuse too. */
+async function discoverServer(scope: Scope): Promise<Server> {
+  if (check(scope.resource, undefined, 'opsManager').problems.length > 0) return 'kubernetes';
+  return (await connect(scope, scope.resource)).project.isBelay ? 'kubernetes' : 'opsManager';
 }
 
 async function observe(scope: Scope, project: Project, config: Observed['config']): Promise<Observed> {

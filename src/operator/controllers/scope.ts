@@ -20,7 +20,7 @@ import {
 } from '../plan/objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from '../plan/ownership.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
-import { check, describeProblem } from '../plan/validate.ts';
+import { check, describeProblem, type Server } from '../plan/validate.ts';
 import { type Context, decodeSecret, Reader } from './reader.ts';
 
 /** How long a deletion waits for an unreachable project. */
@@ -52,8 +52,8 @@ export class Scope extends Reader {
   }
 
   /** The resource in belay.dev/v1 form. Halts if it is invalid. */
-  validated<T extends BelayObject>(): T {
-    const { object, problems, warnings } = check(this.resource);
+  validated<T extends BelayObject>(server?: Server): T {
+    const { object, problems, warnings } = check(this.resource, undefined, server);
     this.warnings.push(...warnings.map(describeProblem));
     refuse(problems);
     return object as T;

@@ -1,10 +1,11 @@
 /** The automation config of a database. Sections and fields that the operator does not own are kept. */
 import { z } from 'zod';
-import { type MemberConfig, memberSettings, seriesOf } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../../model/paths.ts';
+import { memberSettings, seriesOf } from '../../model/index.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { merge } from './merge.ts';
+import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './mergeOpsManager.ts';
 import { idOf, type KubeObject, range } from './objects.ts';
 import { TLS_DIRECTORY } from './statefulSet.ts';
 
@@ -83,7 +84,7 @@ export interface ConfigInputs {
 
 const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
 /** Fields that have no place in an Ops Manager automation config. */
-export const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess'];
+const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess'] as const;
 
 const find = (list: readonly unknown[], key: string, value: string): Loose =>
   mapAt(list.find((item) => textAt(item, key) === value));
@@ -92,8 +93,10 @@ const fileOf = (pem: string | undefined): string | undefined => pem && `${TLS_DI
 export function automationConfigOf(database: Database, inputs: ConfigInputs, current: Loose): Loose {
   const { groups, spec, model, resource } = database;
   const managedRoles = [...listAt(resource.status, 'configuredRoles'), ...inputs.roles.map(roleId)];
-  const requireClient =
-    valueAt(spec, ['security', 'authentication', 'requireClientTLSAuthentication']) === true;
+  const { authentication } = spec.security ?? {};
+  const clientCertificateMode = authentication?.requireClientTLSAuthentication ? 'REQUIRE' : 'OPTIONAL';
+  const keepsMode = !inputs.isBelay && authentication === undefined && inputs.certificates !== undefined;
+  const mechanisms = model.security.authentication.modes.map((mode) => MECHANISMS[mode]);
   const belay = {
     ...Object.fromEntries(BELAY_FIELDS.map((field) => [field, spec[field]])),
     persistent: model.persistent,
@@ -106,15 +109,20 @@ export function automationConfigOf(database: Database, inputs: ConfigInputs, cur
     ),
     replicaSets: groups
       .filter(({ role }) => role !== 'mongos' && role !== 'standalone')
-      .map((group) => replicaSetOf(database, group, find(listAt(current, 'replicaSets'), '_id', group.name))),
+      .map((group) =>
+        replicaSetOf(database, group, inputs, find(listAt(current, 'replicaSets'), '_id', group.name)),
+      ),
     sharding:
       model.type === 'ShardedCluster' ? [shardingOf(database, mapAt(listAt(current, 'sharding')[0]))] : [],
     tls: {
       ...mapAt(current, 'tls'),
       CAFilePath: fileOf(inputs.certificates?.ca),
-      clientCertificateMode: requireClient ? 'REQUIRE' : 'OPTIONAL',
+      clientCertificateMode:
+        (keepsMode && textAt(current, 'tls', 'clientCertificateMode')) || clientCertificateMode,
     },
-    auth: authOf(database, inputs, mapAt(current, 'auth')),
+    auth: inputs.isBelay
+      ? { ...mapAt(current, 'auth'), disabled: false, deploymentAuthMechanisms: mechanisms }
+      : opsManagerAuth(database, mechanisms, inputs.generated, mapAt(current, 'auth')),
     roles: [
       ...listAt(current, 'roles').filter((role) => !managedRoles.includes(roleId(role))),
       ...inputs.roles.map((role) => ({ privileges: [], roles: [], authenticationRestrictions: [], ...role })),
@@ -132,18 +140,21 @@ function processOf(
 ): Loose {
   const { role } = group;
   const name = role === 'standalone' ? group.name : `${group.name}-${ordinal}`;
-  const version = textAt(database.spec, 'version') ?? '';
-  const fcv = textAt(database.spec, 'featureCompatibilityVersion');
+  const { version, featureCompatibilityVersion: fcv } = database.spec;
+  const processes = listAt(current, 'processes');
+  const existing = find(processes, 'name', name);
+  // A new member gets the options that were set in Ops Manager for the others.
+  const sibling = existing['args2_6'] === undefined ? find(processes, 'name', `${group.name}-0`) : existing;
   // An upgrade keeps the feature compatibility version. Belay does that when the field is absent.
   const keptFcv = inputs.isBelay
     ? undefined
-    : (textAt(listAt(current, 'processes')[0], 'featureCompatibilityVersion') ?? seriesOf(version));
+    : (textAt(processes[0], 'featureCompatibilityVersion') ?? seriesOf(version));
   const tls = {
     mode: database.model.security.tls.mode,
-    certificateKeyFile: fileOf(inputs.certificates?.byGroup[group.name]),
+    certificateKeyFile: fileOf(inputs.certificates?.byGroup[group.name]) ?? null,
   };
   return {
-    ...find(listAt(current, 'processes'), 'name', name),
+    ...existing,
     name,
     hostname: hostnameOf(group, ordinal),
     processType: role === 'mongos' ? 'mongos' : 'mongod',
@@ -152,7 +163,7 @@ function processOf(
     featureCompatibilityVersion: fcv === 'AlwaysMatchVersion' ? seriesOf(version) : (fcv ?? keptFcv),
     authSchemaVersion: 5,
     args2_6: merge(
-      group.options,
+      inputs.isBelay ? group.options : optionsInOpsManager(database, group, mapAt(sibling, 'args2_6')),
       { net: { port: database.port, tls } },
       !inputs.isBelay && {
         systemLog: { destination: 'file', path: '/var/log/mongodb-mms-automation/mongodb.log' },
@@ -164,21 +175,20 @@ function processOf(
   };
 }
 
-function replicaSetOf(database: Database, group: Group, current: Loose): Loose {
+function replicaSetOf(database: Database, group: Group, { isBelay }: ConfigInputs, current: Loose): Loose {
   const existing = listAt(current, 'members');
   let nextId = Math.max(-1, ...existing.map((member) => numberAt(member, '_id') ?? -1)) + 1;
   const members = range(group.size).map((ordinal) => {
     const host = `${group.name}-${ordinal}`;
     const member = find(existing, 'host', host);
-    const { priority, ...config } = mapAt(group.memberConfig[ordinal]);
+    const config = isBelay
+      ? group.memberConfig[ordinal]
+      : memberInOpsManager(database, group, ordinal, member);
     return {
       ...member,
       _id: member['_id'] ?? nextId++,
       host,
-      ...memberSettings({
-        ...config,
-        priority: priority === undefined ? undefined : Number(priority),
-      } as MemberConfig),
+      ...memberSettings(config),
       horizons: horizonsOf(database, ordinal),
     };
   });
@@ -197,23 +207,6 @@ const shardingOf = ({ name, groups }: Database, current: Loose): Loose => ({
       rs: shard.name,
     })),
 });
-
-function authOf({ spec, model }: Database, { isBelay, generated }: ConfigInputs, current: Loose): Loose {
-  const deploymentAuthMechanisms = model.security.authentication.modes.map((mode) => MECHANISMS[mode]);
-  const enabled = { ...current, disabled: false, deploymentAuthMechanisms };
-  if (isBelay) return enabled;
-  return {
-    ...enabled,
-    authoritativeSet: valueAt(spec, ['security', 'authentication', 'ignoreUnknownUsers']) !== true,
-    deploymentAuthMechanisms: [...new Set([...deploymentAuthMechanisms, 'SCRAM-SHA-256'])],
-    autoAuthMechanisms: ['SCRAM-SHA-256'],
-    autoUser: current['autoUser'] ?? 'mms-automation-agent',
-    autoPwd: current['autoPwd'] ?? generated.password,
-    key: current['key'] ?? generated.key,
-    keyfile: '/var/lib/mongodb-mms-automation/keyfile',
-    keyfileWindows: '%SystemDrive%\\MMSAutomation\\versions\\keyfile',
-  };
-}
 
 /** Frees the project. Users go too, so that one whose MongoDBUser is deleted in the meantime does not return. */
 export const withoutDeployment = (current: Loose, deleteData: boolean): Loose => ({

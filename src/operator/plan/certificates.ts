@@ -1,7 +1,6 @@
 /** Checks supplied certificates and names their files by content, so that a renewal changes the automation config. */
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { horizonHost } from '../../model/kinds/horizons.ts';
-import { textAt } from '../../model/paths.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { range, type StringMap } from './objects.ts';
 
@@ -15,7 +14,7 @@ export interface Certificates {
 }
 
 export function certificateSecret({ spec }: Database, group: Group): string {
-  const prefix = textAt(spec, 'security', 'certsSecretPrefix');
+  const prefix = spec.security?.certsSecretPrefix;
   return `${prefix ? `${prefix}-` : ''}${group.name}-cert`;
 }
 

@@ -1,7 +1,7 @@
 /** A valid MongoDB resource as groups of identical pods, one group per StatefulSet. */
-import { DEFAULT_PORT, type MongoDBSpec, nestConfig } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
-import type { KubernetesFields, PodSpec } from './fields.ts';
+import type { MongodbComSpec, PodSpec } from '../../model/convert/mongodbComSchema.ts';
+import { DEFAULT_PORT, type MemberConfig, type MongoDBSpec } from '../../model/index.ts';
+import { type Loose, textAt, withoutNulls } from '../../model/paths.ts';
 import { merge } from './merge.ts';
 import { type KubeObject, range, type StringMap } from './objects.ts';
 
@@ -14,7 +14,7 @@ export interface Group {
   /** The hostname of a process is POD.DOMAIN. */
   readonly domain: string;
   readonly options: Loose;
-  readonly memberConfig: readonly unknown[];
+  readonly memberConfig: readonly MemberConfig[];
   /** In ascending precedence. */
   readonly podSpecs: readonly (PodSpec | undefined)[];
   readonly statefulSet: Loose;
@@ -23,8 +23,9 @@ export interface Group {
 export interface Database {
   readonly resource: KubeObject;
   readonly name: string;
-  readonly spec: KubernetesFields & Loose;
-  /** The spec converted to belay.dev/v1. */
+  /** For the fields that only Kubernetes has. */
+  readonly spec: MongodbComSpec;
+  /** The spec converted to belay.dev/v1, for everything else. */
   readonly model: MongoDBSpec;
   readonly port: number;
   readonly groups: readonly Group[];
@@ -63,9 +64,9 @@ export function describeDatabase(resource: KubeObject, model: MongoDBSpec, clust
     service: clients.service,
     domain: spec.externalAccess?.externalDomain ?? clients.domain,
     options: model.additionalMongodConfig,
-    memberConfig: listAt(spec, 'memberConfig'),
+    memberConfig: model.type === 'Standalone' ? [] : (model.memberConfig ?? []),
     podSpecs: [spec.podSpec],
-    statefulSet: mapAt(spec, 'statefulSet'),
+    statefulSet: spec.statefulSet ?? {},
   };
   const database = { resource, name, spec, model, port: model.port ?? DEFAULT_PORT };
   if (model.type === 'Standalone') return { ...database, groups: [base] };
@@ -83,16 +84,18 @@ export function describeDatabase(resource: KubeObject, model: MongoDBSpec, clust
     podSpecs: [spec.podSpec, spec.configSrvPodSpec],
   };
   const shards = range(model.shardCount).map((index): Group => {
-    const override = spec.shardOverrides?.find(({ shardNames }) => shardNames.includes(`${name}-${index}`));
+    const position =
+      model.shardOverrides?.findIndex(({ shardIndexes }) => shardIndexes.includes(index)) ?? -1;
+    const [override, pods] = [model.shardOverrides?.[position], spec.shardOverrides?.[position]];
     return {
       ...behind(`${name}-sh`),
       name: `${name}-${index}`,
       role: 'shard',
       size: override?.members ?? model.mongodsPerShardCount,
-      options: merge(model.shard.additionalMongodConfig, nestConfig(override?.additionalMongodConfig ?? {})),
+      options: merge(model.shard.additionalMongodConfig, override?.additionalMongodConfig),
       memberConfig: override?.memberConfig ?? model.shard.memberConfig ?? base.memberConfig,
-      podSpecs: [spec.podSpec, spec.shardPodSpec, spec.shardSpecificPodSpec?.[index], override?.podSpec],
-      statefulSet: merge(base.statefulSet, override?.statefulSet),
+      podSpecs: [spec.podSpec, spec.shardPodSpec, spec.shardSpecificPodSpec?.[index], pods?.podSpec],
+      statefulSet: merge(base.statefulSet, pods?.statefulSet),
     };
   });
   const mongos: Group = {

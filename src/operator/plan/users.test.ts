@@ -25,6 +25,15 @@ test('B3.4 the driver reads back any credentials, and connects only to routers',
   expect(defaultSecretName('db', 'app', '$external')).toBe('db-app-external');
 });
 
+test('each horizon has a connection string with its addresses', () => {
+  const args2_6 = { net: { port: 27017, tls: { mode: 'requireTLS' } }, replication: { replSetName: 'db' } };
+  const members = [{ horizons: { out: 'a.example.com:30001' } }, { horizons: { out: 'b.example.com' } }];
+  const config = { processes: [{ hostname: 'db-0.test', args2_6 }], replicaSets: [{ members }] };
+  expect(connectionData(config, 'db-svc.test', APP, 'pw')['connectionString.horizon.out']).toBe(
+    'mongodb://app:pw@a.example.com:30001,b.example.com:27017/?authSource=admin&replicaSet=db&tls=true',
+  );
+});
+
 test('B3.5 a user name belongs to the resource that created it, or else to the oldest', () => {
   const older = object('MongoDBUser', 'z', { spec: APP });
   const newer = object('MongoDBUser', 'a', {

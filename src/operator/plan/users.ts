@@ -1,4 +1,5 @@
 /** Users in the automation config, and their connection strings. */
+import { withHorizonPort } from '../../model/kinds/horizons.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { idOf, isDeleting, type KubeObject, type StringMap } from './objects.ts';
 
@@ -90,12 +91,21 @@ export function connectionData(
   });
   const credentials =
     password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`;
+  const uri = (hosts: readonly string[]): string => `mongodb://${credentials}${hosts.join(',')}/?${query}`;
   const hosts = processes.map(
     (process) => `${textAt(process, 'hostname')}:${numberAt(process, 'args2_6', 'net', 'port')}`,
   );
+  const horizons = listAt(listAt(config, 'replicaSets')[0], 'members').map((member) =>
+    mapAt(member, 'horizons'),
+  );
+  const external = Object.keys(horizons[0] ?? {}).map((name) => [
+    `connectionString.horizon.${name}`,
+    uri(horizons.flatMap((horizon) => textAt(horizon, name) ?? []).map(withHorizonPort)),
+  ]);
   return {
-    'connectionString.standard': `mongodb://${credentials}${hosts.join(',')}/?${query}`,
+    'connectionString.standard': uri(hosts),
     'connectionString.standardSrv': `mongodb+srv://${credentials}${srvHost}/?${query}`,
+    ...Object.fromEntries(external),
     username,
     ...(password === undefined ? {} : { password }),
   };

@@ -36,11 +36,12 @@ test('does not warn about the fields that it implements', () => {
     clusterDomain: 'k8s.local',
     topology: 'SingleCluster',
     featureCompatibilityVersion: '7.0',
-    externalAccess: {},
+    externalAccess: { externalDomain: 'example.com' },
     podSpec: { podTemplate: { spec: { nodeSelector: { disk: 'ssd' } } } },
     security: {
       certsSecretPrefix: 'prod',
       tls: { enabled: true, ca: 'ca' },
+      authentication: { requireClientTLSAuthentication: true },
       roleRefs: [{ kind: 'ClusterMongoDBRole', name: 'r' }],
     },
   };
@@ -97,6 +98,58 @@ test('a Restore needs a backup or a point in time', () => {
 test('refuses the hosts of a restore drill', () => {
   const backup = { storage: 's3', drill: { cron: '0 4 * * sun', hosts: ['db1'] } };
   expect(paths(check(resourceOf({ backup })).problems)).toEqual(['spec.backup.drill.hosts']);
+});
+
+test.each([
+  [{ featureCompatibilityVersion: '4.0' }, 'spec.featureCompatibilityVersion'],
+  [{ featureCompatibilityVersion: '8.3' }, 'spec.featureCompatibilityVersion'],
+  [{ maintenance: { autoReplaceAfter: '1h' } }, 'spec.maintenance.autoReplaceAfter'],
+  [{ resources: { memory: '8' } }, 'spec.resources.memory'],
+  [{ podSpec: { memory: '512m' } }, 'spec.podSpec.memory'],
+  [{ statefulSet: { spec: { serviceName: 'Front' } } }, 'spec.statefulSet.spec.serviceName'],
+  [
+    { security: { authentication: { requireClientTLSAuthentication: true } } },
+    'spec.security.authentication.requireClientTLSAuthentication',
+  ],
+])('refuses %j, which could not run', (spec, path) => {
+  expect(paths(check(resourceOf(spec)).problems)).toEqual([path]);
+});
+
+test.each([
+  [{}, ['spec.externalAccess']],
+  [{ type: 'Standalone', members: null }, ['spec.externalAccess']],
+  [SHARDED, []],
+  [
+    {
+      members: 1,
+      security: { tls: { enabled: true } },
+      connectivity: { replicaSetHorizons: [{ out: 'a.test:1' }] },
+    },
+    [],
+  ],
+])('external access to %j warns at %j', (spec, expected) => {
+  expect(paths(check(resourceOf({ ...spec, externalAccess: {} })).warnings)).toEqual(expected);
+});
+
+test('the warnings depend on the server of the project', () => {
+  const resource = resourceOf({
+    version: '8.0.4-ent',
+    paused: true,
+    agent: { logLevel: 'DEBUG' },
+    security: { authentication: null },
+    podSpec: { podTemplate: { spec: { initContainers: [{ name: 'mongodb-kubernetes-init-database' }] } } },
+  });
+  expect(paths(check(resource).warnings)).toEqual([
+    'spec.agent',
+    'spec.podSpec.podTemplate.spec.initContainers[0]',
+    'spec.security.authentication',
+    'spec.version',
+  ]);
+  const status = { projectId: 'p', link: 'https://om.test/v2/p' };
+  expect(check({ ...resource, status }).warnings).toEqual([
+    { path: 'spec.paused', message: 'has no effect with Ops Manager' },
+    { path: 'spec.agent', message: expect.stringContaining('does not pass it to Ops Manager') },
+  ]);
 });
 
 test('warns about backups that are stored in the pod', () => {

@@ -111,7 +111,13 @@ spec:
                               properties: *a2
                     cpu: {x-kubernetes-preserve-unknown-fields: true}
                     memory: {x-kubernetes-preserve-unknown-fields: true}
-                    podTemplate: {description: A pod template that is merged into the generated one., type: object, x-kubernetes-preserve-unknown-fields: true}
+                    podTemplate:
+                      description: A pod template that is merged into the generated one.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        metadata: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                        spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
                 configSrvPodSpec:
                   description: Pods and volumes of the config servers.
                   type: object
@@ -167,7 +173,16 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         properties: &a5
                           spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
-                          metadata: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                          metadata:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            properties:
+                              labels:
+                                type: object
+                                additionalProperties: {type: string}
+                              annotations:
+                                type: object
+                                additionalProperties: {type: string}
                       agent:
                         description: Settings of Ops Manager's agent.
                         type: object
@@ -243,7 +258,16 @@ spec:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
-                    externalDomain: {type: string}
+                    externalDomain: {description: Members are named POD.DOMAIN. You provide the DNS records., type: string}
+                    externalService:
+                      description: Merged into the Service of each pod.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                        annotations:
+                          type: object
+                          additionalProperties: {type: string}
                 prometheus:
                   description: Metrics endpoint of Ops Manager's agent.
                   type: object
