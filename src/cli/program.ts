@@ -458,7 +458,7 @@ function stateCommands(program: Command, io: Io): void {
     state
       .command(name)
       .description(description)
-      .argument('<file>', 'the backup file')
+      .argument('<file>', `the backup file, or - for standard ${name === 'backup' ? 'output' : 'input'}`)
       .requiredOption('--data <dir>', 'data directory of the control plane')
       .addOption(storeOption())
       .action(async (file, o) => (await import('./commands/state.ts'))[name](file, withStore(o, io), io));
@@ -466,10 +466,12 @@ function stateCommands(program: Command, io: Io): void {
     'backup',
     'copy the store to a new file, without the master key; the control plane can keep running',
   );
-  command('restore', 'restore a backup into an empty store and pause its databases').option(
-    '--master-key-file <file>',
-    'the master key of the backup (default: DATA/master.key)',
-  );
+  command('restore', 'restore a backup into an empty store and pause its databases')
+    .option('--master-key-file <file>', 'the master key of the backup (default: DATA/master.key)')
+    .option(
+      '--replace',
+      'move the SQLite store in the data directory aside; the control plane must be stopped',
+    );
   state
     .command('adopt')
     .description('accept a store that went back in time, and pause its databases')

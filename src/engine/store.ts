@@ -38,6 +38,8 @@ export interface NewObject {
   readonly finalizers?: readonly string[];
   readonly spec: unknown;
   readonly status?: unknown;
+  /** For an object that is recovered from another store. */
+  readonly original?: Pick<ObjectMetadata, 'uid' | 'generation' | 'creationTimestamp'>;
 }
 /** Omitted fields are unchanged. */
 export interface ObjectChange {
@@ -226,6 +228,8 @@ export interface Store {
   ): Promise<readonly Lease[]>;
   /** Also removes the holder from the peers. */
   releaseLeases(holder: string): Promise<void>;
+  /** Frees the leases whose epoch is lower, and raises them to this one. */
+  advanceLeases(epoch: number): Promise<void>;
   /** PostgreSQL uses its own time instead of `now`, and does not wait for writers. Throws `StoreRolledBack`. */
   heartbeat(heartbeat: Heartbeat, now: Millis): Promise<HeartbeatReply>;
   /** The last heartbeat of a running or past holder; 0 if there is none. */

@@ -8,7 +8,7 @@ import { freePort } from '../../test/support/engine/freePort.ts';
 import type { Context } from './controllers/reader.ts';
 import { requestJson } from './http.ts';
 import { createMetrics } from './metrics.ts';
-import { serveWebhooks } from './servers.ts';
+import { readWebhookCredentials, serveWebhooks } from './servers.ts';
 
 test('an eviction is reviewed only for a caller with the token', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'belay-webhook-'));
@@ -19,7 +19,13 @@ test('an eviction is reviewed only for a caller with the token', async () => {
   const context = { cache: { get } } as unknown as Context;
   const port = await freePort();
   const serve = () =>
-    serveWebhooks({ host: '127.0.0.1', port }, directory, context, createMetrics(context), () => true);
+    serveWebhooks(
+      { host: '127.0.0.1', port },
+      () => readWebhookCredentials(directory),
+      context,
+      createMetrics(context),
+      () => true,
+    );
   await expect(serve()).rejects.toThrow('eviction-token.sha256');
 
   const digest = hash('sha256', 'right');

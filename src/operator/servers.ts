@@ -36,26 +36,36 @@ export async function serveProbes(
   return () => app.close();
 }
 
+export interface WebhookCredentials {
+  readonly cert: string;
+  readonly key: string;
+  /** The SHA-256 hash of the eviction token. */
+  readonly tokenHash: string;
+}
+
+export async function readWebhookCredentials(directory: string): Promise<WebhookCredentials> {
+  const read = (name: string): Promise<string> =>
+    readFile(join(directory, name), 'utf8').catch((error) => {
+      throw new BelayError(
+        'Usage',
+        `--webhook-cert-dir must contain tls.crt, tls.key and ${TOKEN_HASH_FILE}: ${messageOf(error)}`,
+        { retry: 'never' },
+      );
+    });
+  const tokenHash = (await read(TOKEN_HASH_FILE)).slice(0, 64);
+  return { cert: await read('tls.crt'), key: await read('tls.key'), tokenHash };
+}
+
+/** `load` is called repeatedly, so that changed credentials take effect. */
 export async function serveWebhooks(
   address: Address,
-  certDir: string,
+  load: () => Promise<WebhookCredentials>,
   context: Context,
   metrics: Metrics,
   isReady: () => boolean,
 ): Promise<Close> {
-  const load = async () => ({
-    cert: await readFile(join(certDir, 'tls.crt')),
-    key: await readFile(join(certDir, 'tls.key')),
-  });
-  const tokenHash = async () => (await readFile(join(certDir, TOKEN_HASH_FILE), 'utf8')).slice(0, 64);
-  const [https] = await Promise.all([load(), tokenHash()]).catch((error) => {
-    throw new BelayError(
-      'Usage',
-      `--webhook-cert-dir must contain tls.crt, tls.key and ${TOKEN_HASH_FILE}: ${messageOf(error)}`,
-      { retry: 'never' },
-    );
-  });
-  const app = Fastify({ https, bodyLimit: 7 * MIB });
+  let served = await load();
+  const app = Fastify({ https: { cert: served.cert, key: served.key }, bodyLimit: 7 * MIB });
   const handler =
     (webhook: keyof typeof REVIEWS): RouteHandlerMethod =>
     async ({ body }, reply) => {
@@ -74,19 +84,23 @@ export async function serveWebhooks(
   // An eviction review can step a primary down, and API servers send no credentials by default.
   app.post('/evict/:token', {
     onRequest: async ({ params }, reply) =>
-      hash('sha256', textAt(params, 'token') ?? '') === (await tokenHash())
+      hash('sha256', textAt(params, 'token') ?? '') === (await load()).tokenHash
         ? undefined
-        : reply.code(403).send(`the token does not match ${TOKEN_HASH_FILE}\n`),
+        : reply.code(403).send('the eviction token is wrong\n'),
     handler: handler('evict'),
   });
   await app.listen({ ...address });
   const reload = setInterval(() => {
     load()
-      .then((files) => app.server.setSecureContext(files))
+      .then((loaded) => {
+        const { cert, key } = loaded;
+        if (cert !== served.cert || key !== served.key) app.server.setSecureContext({ cert, key });
+        served = loaded;
+      })
       .catch((error) =>
         context.log.warn('cannot reload the webhook certificate', { error: messageOf(error) }),
       );
-  }, 30 * SECOND);
+  }, 5 * SECOND);
   return () => {
     clearInterval(reload);
     return app.close();

@@ -258,6 +258,17 @@ async function makeCa(organization: string, commonName: string, now: Millis): Pr
   return (await privatePem(keys.privateKey)) + pemOf(certificate);
 }
 
+/** Issues one certificate from a new CA, whose key is discarded. */
+export async function issueFromNewCa(
+  request: CertificateRequest,
+  now: Millis,
+): Promise<IssuedCertificate & { readonly caPem: string }> {
+  const { keyPem, certificatePem } = splitCombined(await makeCa('Belay', `${request.commonName} CA`, now));
+  const { certificate, key } = await readCa(keyPem, certificatePem);
+  const issued = await issue(certificate, key, { validForMillis: CA_LIFE, ...request }, now);
+  return { ...issued, caPem: certificatePem };
+}
+
 const BLOCKS = /-----BEGIN ([A-Z ]+)-----[\s\S]+?-----END \1-----/g;
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 

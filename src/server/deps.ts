@@ -6,6 +6,7 @@ import type { Store } from '../engine/store.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
 import type { Identity } from '../security/grants.ts';
+import type { MasterKey } from '../security/seal.ts';
 import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
@@ -28,6 +29,8 @@ export interface SignInOptions {
 export interface ApiDeps {
   readonly store: Store;
   readonly secrets: Secrets;
+  /** Encrypts recovery records, which leave the store. */
+  readonly masterKey: MasterKey;
   readonly informer: Pick<Informer, 'get' | 'all' | 'onChange'>;
   readonly agents: Agents;
   readonly clock: Clock;

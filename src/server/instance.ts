@@ -31,12 +31,7 @@ export async function claimFolder(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const file = join(folder, FILE);
   const before = readInstance(file);
-  if (before !== null && isAlive(before)) {
-    throw new BelayError('DataFolderInUse', `a control plane with process id ${before.pid} uses ${folder}`, {
-      retry: 'never',
-      fix: 'Stop it, or use another data directory.',
-    });
-  }
+  refuseIfInUse(folder);
   if (before !== null) {
     log.info('the previous control plane did not shut down cleanly', { pid: before.pid });
     await store.releaseLeases(before.holder);
@@ -45,6 +40,17 @@ export async function claimFolder(
   const instance: Instance = { pid: process.pid, startedAt: startOf(process.pid) ?? '', holder };
   await atomicWriteFile(file, JSON.stringify(instance), 0o600);
   return { holder, release: () => rmSync(file, { force: true }) };
+}
+
+/** Throws `DataFolderInUse`. */
+export function refuseIfInUse(folder: string): void {
+  const running = readInstance(join(folder, FILE));
+  if (running !== null && isAlive(running)) {
+    throw new BelayError('DataFolderInUse', `a control plane with process id ${running.pid} uses ${folder}`, {
+      retry: 'never',
+      fix: 'Stop it (on Kubernetes, set server.restoreMode), or use another data directory.',
+    });
+  }
 }
 
 function readInstance(file: string): Instance | null {

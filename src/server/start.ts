@@ -113,10 +113,12 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     ...(options.publicUrls === undefined ? {} : { agentUrls: options.publicUrls }),
   });
   const trust = new TrustBundle(controlPlane, dataDir);
+  const cleanUp = new DisposableStack();
   try {
     await trust.open();
-    return await serve(options, controlPlane, trust);
+    return await serve(options, controlPlane, trust, masterKey, cleanUp);
   } catch (error) {
+    cleanUp.dispose();
     await trust.close();
     await controlPlane.close();
     throw error;
@@ -137,11 +139,14 @@ async function serve(
   options: ServerOptions,
   controlPlane: ControlPlane,
   trust: TrustBundle,
+  masterKey: MasterKey,
+  cleanUp: DisposableStack,
 ): Promise<RunningServer> {
   const { listen, log } = options;
   const { caPem } = controlPlane.ca;
-  const deps = apiDeps(options, controlPlane, trust);
-  if (options.opsManagerBootstrap !== undefined) await bootstrapKey(deps, options.opsManagerBootstrap);
+  const deps = { ...apiDeps(options, controlPlane, trust), masterKey };
+  if (options.opsManagerBootstrap !== undefined)
+    cleanUp.defer(await bootstrapKey(deps, options.opsManagerBootstrap));
   reconcileProjects(deps, controlPlane.engine);
   const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
   const names = [listen.host, ...apiNames(options)];
@@ -199,6 +204,7 @@ async function serve(
       return (options.signIn?.consoleUrl ?? url) + link.path;
     },
     close: async () => {
+      cleanUp.dispose();
       await trust.close();
       stop();
       await options.mcpInstaller?.close();
@@ -230,7 +236,11 @@ async function maintenanceEndpoint(
   });
 }
 
-function apiDeps(options: ServerOptions, controlPlane: ControlPlane, trust: TrustBundle): ApiDeps {
+function apiDeps(
+  options: ServerOptions,
+  controlPlane: ControlPlane,
+  trust: TrustBundle,
+): Omit<ApiDeps, 'masterKey'> {
   const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
     controlPlane;
   const members = new HostMembers(engine.informer);

@@ -11,11 +11,14 @@ import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
 import { generateMasterKeyText, parseMasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
+import { storeUrlOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
+import { claimFolder } from './instance.ts';
 import { backUpState, restoreState } from './stateBackup.ts';
 
 const newKey = () => parseMasterKey(generateMasterKeyText().reveal());
 const masterKey = newKey();
+const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const ORDERS = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
 
 async function open(url: string): Promise<Store> {
@@ -106,6 +109,23 @@ test('bad input is refused and leaves the target usable', async () => {
     await expect(restoreState(`${file}.bad`, target)).rejects.toMatchObject({ code: 'StoreDamaged' });
   }
   expect((await restoreState(file, target)).paused).toHaveLength(1);
+});
+
+test('with replace, the previous store is kept, and only after the backup has been checked', async () => {
+  const { source, file, target: other } = await installation();
+  const target = { ...other, storeUrl: storeUrlOf(other.dataDir) };
+  await backUpState(source, file);
+  await expect(restoreState(file, other, true)).rejects.toThrow('--replace applies only');
+  const storeFile = join(target.dataDir, 'belay.db');
+  writeFileSync(storeFile, 'damaged');
+  await expect(restoreState(file, { ...target, masterKey: newKey() }, true)).rejects.toThrow('master key');
+  const running = await claimFolder(target.dataDir, { releaseLeases: async () => {} }, silent);
+  await expect(restoreState(file, target, true)).rejects.toMatchObject({ code: 'DataFolderInUse' });
+  expect(readFileSync(storeFile, 'utf8')).toBe('damaged');
+  running.release();
+  const { replaced } = await restoreState(file, target, true);
+  expect(readFileSync(join(replaced!, 'belay.db'), 'utf8')).toBe('damaged');
+  expect(await (await open(target.storeUrl)).get(ORDERS)).not.toBeNull();
 });
 
 test.each([

@@ -1,9 +1,10 @@
 /** Backup and restore of the control plane's own state. A backup is a SQLite store; its secrets stay encrypted. */
 import { existsSync } from 'node:fs';
-import { chmod, copyFile, link, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, copyFile, link, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { sql } from 'kysely';
 import { BelayError } from '../base/error.ts';
+import type { Millis } from '../base/units.ts';
 import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
 import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
@@ -21,7 +22,11 @@ import { advanceCounters, copyStore, startTimeline } from '../store/copy.ts';
 import type { Dialect } from '../store/dialect.ts';
 import { storeDamaged } from '../store/errors.ts';
 import { dialectOf, openStore } from '../store/open.ts';
+import { storeUrlOf } from './auth/masterKey.ts';
 import { systemClock } from './clock.ts';
+import { refuseIfInUse } from './instance.ts';
+import { PROJECT_KIND, projectOf } from './opsmanager/projects.ts';
+import { restoredProject } from './opsmanager/restored.ts';
 
 const CREATED_AT = 'backupCreatedAt';
 
@@ -37,7 +42,7 @@ async function withStore<T>(url: string, work: (store: Store) => Promise<T>): Pr
   return work(store).finally(() => store.close());
 }
 
-async function withTemporaryFile<T>(parent: string, work: (file: string) => Promise<T>): Promise<T> {
+export async function withTemporaryFile<T>(parent: string, work: (file: string) => Promise<T>): Promise<T> {
   const directory = await mkdir(parent, { recursive: true, mode: 0o700 })
     .then(() => mkdtemp(join(parent, '.belay-state-')))
     .catch((error: Error) => {
@@ -99,26 +104,51 @@ async function refuseUnfinishedRestores(store: Store): Promise<void> {
 interface Restored {
   readonly createdAt: string;
   readonly paused: readonly string[];
+  /** There are databases, and all belong to projects, whose clients end the pause. */
+  readonly hasOnlyProjects: boolean;
   readonly droppedOperations: readonly string[];
 }
 
-/** Prepares a private copy of the backup in `dataDir`, then writes it to the empty store in one transaction. */
+/**
+ * Prepares a private copy of the backup in `dataDir`, then writes it to the empty store in one transaction. With
+ * `replace`, the store in `dataDir` is first moved to the directory `replaced` of the result.
+ */
 export async function restoreState(
   file: string,
   target: { readonly storeUrl: string; readonly dataDir: string; readonly masterKey: MasterKey },
-): Promise<Restored> {
+  replace = false,
+): Promise<Restored & { readonly replaced: string | null }> {
+  if (replace && target.storeUrl !== storeUrlOf(target.dataDir))
+    throw usage(
+      '--replace applies only to the SQLite store in the data directory',
+      'restore into an empty PostgreSQL schema',
+    );
   return withTemporaryFile(target.dataDir, async (temporary) => {
     const createdAt = await openBackup(file, temporary);
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
       await endSessions(store);
-      return pauseDatabases(store);
+      return pauseDatabases(store, Date.parse(createdAt));
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
     await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
+    const replaced = replace ? await setStoreAside(target.dataDir) : null;
     await copy(temporary, target.storeUrl);
-    return { createdAt, ...changes };
+    return { createdAt, replaced, ...changes };
   });
+}
+
+/** The store is not opened, because it may be damaged. Null if there is none. */
+async function setStoreAside(dataDir: string): Promise<string | null> {
+  refuseIfInUse(dataDir);
+  const files = ['belay.db', 'belay.db-wal', 'belay.db-shm'].filter((name) =>
+    existsSync(join(dataDir, name)),
+  );
+  if (files.length === 0) return null;
+  const directory = await mkdtemp(join(dataDir, 'replaced-'));
+  for (const name of files) await rename(join(dataDir, name), join(directory, name));
+  await syncFolder(dataDir);
+  return directory;
 }
 
 /** Treats a store that was restored by other means like a restored state backup. Repeat it after an interruption. */
@@ -136,7 +166,8 @@ export async function adoptState(
     await store.initSetting(ROLLBACK_SETTING, 'belay state adopt has not finished');
     await withDialect(storeUrl, (dialect) => advanceCounters(dialect, Date.now()));
     await endSessions(store);
-    const changes = await pauseDatabases(store);
+    // The time of the copy is unknown.
+    const changes = await pauseDatabases(store, 0);
     const abandonedRestores = await abandonRestores(store);
     await withDialect(storeUrl, (dialect) => startTimeline(dialect, Date.now()));
     return { ...changes, abandonedRestores };
@@ -186,7 +217,7 @@ async function openBackup(file: string, temporary: string): Promise<string> {
 }
 
 /** The specs may be older than the running databases, and operations that were queued have probably run. */
-async function pauseDatabases(store: Store): Promise<Omit<Restored, 'createdAt'>> {
+async function pauseDatabases(store: Store, copiedAt: Millis): Promise<Omit<Restored, 'createdAt'>> {
   const databases = await listAll(store, 'MongoDB');
   const started = new Set<string | undefined>();
   for (const database of databases) {
@@ -198,6 +229,8 @@ async function pauseDatabases(store: Store): Promise<Omit<Restored, 'createdAt'>
     for (const operation of [value.operation, ...(value.repairs ?? [])]) started.add(operation?.uid);
     await store.commit({ state: { uid, version: stored.version, value } });
   }
+  for (const project of await listAll(store, PROJECT_KIND))
+    await store.update(keyOf(project), { spec: restoredProject(projectOf(project), copiedAt, Date.now()) });
   const queued = (await listAll(store, 'Operation')).filter(
     (operation) => isUnfinished(operation) && !started.has(operation.metadata.uid),
   );
@@ -206,5 +239,7 @@ async function pauseDatabases(store: Store): Promise<Omit<Restored, 'createdAt'>
     await store.update(key, { delete: true });
     await store.commit({ releases: [{ key, uid: operation.metadata.uid, finalizer: OPERATION_FINALIZER }] });
   }
-  return { paused: databases.map(nameOf), droppedOperations: queued.map(nameOf) };
+  const hasOnlyProjects =
+    databases.length > 0 && databases.every(({ spec }) => (spec as MongoDBSpec).kubernetes);
+  return { paused: databases.map(nameOf), hasOnlyProjects, droppedOperations: queued.map(nameOf) };
 }

@@ -171,6 +171,14 @@ class MemoryStore implements Store {
     });
   }
 
+  async advanceLeases(epoch: number): Promise<void> {
+    this.#write((write) => {
+      const { leases } = write.disk;
+      for (const { name } of [...leases.values()].filter((lease) => lease.epoch < epoch))
+        write.set(leases, name, { name, epoch, holder: rules.FREE, expiresAt: 0 });
+    });
+  }
+
   async heartbeat(heartbeat: Heartbeat, now: number): Promise<HeartbeatReply> {
     return this.#write((write) => {
       const { leases, heartbeats, settings, version } = write.disk;

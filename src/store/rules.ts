@@ -47,6 +47,7 @@ export function draftOf(input: NewObject, uid: string, now: number, limit: numbe
       creationTimestamp: new Date(now).toISOString(),
       deletionTimestamp: null,
       finalizers: [...new Set(input.finalizers)],
+      ...input.original,
     },
     spec: plainJson(input.spec, `spec of ${what}`, limit),
     status: plainJson(input.status, `status of ${what}`, limit),

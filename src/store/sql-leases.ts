@@ -82,6 +82,15 @@ export async function releaseLeases(write: Write, holder: string): Promise<void>
     .execute();
 }
 
+export async function advanceLeases(write: Write, epoch: number): Promise<void> {
+  const { numUpdatedRows } = await write.tx
+    .updateTable('leases')
+    .set({ holder: FREE, expires_at: 0, epoch })
+    .where('epoch', '<', epoch)
+    .executeTakeFirst();
+  write.count(numUpdatedRows);
+}
+
 const decodeLease = (row: { name: string; holder: string; epoch: number; expires_at: number }): Lease => ({
   name: row.name,
   holder: row.holder,

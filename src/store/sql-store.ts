@@ -153,6 +153,10 @@ export class SqlStore implements Store {
     return this.#write((write) => leases.releaseLeases(write, holder));
   }
 
+  advanceLeases(epoch: number): Promise<void> {
+    return this.#write((write) => leases.advanceLeases(write, epoch));
+  }
+
   async heartbeat(heartbeat: Heartbeat, now: number): Promise<HeartbeatReply> {
     const { server } = this.#dialect;
     if (server === undefined)

@@ -1,11 +1,12 @@
 /** The chart's options and its life cycle. */
-import { hash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
 import { pipeline } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { CHART, Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { startPostgres } from '../support/store/postgres.ts';
 
@@ -42,26 +43,128 @@ test.each([
   ['server.replicas=2', /needs server.postgresqlSecret/],
   ['watchNamespace=a', /watchNamespace/],
   ['watchNamespaces={*,a}', /either/],
-  ['existingSecrets.tls=own', /caCertificate/],
-  ['existingSecrets.tls=own,caCertificate=ca', /webhook.evictionToken/],
+  ['watchNamespaces={a\\,b}', /"a,b" is not a namespace name/],
+  ['watchNamespaces={ a }', /" a " is not a namespace name/],
+  ['projectNamespaces={*}', /not a namespace name/],
+  ['caCertificate=ca', /needs existingSecrets.tls/],
+  ['server.storage=5 GB', /server.storage must be a size/],
+  ['fsGroup=any', /fsGroup must be/],
   ['webhook.evictionToken=short', /webhook.evictionToken/],
   ['projectNamespaces={shop}', /set watchNamespaces to .*,shop/],
 ])('the value %s is refused', (value, message) =>
   expect(render('--set', value)).rejects.toThrow(new RegExp(`\\nError: .*${message.source}`, 's')),
 );
 
-test('with existing Secrets, the chart generates nothing', async () => {
-  const values = `--set=existingSecrets.masterKey=a,existingSecrets.credentials=b,existingSecrets.tls=c,caCertificate=d,webhook.evictionToken=${'e'.repeat(32)}`;
-  const manifests = await render(values);
+test.each([
+  'webhook.enabled=true',
+  `existingSecrets.masterKey=a,existingSecrets.credentials=b,existingSecrets.tls=c,caCertificate=d,webhook.evictionToken=${'e'.repeat(32)}`,
+])('with %s, rendering is deterministic and gives no Secret', async (values) => {
+  const manifests = await render('--set', values);
   expect(manifests).not.toContain('kind: Secret');
-  expect(await render(values)).toBe(manifests);
+  expect(await render('--set', values)).toBe(manifests);
 });
 
-test('each installation has its own eviction token, and the operator gets its hash', async () => {
-  const manifests = await render();
-  const token = /path: \/evict\/(\w{64})\n/.exec(manifests)?.[1] ?? '';
-  expect(manifests).toContain(`eviction-token.sha256: "${hash('sha256', token)}"`);
-  expect(await render()).not.toContain(token);
+test('no user is forced, and no group on OpenShift', async () => {
+  expect(await render()).not.toContain('runAsUser');
+  for (const flag of ['--api-versions=security.openshift.io/v1', '--set=fsGroup=none'])
+    expect(await render(flag)).not.toContain('2000');
+});
+
+test('rendered manifests are applied twice, keys are replaced, and the namespace is deleted', {
+  timeout: 1_200_000,
+}, async () => {
+  const belay = await namespace();
+  const placement = {
+    priorityClassName: 'system-cluster-critical',
+    affinity: {
+      nodeAffinity: {
+        requiredDuringSchedulingIgnoredDuringExecution: {
+          nodeSelectorTerms: [
+            { matchExpressions: [{ key: 'kubernetes.io/os', operator: 'In', values: ['linux'] }] },
+          ],
+        },
+      },
+    },
+    podLabels: { team: 'data' },
+    podAnnotations: { note: 'a: b' },
+    // As OpenShift would assign them. The image has no such user.
+    podSecurityContext: { runAsUser: 1_000_680_000, fsGroup: 1_000_680_000 },
+  };
+  const values = [
+    SMALL,
+    { server: placement, operator: placement },
+    { database: { podTemplate: { spec: { securityContext: placement.podSecurityContext } } } },
+  ];
+  const manifests = await helm(
+    [
+      'template',
+      'belay',
+      CHART,
+      '-n',
+      belay.namespace,
+      `--set=image=${setting('BELAY_TEST_IMAGE')}`,
+      '--values=-',
+    ],
+    values.map((part) => JSON.stringify(part)).join('\n---\n'),
+  );
+  await kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]);
+  await kubectl(['apply', '-f', '-'], manifests);
+  onTestFinished(
+    async () => void (await kubectl(['delete', '--ignore-not-found', '--wait=false', '-f', '-'], manifests)),
+  );
+  await belay.apply(mongodb('orders', { members: 1 }));
+  await belay.phase('mdb/orders', 'Running');
+  const client = await belay.connect(await belay.addUser('orders'));
+  const { priorityClassName, affinity, podLabels: labels, podAnnotations: annotations } = placement;
+  for (const pod of (await belay.list('pods')).filter(({ metadata }) => metadata.name.startsWith('belay-')))
+    expect(pod).toMatchObject({ metadata: { labels, annotations }, spec: { priorityClassName, affinity } });
+
+  const webhooks = `validatingwebhookconfiguration/belay.${belay.namespace}`;
+  const state = () =>
+    Promise.all([
+      belay.kubectl('get', 'pods', '-o', 'jsonpath={..metadata.uid} {..containerID}'),
+      belay.kubectl('get', webhooks, '-o', 'jsonpath={.webhooks}'),
+      belay.secret('belay-master-key'),
+      belay.secret('belay-credentials'),
+      belay.secret('belay-tls'),
+    ]);
+  const before = await state();
+  await kubectl(['apply', '-f', '-'], manifests);
+  expect(await state()).toEqual(before);
+  // Fails if there is a difference.
+  await kubectl(['diff', '-f', '-'], manifests);
+
+  await belay.kubectl('delete', 'secret', 'belay-credentials', 'belay-tls');
+  await belay.kubectl('wait', 'secret/belay-credentials', 'secret/belay-tls', '--for=create', '--timeout=5m');
+  const mayEvict = () =>
+    kubectl(
+      [
+        'create',
+        '--raw',
+        `/api/v1/namespaces/${belay.namespace}/pods/orders-0/eviction?dryRun=All`,
+        '-f',
+        '-',
+      ],
+      JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'orders-0' } }),
+    );
+  await belay.patch('secret/orders-app-password', { stringData: { password: 'another password' } });
+  await until(
+    'the new password',
+    async () => (await belay.secret('orders-orders-app-admin'))['password'] === 'another password',
+  );
+  await expect.poll(mayEvict, { timeout: 300_000, interval: 2_000 }).toContain('Success');
+  const after = await state();
+  expect(after.map((part, i) => isDeepStrictEqual(part, before[i]))).toEqual([
+    true,
+    false,
+    true,
+    false,
+    false,
+  ]);
+
+  await client.close();
+  await kubectl(['delete', 'namespace', belay.namespace, '--timeout=5m']);
+  await kubectl(['wait', webhooks, '--for=delete', '--timeout=2m']);
 });
 
 test('B5.1 a database in another namespace outlives an upgrade and a reinstallation', async () => {
@@ -81,7 +184,30 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
     pod: (await team.get('pod/orders-0')).metadata.uid,
   });
   const before = await state();
-  await belay.upgrade({ operator: { clusterRoles: false } });
+  const other = await namespace();
+  await other.apply(mongodb('unwatched'));
+  await expect(
+    kubectl(
+      [
+        'apply',
+        '--server-side',
+        '-n',
+        other.namespace,
+        '-f',
+        '-',
+        `--as=system:serviceaccount:${belay.namespace}:belay-operator`,
+      ],
+      JSON.stringify(mongodb('unwatched', { logLevel: 'DEBUG' })),
+    ),
+  ).rejects.toThrow('only in its watchNamespaces');
+  await belay.upgrade({ operator: { clusterRoles: false }, server: { storage: '6Gi' } });
+  await belay.kubectl(
+    'wait',
+    'pvc/data-belay-server-0',
+    '--for=jsonpath={.status.capacity.storage}=6Gi',
+    '--timeout=2m',
+  );
+  await expect(belay.upgrade({ server: { storage: '1Gi' } })).rejects.toThrow('a volume cannot shrink');
   expect(await state()).toEqual(before);
   const next = await helm([
     'upgrade',
@@ -95,6 +221,7 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
   expect(next).toContain(`--image=${setting('BELAY_TEST_IMAGE')}`);
 
   await helm(['uninstall', 'belay', '-n', belay.namespace, '--wait', '--cascade=foreground']);
+  await team.kubectl('wait', 'secret/belay-credentials', '--for=delete', '--timeout=2m');
   await belay.upgrade(ONE_OPERATOR, values);
   const client = await team.connect(await team.addUser('orders'));
   expect(await client.db('shop').collection('items').insertOne({})).toMatchObject({ acknowledged: true });

@@ -4,6 +4,8 @@ imagePullPolicy: IfNotPresent
 # Names of Secrets. They must exist in the release's namespace and in each watched one.
 imagePullSecrets: []
 clusterDomain: cluster.local
+# The group that owns the volumes of all pods. auto: 2000, except on OpenShift. none: the cluster assigns one.
+fsGroup: auto
 
 # Namespaces whose resources the operator manages. Empty: the release's namespace. ["*"]: all.
 watchNamespaces: []
@@ -11,13 +13,12 @@ watchNamespaces: []
 # The key can change every database of this release.
 projectNamespaces: []
 
-# Secrets in the release's namespace to use instead of generated ones.
-# Set all of them for tools that run `helm template`, which would generate new values every time.
+# Secrets in the release's namespace to use instead of those that the operator generates.
 existingSecrets:
   masterKey: "" # key: belay-master-key (64 hexadecimal digits)
   credentials: "" # keys: publicKey, privateKey. It is not copied to projectNamespaces.
   tls: "" # keys: tls.crt, tls.key, for RELEASE.NAMESPACE.svc.CLUSTER_DOMAIN and RELEASE-webhook.NAMESPACE.svc
-# The PEM certificate of the CA that signed existingSecrets.tls.
+# The PEM certificate of the CA that signed existingSecrets.tls. Empty: ca.crt of that Secret.
 caCertificate: ""
 
 server:
@@ -25,6 +26,9 @@ server:
   postgresqlSecret: ""
   # More than one needs PostgreSQL.
   replicas: 1
+  # Keeps the pod and its volume, but does not run the control plane, so that `belay state restore` can.
+  restoreMode: false
+  # It can be raised if the StorageClass allows expansion.
   storage: 5Gi
   storageClass: ""
   resources: {requests: {cpu: 100m, memory: 256Mi}}
@@ -34,11 +38,20 @@ server:
   volumeMounts: []
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  # Empty: spread over nodes where possible.
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+  # Merged into the pod's securityContext, for example to set runAsUser.
+  podSecurityContext: {}
 
 operator:
   # One is the leader. All serve the webhooks, so a drain can evict one and continue.
   replicas: 2
-  # Whether to read ClusterMongoDBRoles, which needs a ClusterRole.
+  # Whether the operator gets ClusterRoles to read ClusterMongoDBRoles, and to remove its finalizers from a watched
+  # namespace that is being deleted.
   clusterRoles: true
   resources: {requests: {cpu: 100m, memory: 256Mi}}
   extraArgs: []
@@ -47,9 +60,18 @@ operator:
   volumeMounts: []
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  # Empty: spread over nodes where possible.
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+  # Merged into the pod's securityContext, for example to set runAsUser.
+  podSecurityContext: {}
 
 database:
   # The image of database pods. Empty: `image` at the first installation, so that an upgrade restarts no member.
+  # `helm template` does not know that image, so set this with it.
   image: ""
   # Merged into every database pod. The container's name is mongodb-enterprise-database.
   podTemplate: {}
@@ -60,5 +82,5 @@ webhook:
   # While no operator answers, Fail refuses to evict StatefulSet pods in the watched namespaces. Ignore allows it.
   evictionFailurePolicy: Fail
   # Authenticates the API server to the eviction webhook: 32 to 64 lower-case letters and digits.
-  # Required with existingSecrets.tls, and otherwise generated.
+  # Empty: derived from the TLS key.
   evictionToken: ""

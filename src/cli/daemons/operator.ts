@@ -25,6 +25,7 @@ interface OperatorFlags {
   readonly listen: string;
   readonly webhookListen: string;
   readonly webhookCertDir: string | undefined;
+  readonly releaseConfig: string | undefined;
 }
 
 export async function operator(flags: OperatorFlags): Promise<void> {

@@ -29,5 +29,11 @@ export function operatorCommand(program: Command): void {
       '--webhook-cert-dir <dir>',
       'directory with tls.crt, tls.key and eviction-token.sha256; enables the webhooks',
     )
+    .addOption(
+      new Option(
+        '--release-config <name>',
+        "the chart's ConfigMap with release.yaml; the operator then generates the release's Secrets",
+      ).conflicts('webhookCertDir'),
+    )
     .action(async (flags) => (await import('../daemons/operator.ts')).operator(flags));
 }

@@ -291,6 +291,8 @@ export interface State extends ExposureState {
   readonly configVersion: number;
   /** Set by `belay state restore`: lower config versions were issued by the lost control plane. */
   readonly restoredAtVersion?: number;
+  /** The installation in the owner markers, if the database was recovered into another one. */
+  readonly installation?: string;
   /** A copy of `Desired.timing`, for state updates and health checks, which have no spec. */
   readonly timing?: Timing | undefined;
   readonly haltedByKill?: KillHalt | undefined;

@@ -33,12 +33,12 @@ export function publishedDatabase(reader: Reader, id: string): KubeObject {
   throw new Halt(pending('MongoDBNotReady', `MongoDB ${id} has not been deployed yet; see its status`));
 }
 
-export async function connect(
+/** The settings in the project ConfigMap, and the API key. */
+export async function readConnection(
   reader: Reader,
-  owner: KubeObject,
-  ref: ProjectRef = projectRefOf(owner),
-): Promise<Session> {
-  const { namespace, uid } = owner.metadata;
+  namespace: string,
+  ref: ProjectRef,
+): Promise<{ readonly connection: Connection; readonly setting: (key: string) => string | undefined }> {
   const settings = await reader.data('ConfigMap', namespace, ref.configMap);
   if (settings === undefined)
     throw new Halt(
@@ -71,6 +71,18 @@ export async function connect(
     ca: caConfigMap && (await reader.value('ConfigMap', namespace, caConfigMap, 'mms-ca.crt')),
     verifyCertificate,
   };
+  return { connection, setting };
+}
+
+export async function connect(
+  reader: Reader,
+  owner: KubeObject,
+  ref: ProjectRef = projectRefOf(owner),
+): Promise<Session> {
+  const { namespace, uid } = owner.metadata;
+  const { connection, setting } = await readConnection(reader, namespace, ref);
+  const { baseUrl, verifyCertificate } = connection;
+  const caConfigMap = setting('sslMMSCAConfigMap');
   const query = {
     orgId: setting('orgId'),
     // A named project is taken by the source of the drill.

@@ -18,6 +18,7 @@ import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
 import { reconcileOperation } from './operations.ts';
 import { whyPassive } from './ownership.ts';
 import type { Context } from './reader.ts';
+import { withRecoveryRecord } from './recoveryRecord.ts';
 import { Scope } from './scope.ts';
 import { reconcileUser, removeUser } from './user.ts';
 
@@ -28,7 +29,7 @@ interface Controller {
 }
 
 const CONTROLLERS: Partial<Record<Kind, Controller>> = {
-  MongoDB: { reconcile: reconcileMongoDB, finalize: finalizeMongoDB },
+  MongoDB: { reconcile: withRecoveryRecord(reconcileMongoDB), finalize: finalizeMongoDB },
   MongoDBUser: { reconcile: reconcileUser, finalize: removeUser },
   BackupStorage: { reconcile: reconcileStorage, finalize: finalizeStorage },
   Backup: { reconcile: reconcileJob, finalize: finalizeJob },

@@ -21,6 +21,7 @@ import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
 import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
+import { readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
 import { encodeSecret, refuse, type Scope } from './scope.ts';
 
@@ -54,7 +55,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       'sslRequireValidMMSServerCertificates: has no effect on agents; set sslMMSCAConfigMap',
     );
 
-  const stored = await project.read();
+  const stored = await readWithRecord(scope, project);
   const other = otherDeployment(stored.config, resource);
   if (other !== undefined)
     return failed(

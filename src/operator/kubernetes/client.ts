@@ -20,7 +20,8 @@ function pathOf(kind: Kind, namespace: string, name?: string): string {
   return `/${version === 'v1' ? 'api' : 'apis'}/${version}${scope}/${plural}${item}`;
 }
 
-const objectPath = ({ kind, metadata }: Manifest): string => pathOf(kind, metadata.namespace, metadata.name);
+const objectPath = ({ kind, metadata }: Manifest): string =>
+  pathOf(kind, metadata.namespace ?? '', metadata.name);
 
 /** Uses the given file or the pod's service account, and never the kubeconfig of the current user. */
 function loadConfig(file: string | undefined): KubeConfig {

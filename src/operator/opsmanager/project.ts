@@ -4,7 +4,7 @@ import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.t
 import { ApiError, ignoreNotFound } from '../http.ts';
 import { type Goal, goalSchema } from '../plan/automationConfig.ts';
 import type { Grant, Restart } from '../plan/rollout.ts';
-import { failed, Halt } from '../plan/status.ts';
+import { failed, Halt, pending } from '../plan/status.ts';
 import type { OpsManagerClient } from './client.ts';
 
 interface StoredConfig {
@@ -14,6 +14,9 @@ interface StoredConfig {
 
 /** The last publication in progress, by the URL of the project. Each resource has its own `Project`. */
 const publishing = new Map<string, Promise<void>>();
+
+/** Whether the config is that of a restored control plane, and has not been replaced since. */
+export const isRestored = (config: Loose): boolean => mapAt(config, 'belay')['restored'] === true;
 
 export class Project {
   readonly id: string;
@@ -68,6 +71,14 @@ export class Project {
   /** Fails with 412 if the config has changed since `base` was read. */
   async publish(config: Loose, base: StoredConfig): Promise<void> {
     if (equalValues(config, base.config)) return;
+    // Any change would end the pause, with processes that may be outdated.
+    if (isRestored(config))
+      throw new Halt(
+        pending(
+          'MongoDBNotReady',
+          'The control plane was restored; waiting for the MongoDB to be applied again',
+        ),
+      );
     const put = async (): Promise<void> => {
       // Ops Manager has no conditional PUT, so only the operator's own writes are kept apart.
       if (base.etag === undefined && (await this.read()).config['version'] !== base.config['version'])

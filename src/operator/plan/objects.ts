@@ -57,6 +57,8 @@ export const RESOURCES = {
   ConfigMap: ['v1', 'configmaps'],
   Event: ['v1', 'events'],
   Lease: ['coordination.k8s.io/v1', 'leases'],
+  Namespace: ['v1', 'namespaces'],
+  ValidatingWebhookConfiguration: ['admissionregistration.k8s.io/v1', 'validatingwebhookconfigurations'],
 } as const;
 export type Kind = keyof typeof RESOURCES;
 

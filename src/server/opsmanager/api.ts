@@ -17,6 +17,7 @@ import { GROUP_ROUTES, ORGANIZATION_ROUTES } from './groupRoutes.ts';
 import { INVENTORY_ROUTES } from './inventoryRoutes.ts';
 import { type ApiKey, allowsProject, readKey } from './keys.ts';
 import { projectNotFound, readProject } from './projects.ts';
+import { EXPORT_RECORD_ROUTE, IMPORT_RECORD_ROUTE } from './recordRoutes.ts';
 import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
 import { SNAPSHOT_ROUTES } from './snapshotRoutes.ts';
 
@@ -34,11 +35,13 @@ const PROJECT_ROUTES: readonly ProjectRoute[] = [
   ...BACKUP_CONFIG_ROUTES,
   ...BACKUP_ROUTES,
   DISRUPTION_ROUTE,
+  EXPORT_RECORD_ROUTE,
 ];
 
 export const PUBLIC_ROUTES: readonly PublicRoute[] = [
   ...ORGANIZATION_ROUTES,
   VERSIONS_ROUTE,
+  IMPORT_RECORD_ROUTE,
   ...PROJECT_ROUTES.map((route) => inProject('/groups', route)),
   ...BACKUP_ADMIN_ROUTES.map((route) => inProject('/admin/backup/groups', route)),
 ];

@@ -1,14 +1,52 @@
 /** Creates an organisation and its API key from the files of a mounted Secret. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { BelayError } from '../../base/error.ts';
+import { equalValues } from '../../base/equal.ts';
+import { asBelayError, BelayError } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
 import type { ApiDeps } from '../deps.ts';
 import { keyDigest } from './digest.ts';
 import { createOrganization, isPublicKey, listKeys, readKey, revokeKey, saveKey } from './keys.ts';
 import { isId } from './records.ts';
 
-/** Revokes the previous bootstrap key. */
-export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<void> {
+/** Polled, because a file watch misses the symlink swaps of Kubernetes. */
+const RELOAD_EVERY: Millis = 10 * SECOND;
+
+type KeyFiles = Readonly<Record<'orgId' | 'orgName' | 'publicKey' | 'privateKey', string>>;
+
+/** Stores the key now and whenever its files change, until the returned function is called. */
+export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<() => void> {
+  const { clock, log } = deps;
+  let applied = await readFiles(directory);
+  await storeKey(deps, applied);
+  let reported = '';
+  let stopped = false;
+  const reload = async (): Promise<void> => {
+    try {
+      const files = await readFiles(directory);
+      reported = '';
+      // Comparing with the store would undo the work of a control plane whose files were updated first.
+      if (stopped || equalValues(files, applied)) return;
+      await storeKey(deps, files);
+      applied = files;
+      log.info('reloaded the bootstrap API key', { publicKey: files.publicKey });
+    } catch (failure) {
+      const { message } = asBelayError(failure);
+      if (message !== reported) log.warn('the previous bootstrap API key stays in use', { reason: message });
+      reported = message;
+    } finally {
+      if (!stopped) cancel = schedule();
+    }
+  };
+  const schedule = (): (() => void) => clock.at(clock.now() + RELOAD_EVERY, () => void reload());
+  let cancel = schedule();
+  return () => {
+    stopped = true;
+    cancel();
+  };
+}
+
+async function readFiles(directory: string): Promise<KeyFiles> {
   const read = (name: string): Promise<string> =>
     readFile(path.join(directory, name), 'utf8').then((text) => text.trim());
   const required = async (
@@ -34,10 +72,12 @@ export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<vo
     (text) => text.length >= 16,
     'at least 16 random characters',
   );
-  await createOrganization(deps.store, {
-    id: orgId,
-    name: (await read('orgName').catch(() => '')) || 'default',
-  });
+  return { orgId, publicKey, privateKey, orgName: (await read('orgName').catch(() => '')) || 'default' };
+}
+
+/** Revokes the previous bootstrap key. */
+async function storeKey(deps: ApiDeps, { orgId, orgName, publicKey, privateKey }: KeyFiles): Promise<void> {
+  await createOrganization(deps.store, { id: orgId, name: orgName });
   const stored = await readKey(deps, publicKey);
   const unchanged =
     stored?.key.orgId === orgId && stored.digest.reveal() === keyDigest(publicKey, privateKey);

@@ -72,6 +72,7 @@ const componentSchema = z.strictObject({ resources: value, storage: value }).opt
 /** Fields of a belay.dev/v1 MongoDB that an automation config cannot express. */
 const extensionSchema = z.strictObject({
   deleteData: flag,
+  restored: flag,
   spec: z
     .strictObject({
       maintenance: map.optional(),

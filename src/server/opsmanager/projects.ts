@@ -37,6 +37,8 @@ export interface Goal {
   readonly version: number;
   /** Identifies the encrypted document; null until the first change. */
   readonly revision: string | null;
+  /** From a restore until the next change: the version under which the document is stored, and the time of the copy. */
+  readonly restored?: { readonly version: number; readonly copiedAt: Millis };
   readonly processes: readonly ProcessAddress[];
   /** Processes that left the config and may still be members. */
   readonly removed: readonly ProcessAddress[];

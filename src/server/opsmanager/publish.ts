@@ -30,6 +30,7 @@ import {
   updateProject,
 } from './projects.ts';
 import { hasCode, randomId } from './records.ts';
+import { withRestoredMark } from './restored.ts';
 import { atOrigin, type Translation, translate } from './translate.ts';
 import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';
@@ -40,15 +41,15 @@ export interface Published {
   readonly resources: Readonly<Record<string, Loose>>;
 }
 
-const configSecret = (id: string, { version, revision }: Goal): string =>
-  `${projectSecrets(id)}${version}-${revision}`;
+const configSecret = (id: string, { version, restored, revision }: Goal): string =>
+  `${projectSecrets(id)}${restored?.version ?? version}-${revision}`;
 
 /** Throws `Conflict` if a newer version has replaced the project's. */
 export async function readPublished({ secrets }: ApiDeps, { id, goal }: Project): Promise<Published> {
   if (goal.revision === null) return { config: withDefaults({}), resources: {} };
   const stored = await secrets.get(configSecret(id, goal));
   if (stored === null) throw new BelayError('Conflict', 'the automation config was changed concurrently');
-  return JSON.parse(stored.reveal());
+  return withRestoredMark(JSON.parse(stored.reveal()), goal);
 }
 
 export async function readLatest(

@@ -115,6 +115,9 @@ async function advance(work: Work): Promise<ProjectStatus> {
 
 async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
   const { deps, project } = work;
+  // The config of a restored project may be outdated. Only the removal of a deployment continues.
+  if (project.goal.restored && project.goal.processes.length > 0)
+    return { appliedVersion: project.goal.version };
   const { config } = await readPublished(deps, project);
   await pruneConfigs(deps, project);
   const translation = translate(config, project);

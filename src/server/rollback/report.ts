@@ -3,17 +3,22 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { withTransitionTimes } from '../../engine/status.ts';
 import type { Store } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 
 export const ROLLED_BACK = 'StoreRolledBack';
+const ADOPT = "belay state adopt --data DIR on a control plane's machine";
+const ADOPT_IN_POD =
+  "kubectl exec RELEASE-server-0 -- belay state adopt --data /data/server in the release's namespace";
 
 /** Blocks the status of every database, which would otherwise still show the health that it had in the copy. */
 export async function reportRollback(store: Store, needsRestart: boolean, now: Millis): Promise<void> {
-  const description = `${needsRestart ? 'restart the control planes, then ' : ''}run belay state adopt --data DIR on a control plane's machine`;
-  const message = `the control plane's store went back in time, so this spec and status may be out of date and nothing is reconciled; ${description}`;
   for (const object of await listAll(store, 'MongoDB')) {
     const before = knownStatus(object.status);
     if (before === null) continue;
+    const adopt = (object.spec as MongoDBSpec).kubernetes ? ADOPT_IN_POD : ADOPT;
+    const description = `${needsRestart ? 'restart the control planes, then ' : ''}run ${adopt}`;
+    const message = `the control plane's store went back in time, so this spec and status may be out of date and nothing is reconciled; ${description}`;
     const { namespace, name, uid, generation } = object.metadata;
     const cause = { reason: ROLLED_BACK, message };
     const conditions = [

@@ -2,13 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
+import { listAt, textAt } from '../../../src/model/paths.ts';
 import { MONGODB_8 } from '../mongodb.ts';
 import { helm, kubectl, setting, until } from './kubectl.ts';
 
 export const CHART: string = path.resolve(import.meta.dirname, '../../../packaging/helm/belay');
 
 /** Several installations must fit on a node with two cores. Members stop without MongoDB's quiesce period. */
-const SMALL = {
+export const SMALL = {
   server: { resources: { requests: { cpu: '20m' } } },
   operator: { replicas: 1, resources: { requests: { cpu: '20m' } } },
   database: {
@@ -95,6 +96,19 @@ export class Installation {
       ],
     ];
     await this.#diagnosed(helm(args, stream(values)));
+  }
+
+  /** Whatever would change if a pod, its container or its mongod were restarted. */
+  async processes(database: string): Promise<readonly unknown[]> {
+    const pods = (await this.list('pods')).filter(({ metadata }) => metadata.name.startsWith(`${database}-`));
+    return Promise.all(
+      pods.map(async ({ metadata: { name, uid }, status }) => [
+        name,
+        uid,
+        textAt(listAt(status, 'containerStatuses')[0], 'containerID'),
+        await this.kubectl('exec', name, '--', 'sh', '-c', 'grep -lx mongod /proc/[0-9]*/comm; true'),
+      ]),
+    );
   }
 
   kubectl(...args: readonly string[]): Promise<string> {

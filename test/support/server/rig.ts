@@ -6,6 +6,7 @@ import { HOUR } from '../../../src/base/units.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
+import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
 import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
@@ -90,6 +91,7 @@ export async function makeApi(
     store: rig.store,
     informer: objects,
     secrets: control.secrets,
+    masterKey: masterKeyFrom(new Uint8Array(32)),
     agents: rig.fleet,
     clock: rig.clock,
     log,

@@ -167,6 +167,16 @@ export function leaseTests(at: Bench): void {
     expect([await at.store.lastBeat('one'), await at.store.lastBeat('two')]).toEqual([1, 1]);
   });
 
+  test('advancing the epochs frees the older leases, and fences their holders', async () => {
+    const now = at.clock.now();
+    await at.store.acquireLeases(['p1'], 'one', 10_000, now);
+    await at.store.advanceLeases(50);
+    expect(await codeOf(at.store.commit({ fence: { lease: 'p1', epoch: 1 } }))).toBe('LeaseLost');
+    expect(await at.store.acquireLeases(['p1'], 'two', 10_000, now)).toMatchObject([{ epoch: 51 }]);
+    await at.store.advanceLeases(50);
+    expect(await at.store.acquireLeases(['p1'], 'one', 10_000, now)).toEqual([]);
+  });
+
   test('many leases are taken and renewed in one write', async () => {
     const names = Array.from({ length: 1_200 }, (_, i) => `p${i}`);
     const now = at.clock.now();

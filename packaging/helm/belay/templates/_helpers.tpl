@@ -3,36 +3,57 @@
 {{- define "belay.domain" }}{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}{{ end }}
 {{- define "belay.url" }}https://{{ .Release.Name }}.{{ include "belay.domain" . }}:7717{{ end }}
 {{- define "belay.orgId" }}{{ include "belay.globalName" . | sha256sum | trunc 24 }}{{ end }}
+{{- define "belay.operatorUser" }}system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}-operator{{ end }}
 {{- define "belay.watched" }}{{ .Values.watchNamespaces | default (list .Release.Namespace) | uniq | toJson }}{{ end }}
 {{- define "belay.masterKeySecret" }}{{ .Values.existingSecrets.masterKey | default (print .Release.Name "-master-key") }}{{ end }}
 {{- define "belay.credentialsSecret" }}{{ .Values.existingSecrets.credentials | default (print .Release.Name "-credentials") }}{{ end }}
 {{- define "belay.tlsSecret" }}{{ .Values.existingSecrets.tls | default (print .Release.Name "-tls") }}{{ end }}
 
-{{/* The next three take (list ROOT COMPONENT). */}}
+{{/* Empty if the cluster assigns the group. A release that already has a group keeps it. */}}
+{{- define "belay.fsGroup" }}
+{{- $server := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-server") }}
+{{- $hasGroup := $server | dig "spec" "template" "spec" "securityContext" "fsGroup" 0 }}
+{{- $assigned := and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (not $hasGroup) }}
+{{- if not (or $assigned (eq (toString .Values.fsGroup) "none")) }}2000{{ end }}
+{{- end }}
+
+{{/* The next four take (list ROOT COMPONENT). With --reuse-values, the values of later releases are nil. */}}
 {{- define "belay.labels" -}}
 {app.kubernetes.io/name: belay, app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}, app.kubernetes.io/component: {{ last . }}}
 {{- end }}
 
+{{- define "belay.podLabels" }}
+{{- $own := get (first .).Values (last .) }}
+{{- merge (include "belay.labels" . | fromYaml) ($own.podLabels | default dict) | toJson }}
+{{- end }}
+
 {{- define "belay.pod" }}
 {{- $values := (first .).Values }}
-{{- $own := get $values (last .) -}}
+{{- $own := get $values (last .) }}
+{{- /* The user is that of the image, unless the cluster assigns one. */}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- with include "belay.fsGroup" (first .) }}{{ $_ := set $context "fsGroup" (int .) }}{{ end }}
+{{- range $key, $value := $own.podSecurityContext }}{{ $_ := set $context $key $value }}{{ end -}}
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 2000
-  runAsGroup: 2000
-  fsGroup: 2000
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+securityContext: {{ toJson $context }}
 imagePullSecrets: [{{ range $values.imagePullSecrets }}{name: {{ quote . }}}, {{ end }}]
 nodeSelector: {{ toJson $own.nodeSelector }}
 tolerations: {{ toJson $own.tolerations }}
+{{- with $own.affinity }}
+affinity: {{ toJson . }}
+{{- end }}
+{{- with $own.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 topologySpreadConstraints:
+{{- with $own.topologySpreadConstraints }} {{ toJson . }}
+{{- else }}
   - maxSkew: 1
     topologyKey: kubernetes.io/hostname
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels: {{ include "belay.labels" . }}
+{{- end }}
 {{- end }}
 
 {{- define "belay.container" }}
@@ -48,3 +69,10 @@ securityContext:
 
 {{/* Appends the items of a list from the values to a list in a template. */}}
 {{- define "belay.items" }}{{ with . }}{{ toYaml . }}{{ end }}{{ end }}
+
+{{/* The bytes of a quantity. */}}
+{{- define "belay.bytes" }}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 }}
+{{- $unit := regexFind "[A-Za-z]*$" . }}
+{{- mulf (trimSuffix $unit .) (get $units $unit | default 0) | int64 }}
+{{- end }}

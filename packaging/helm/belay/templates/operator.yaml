@@ -5,19 +5,37 @@
 {{- $hasRun := lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace $name }}
 {{- $previous := and $hasRun (lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "databaseImage" "") }}
 {{- $databaseImage := coalesce .Values.database.image $previous .Values.image }}
+{{- $template := deepCopy .Values.database.podTemplate }}
+{{- if not (include "belay.fsGroup" .) }}
+{{- $spec := $template.spec | default dict }}
+{{- $context := dict "runAsUser" nil "runAsGroup" nil "fsGroup" nil }}
+{{- range $key, $value := $spec.securityContext }}{{ $_ := set $context $key $value }}{{ end }}
+{{- $_ := set $template "spec" (set $spec "securityContext" $context) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ quote .Release.Namespace }}
   annotations: {helm.sh/resource-policy: keep}
 data:
   databaseImage: {{ quote $databaseImage }}
-  pod-template.yaml: {{ toYaml .Values.database.podTemplate | quote }}
+  pod-template.yaml: {{ toYaml $template | quote }}
+  # The objects that the operator generates and maintains for this release.
+  release.yaml: |
+    name: {{ quote .Release.Name }}
+    existingSecrets: {{ toJson .Values.existingSecrets }}
+    caCertificate: {{ toJson .Values.caCertificate }}
+    hostname: {{ print .Release.Name "." (include "belay.domain" .) | quote }}
+    projectNamespaces: {{ toJson .Values.projectNamespaces }}
+    webhooks: {{ .Values.webhook.enabled }}
+    storage: {{ .Values.server.postgresqlSecret | empty | ternary .Values.server.storage "" | quote }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-webhook
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
   selector: {{ $labels }}
@@ -27,6 +45,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -37,6 +56,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
   replicas: {{ $operator.replicas }}
@@ -44,9 +64,8 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
-      annotations:
-        belay.dev/pod-template: {{ toYaml .Values.database.podTemplate | sha256sum | quote }}
+      labels: {{ include "belay.podLabels" (list . "operator") }}
+      annotations: {{ merge (dict "belay.dev/pod-template" (toYaml $template | print .Values.webhook.enabled | sha256sum)) ($operator.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "belay.pod" (list . "operator") | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -60,9 +79,7 @@ spec:
             - --cluster-domain={{ .Values.clusterDomain }}
             - --lease-name={{ $name }}
             - --pod-template=/etc/belay/pod-template.yaml
-            {{- if .Values.webhook.enabled }}
-            - --webhook-cert-dir=/etc/belay
-            {{- end }}
+            - --release-config={{ $name }}
             {{- range .Values.imagePullSecrets }}
             - --image-pull-secret={{ . }}
             {{- end }}
@@ -89,13 +106,5 @@ spec:
             {{- include "belay.items" $operator.volumeMounts | nindent 12 }}
       volumes:
         - {name: tmp, emptyDir: {}}
-        - name: config
-          projected:
-            defaultMode: 0440
-            sources:
-              - secret: {name: {{ include "belay.tlsSecret" . }}}
-              - configMap: {name: {{ $name }}}
-              {{- if .Values.webhook.enabled }}
-              - configMap: {name: {{ .Release.Name }}-webhook}
-              {{- end }}
+        - {name: config, configMap: {name: {{ $name }}}}
         {{- include "belay.items" $operator.volumes | nindent 8 }}

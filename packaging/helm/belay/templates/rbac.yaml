@@ -32,6 +32,7 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete]}
   - {apiGroups: [""], resources: [events], verbs: [create, list]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
 {{- end }}
 
 {{- define "belay.rules.lease" }}
@@ -43,23 +44,78 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
   - {apiGroups: [mongodb.com], resources: [clustermongodbroles], verbs: [get, list, watch]}
 {{- end }}
 
-{{- if and (has "*" .Values.watchNamespaces) (gt (len .Values.watchNamespaces) 1) }}
-{{- fail "watchNamespaces must be either [\"*\"] or a list of names" }}
+{{- /* For the objects in release.yaml, and for noticing that the release's namespace is being deleted. */}}
+{{- define "belay.rules.release" }}
+{{- $name := .Release.Name }}
+{{- if has "" (values .Values.existingSecrets) }}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
 {{- end }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-master-key, {{ $name }}-credentials, {{ include "belay.tlsSecret" . | quote }}], verbs: [get]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-operator], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-server-0], verbs: [get, patch]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+{{- end }}
+
+{{- define "belay.rules.project" }}
+  - {apiGroups: [""], resources: [configmaps], verbs: [create]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name }}-ca], verbs: [get, patch]}
+{{- end }}
+
+{{- /* Some clusters require `delete` for setting an owner. */}}
+{{- define "belay.rules.webhooks" }}
+  - {apiGroups: [admissionregistration.k8s.io], resources: [validatingwebhookconfigurations], resourceNames: [{{ include "belay.globalName" . }}], verbs: [get, update, delete]}
+{{- end }}
+
+{{- /* Deleting a watched namespace deletes the operator's Role in it before the finalizers are removed. */}}
+{{- define "belay.rules.finalizers" }}
+  - {apiGroups: [mongodb.com], resources: [mongodb, mongodbusers], verbs: [list, watch, patch]}
+  - {apiGroups: [belay.dev], resources: ["*"], verbs: [list, watch, patch]}
+  - {apiGroups: [""], resources: [namespaces], resourceNames: {{ include "belay.watched" . }}, verbs: [get]}
+{{- end }}
+
 {{- $watched := include "belay.watched" . | fromJsonArray }}
-{{- range without .Values.projectNamespaces .Release.Namespace }}
-{{- if not (or (has "*" $watched) (has . $watched)) }}
-{{- fail (printf "the operator would ignore resources in the project namespace %s; set watchNamespaces to {%s}" . (concat $watched $.Values.projectNamespaces | uniq | join ",")) }}
-{{- end }}
-{{- end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ .Release.Name }}-operator
+  namespace: {{ quote .Release.Namespace }}
 {{- include "belay.grant" (list . .Release.Namespace "lease") }}
 {{- range $watched }}
 {{- include "belay.grant" (list $ . "databases") }}
 {{- end }}
 {{- if .Values.operator.clusterRoles }}
 {{- include "belay.grant" (list . "*" "roles") }}
+{{- end }}
+{{- include "belay.grant" (list . .Release.Namespace "release") }}
+{{- range append .Values.projectNamespaces .Release.Namespace | uniq }}
+{{- include "belay.grant" (list $ . "project") }}
+{{- end }}
+{{- if .Values.webhook.enabled }}
+{{- include "belay.grant" (list . "*" "webhooks") }}
+{{- end }}
+{{- if and .Values.operator.clusterRoles (without $watched "*" .Release.Namespace) }}
+{{- include "belay.grant" (list . "*" "finalizers") }}
+---
+# A ClusterRole cannot be limited to some namespaces, so this policy does it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "belay.globalName" . }}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [mongodb.com, belay.dev], apiVersions: ["*"], operations: [UPDATE], resources: ["*"]}]
+  matchConditions:
+    - name: operator
+      expression: request.userInfo.username == '{{ include "belay.operatorUser" . }}'
+  validations:
+    - expression: {{ printf "request.namespace in %s" (toJson $watched) | quote }}
+      message: the operator may change resources only in its watchNamespaces
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "belay.globalName" . }}
+spec:
+  policyName: {{ include "belay.globalName" . }}
+  validationActions: [Deny]
 {{- end }}

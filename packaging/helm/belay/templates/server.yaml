@@ -1,13 +1,23 @@
 {{- $name := .Release.Name }}
 {{- $server := .Values.server }}
 {{- $labels := include "belay.labels" (list . "server") }}
-{{- if and (gt (int $server.replicas) 1) (not $server.postgresqlSecret) }}
-{{- fail "server.replicas above 1 needs server.postgresqlSecret: control planes cannot share SQLite" }}
+{{- /* A StatefulSet's claim template is immutable, so it keeps its size, and the operator expands the claim. */}}
+{{- $storage := $server.storage }}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-server") | dig "spec" "volumeClaimTemplates" list }}
+{{- $storage = .spec.resources.requests.storage }}
+{{- if $server.postgresqlSecret }}
+{{- fail (printf "the store is on a volume; to move it to PostgreSQL, back it up and run: kubectl -n %s delete statefulset %s-server" $.Release.Namespace $name) }}
+{{- else if lt (int64 (include "belay.bytes" $server.storage)) (int64 (include "belay.bytes" $storage)) }}
+{{- fail (printf "server.storage cannot be less than %s: a volume cannot shrink" $storage) }}
+{{- else if ne $server.storageClass (.spec.storageClassName | default "") }}
+{{- fail (printf "server.storageClass must stay %q: a volume cannot change its class" (.spec.storageClassName | default "")) }}
+{{- end }}
 {{- end }}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
   selector: {{ $labels }}
@@ -18,6 +28,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-server
+  namespace: {{ quote .Release.Namespace }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -29,6 +40,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-profile
+  namespace: {{ quote .Release.Namespace }}
 data:
   profile.json: {{ dict "server" (include "belay.url" .) "tokenFile" "/data/server/admin.token" "caFile" "/etc/belay/mms-ca.crt" | toJson | quote }}
 ---
@@ -36,6 +48,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}-server
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
   serviceName: {{ $name }}-server
@@ -45,13 +58,19 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ include "belay.podLabels" (list . "server") }}
+      {{- with $server.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "belay.pod" (list . "server") | nindent 6 }}
       automountServiceAccountToken: false
       containers:
         - name: server
           {{- include "belay.container" (list . "server") | nindent 10 }}
+          {{- if $server.restoreMode }}
+          command: [tini, --, sleep, 3650d]
+          {{- else }}
           args:
             - server
             - --data=/data/server
@@ -64,6 +83,7 @@ spec:
             - --public-url=https://{{ $name }}-server-{{ . }}.{{ $name }}-server.{{ include "belay.domain" $ }}:7718
             {{- end }}
             {{- include "belay.items" $server.extraArgs | nindent 12 }}
+          {{- end }}
           env:
             - {name: CREDENTIALS_DIRECTORY, value: /etc/belay}
             - {name: XDG_CONFIG_HOME, value: /etc}
@@ -75,9 +95,11 @@ spec:
             {{- end }}
             {{- include "belay.items" $server.env | nindent 12 }}
           ports: [{name: api, containerPort: 7717}, {name: agents, containerPort: 7718}]
+          {{- if not $server.restoreMode }}
           startupProbe: {tcpSocket: {port: api}, periodSeconds: 1, failureThreshold: 600}
           readinessProbe: {httpGet: {scheme: HTTPS, port: api, path: "/readyz?exclude=agents"}, periodSeconds: 5, timeoutSeconds: 10}
           livenessProbe: {httpGet: {scheme: HTTPS, port: api, path: /healthz}, periodSeconds: 30, timeoutSeconds: 20}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
@@ -106,7 +128,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: {{ $server.storage }}}
+          requests: {storage: {{ quote $storage }}}
         {{- with $server.storageClass }}
         storageClassName: {{ quote . }}
         {{- end }}

@@ -59,7 +59,7 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
   const { volumeBytes, cpus, memoryBytes } = componentOf(desired, target) ?? desired;
   return {
     hostname,
-    owner: await credentials.marker(installation, state.uid, name, hostname),
+    owner: await credentials.marker(state.installation ?? installation, state.uid, name, hostname),
     product: isRouter(target) ? 'mongos' : 'mongod',
     version,
     environment: { ...TELEMETRY_ENV },

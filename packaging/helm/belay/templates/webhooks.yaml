@@ -1,0 +1,60 @@
+{{- /* Takes (list ROOT NAME). The operator fills in caBundle, and the path that contains the eviction token. */}}
+{{- define "belay.webhook" }}
+{{- $root := first . -}}
+name: {{ last . }}.belay.dev
+admissionReviewVersions: [v1]
+timeoutSeconds: 15
+clientConfig:
+  service:
+    name: {{ $root.Release.Name }}-webhook
+    namespace: {{ quote $root.Release.Namespace }}
+    {{- if ne (last .) "evict" }}
+    path: /validate
+    {{- end }}
+{{- if not (has "*" $root.Values.watchNamespaces) }}
+namespaceSelector:
+  matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]
+{{- end }}
+{{- end }}
+
+{{- if .Values.webhook.enabled }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: {{ include "belay.globalName" . }}
+  {{- with .Values.webhook.evictionToken }}
+  annotations: {belay.dev/eviction-token: {{ quote . }}}
+  {{- end }}
+webhooks:
+  - {{- include "belay.webhook" (list . "validate") | nindent 4 }}
+    sideEffects: None
+    # The operator validates again when it reconciles.
+    failurePolicy: Ignore
+    rules: {{ .Files.Get "webhook-rules.yaml" | fromYamlArray | toJson }}
+  - {{- include "belay.webhook" (list . "evict") | nindent 4 }}
+    sideEffects: NoneOnDryRun
+    failurePolicy: {{ .Values.webhook.evictionFailurePolicy }}
+    rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}]
+    # An Eviction has the name of its pod but not its labels.
+    matchConditions:
+      - name: statefulset-pod
+        expression: request.name.matches('-[0-9]{1,4}$')
+      - name: not-the-control-plane
+        expression: >-
+          request.namespace != '{{ .Release.Namespace }}' ||
+          !request.name.matches('^{{ .Release.Name }}-server-[0-9]+$')
+  - {{- include "belay.webhook" (list . "scale") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Ignore
+    rules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets, statefulsets/scale]}]
+    matchConditions:
+      - name: not-the-operator
+        expression: request.userInfo.username != '{{ include "belay.operatorUser" . }}'
+      # A Scale has no labels.
+      - name: database
+        expression: >-
+          request.kind.kind == 'Scale' ? oldObject.status.?selector.orValue('').contains('belay.dev/statefulset=') :
+          'belay.dev/statefulset' in oldObject.spec.selector.?matchLabels.orValue({})
+      - name: replicas-change
+        expression: object.spec.?replicas.orValue(0) != oldObject.spec.?replicas.orValue(0)
+{{- end }}

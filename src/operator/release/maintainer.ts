@@ -1,0 +1,205 @@
+/**
+ * Generates a release's Secrets, copies its CA and API key to where they are used, and expands the control plane's
+ * claim. Every replica does this, because the webhooks need the certificate before a leader is elected.
+ */
+import { hash } from 'node:crypto';
+import { parse } from 'yaml';
+import { equalValues } from '../../base/equal.ts';
+import type { Log } from '../../base/log.ts';
+import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { decodeSecret } from '../controllers/reader.ts';
+import { encodeSecret } from '../controllers/scope.ts';
+import { hasStatus, messageOf } from '../http.ts';
+import type { KubeClient } from '../kubernetes/client.ts';
+import { contains, quantity } from '../plan/merge.ts';
+import type { KubeObject, Manifest, StringMap } from '../plan/objects.ts';
+import type { WebhookCredentials } from '../servers.ts';
+import {
+  completedWebhooks,
+  deletedWith,
+  evictionToken,
+  mayHoldStore,
+  newApiKey,
+  newCertificate,
+  newMasterKey,
+  type Release,
+  releaseSchema,
+} from './objects.ts';
+
+export class ReleaseMaintainer {
+  /** Undefined until the TLS Secret has been read, and null if the release has no webhooks. */
+  credentials: WebhookCredentials | null | undefined;
+  readonly #client: KubeClient;
+  readonly #namespace: string;
+  readonly #configMap: string;
+  readonly #log: Log;
+  readonly #failures = new Map<string, string>();
+  /** Only an installation generates the master key. One that disappears later is still needed. */
+  #hadMasterKey = false;
+
+  constructor(client: KubeClient, namespace: string, configMap: string, log: Log) {
+    this.#client = client;
+    this.#namespace = namespace;
+    this.#configMap = configMap;
+    this.#log = log;
+  }
+
+  /** Never rejects. A part that fails is logged, and does not hold up the others. */
+  async sync(): Promise<void> {
+    const release = await this.#attempt('read the release settings', () => this.#read());
+    if (release === undefined) return;
+    const { name, namespace, existingSecrets } = release;
+    const [ca, apiKey] = await Promise.all([
+      this.#attempt('provide the certificate', () => this.#certificate(release)),
+      existingSecrets.credentials
+        ? undefined
+        : this.#attempt('generate the API key', () => this.#ensure(`${name}-credentials`, newApiKey)),
+      this.#attempt('generate the master key', () => this.#masterKey(release)),
+      this.#attempt("expand the control plane's volume", () => this.#expand(release)),
+    ]);
+    await Promise.all(
+      [...new Set([namespace, ...release.projectNamespaces])].map((target) =>
+        this.#attempt(`provide the project in namespace ${target}`, () =>
+          this.#distribute(release, target, ca, apiKey),
+        ),
+      ),
+    );
+  }
+
+  async #attempt<T>(action: string, work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      // After a conflict, the second attempt sees what the other replica wrote.
+      const result = await work().catch((error) => (hasStatus(error, 409) ? work() : Promise.reject(error)));
+      this.#failures.delete(action);
+      return result;
+    } catch (error) {
+      const message = messageOf(error);
+      if (this.#failures.get(action) !== message) this.#log.warn(`cannot ${action}`, { error: message });
+      this.#failures.set(action, message);
+      return undefined;
+    }
+  }
+
+  async #read(): Promise<Release> {
+    const configMap = await this.#client.get('ConfigMap', this.#namespace, this.#configMap);
+    const text = textAt(configMap, 'data', 'release.yaml');
+    if (text === undefined) throw new Error(`ConfigMap ${this.#configMap} has no key release.yaml`);
+    return { ...releaseSchema.parse(parse(text)), namespace: this.#namespace };
+  }
+
+  /** A Secret that exists is never changed. */
+  async #ensure(
+    name: string,
+    generate: () => StringMap | Promise<StringMap>,
+    fields: Loose = {},
+  ): Promise<KubeObject> {
+    const stored = await this.#client.get('Secret', this.#namespace, name);
+    if (stored !== undefined) return stored;
+    const metadata = { namespace: this.#namespace, name };
+    const data = encodeSecret(await generate());
+    const created = await this.#client.create({
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata,
+      data,
+      ...fields,
+    });
+    this.#log.info('generated a Secret', { name });
+    return created;
+  }
+
+  #claim({ name, namespace }: Release): Promise<KubeObject | undefined> {
+    return this.#client.get('PersistentVolumeClaim', namespace, `data-${name}-server-0`);
+  }
+
+  async #masterKey(release: Release): Promise<void> {
+    if (release.existingSecrets.masterKey) return;
+    const { namespace } = release;
+    const name = `${release.name}-master-key`;
+    const generate = async (): Promise<StringMap> => {
+      const lease = await this.#client.get('Lease', namespace, `${release.name}-operator`);
+      if (!this.#hadMasterKey && !mayHoldStore(await this.#claim(release), lease)) return newMasterKey();
+      throw new Error(
+        `Secret ${name} is missing, and a new key cannot open the existing store; create the Secret from your copy. Only for an empty store: kubectl -n ${namespace} create secret generic ${name} --from-file belay-master-key=<(openssl rand -hex 32)`,
+      );
+    };
+    await this.#ensure(name, generate, { immutable: true });
+    this.#hadMasterKey = true;
+  }
+
+  /** Returns the CA. */
+  async #certificate(release: Release): Promise<string> {
+    const { name, namespace, existingSecrets } = release;
+    const secret = existingSecrets.tls
+      ? await this.#client.get('Secret', namespace, existingSecrets.tls)
+      : await this.#ensure(`${name}-tls`, () => newCertificate(release), { type: 'kubernetes.io/tls' });
+    const { 'tls.crt': cert, 'tls.key': key, 'ca.crt': included } = decodeSecret(secret);
+    const ca = release.caCertificate || included;
+    if (!cert || !key || !ca)
+      throw new Error(
+        `Secret ${existingSecrets.tls || `${name}-tls`} must have the keys tls.crt and tls.key, and ca.crt unless caCertificate is set`,
+      );
+    if (!release.webhooks) this.credentials = null;
+    else await this.#attempt('complete the webhooks', () => this.#webhooks(release, { cert, key, ca }));
+    return ca;
+  }
+
+  async #webhooks(
+    { name, namespace }: Release,
+    { cert, key, ca }: Readonly<Record<'cert' | 'key' | 'ca', string>>,
+  ): Promise<void> {
+    const stored = await this.#client.get('ValidatingWebhookConfiguration', '', `${name}.${namespace}`);
+    if (stored === undefined)
+      throw new Error(`ValidatingWebhookConfiguration ${name}.${namespace} does not exist`);
+    const token = evictionToken(stored, key);
+    const webhooks = completedWebhooks(stored, ca, token);
+    if (!equalValues(webhooks, stored['webhooks'])) {
+      // Left behind by a deleted namespace, it would refuse evictions in the other watched ones.
+      const owner = await this.#client.get('Namespace', '', namespace);
+      const metadata = { ...stored.metadata, ...(owner && deletedWith(owner)) };
+      await this.#client.replace({ ...stored, metadata, webhooks });
+    }
+    this.credentials = { cert, key, tokenHash: hash('sha256', token) };
+  }
+
+  async #expand(release: Release): Promise<void> {
+    const claim = release.storage ? await this.#claim(release) : undefined;
+    const requested = quantity(textAt(claim?.spec, 'resources', 'requests', 'storage'));
+    if (claim === undefined || !(quantity(release.storage) > requested)) return;
+    await this.#client.patch(claim, { spec: { resources: { requests: { storage: release.storage } } } });
+    this.#log.info("expanding the control plane's volume", { size: release.storage });
+  }
+
+  async #distribute(
+    release: Release,
+    namespace: string,
+    ca: string | undefined,
+    apiKey: KubeObject | undefined,
+  ): Promise<void> {
+    const header = (kind: 'Secret' | 'ConfigMap', suffix: string, more: Loose = {}): Manifest => ({
+      apiVersion: 'v1',
+      kind,
+      metadata: { namespace, name: `${release.name}-${suffix}`, ...more },
+    });
+    const isOwn = namespace === release.namespace;
+    const project = isOwn
+      ? undefined
+      : await this.#client.get('ConfigMap', namespace, `${release.name}-project`);
+    // Helm refuses to take over the ConfigMap of another release with this name, and so must the operator.
+    if (!isOwn && !textAt(project, 'data', 'baseUrl')?.includes(`//${release.hostname}:`))
+      throw new Error(`ConfigMap ${release.name}-project is missing or belongs to another release`);
+    // It has no owner, because database pods mount it and outlive the release.
+    if (ca !== undefined) await this.#write({ ...header('ConfigMap', 'ca'), data: { 'mms-ca.crt': ca } });
+    if (project !== undefined && apiKey !== undefined)
+      await this.#write({
+        ...header('Secret', 'credentials', deletedWith(project)),
+        data: mapAt(apiKey, 'data'),
+      });
+  }
+
+  async #write(desired: Manifest): Promise<void> {
+    const stored = await this.#client.get(desired.kind, desired.metadata.namespace, desired.metadata.name);
+    if (stored === undefined) await this.#client.create(desired);
+    else if (!contains(stored, desired)) await this.#client.patch(stored, desired);
+  }
+}

@@ -1,0 +1,67 @@
+/** The objects of a Helm release that cannot be rendered, because they contain generated values. */
+import { hash, randomBytes } from 'node:crypto';
+import { z } from 'zod';
+import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { issueFromNewCa, splitCombined } from '../../security/ca.ts';
+import { generateMasterKeyText } from '../../security/seal.ts';
+import { merge } from '../plan/merge.ts';
+import type { KubeObject, StringMap } from '../plan/objects.ts';
+
+/** The chart's release.yaml. An empty text means that the value is not set. */
+export const releaseSchema = z.object({
+  name: z.string().min(1),
+  existingSecrets: z.object({ masterKey: z.string(), credentials: z.string(), tls: z.string() }),
+  caCertificate: z.string(),
+  hostname: z.string(),
+  projectNamespaces: z.array(z.string()),
+  webhooks: z.boolean(),
+  storage: z.string(),
+});
+export type Release = z.output<typeof releaseSchema> & { readonly namespace: string };
+
+export const newMasterKey = (): StringMap => ({ 'belay-master-key': generateMasterKeyText().reveal() });
+
+export const newApiKey = (): StringMap => ({
+  publicKey: randomBytes(6).toString('hex'),
+  privateKey: randomBytes(20).toString('hex'),
+});
+
+export async function newCertificate({ name, namespace, hostname }: Release): Promise<StringMap> {
+  const names = [hostname, `${name}-webhook.${namespace}.svc`, 'localhost'];
+  const issued = await issueFromNewCa({ commonName: name, names, usages: ['server'] }, Date.now());
+  const { keyPem, certificatePem } = splitCombined(issued.combinedPem.reveal());
+  return { 'ca.crt': issued.caPem, 'tls.crt': certificatePem, 'tls.key': keyPem };
+}
+
+/**
+ * Whether a control plane may have written to the claim. It cannot start without a master key, so it has not if the
+ * claim is newer than the last sign of an operator, as in a first installation.
+ */
+export function mayHoldStore(claim: KubeObject | undefined, lease: KubeObject | undefined): boolean {
+  const renewed = textAt(lease?.spec, 'renewTime');
+  if (claim === undefined || renewed === undefined) return false;
+  return Date.parse(claim.metadata.creationTimestamp) <= Date.parse(renewed);
+}
+
+const base64 = (text: string): string => Buffer.from(text).toString('base64');
+
+/** The derived token equals that of chart 0.2.0. */
+export const evictionToken = (configuration: KubeObject | undefined, tlsKey: string): string =>
+  configuration?.metadata.annotations?.['belay.dev/eviction-token'] ??
+  hash('sha256', `eviction:${base64(tlsKey)}`);
+
+export const completedWebhooks = (configuration: KubeObject, ca: string, token: string): readonly Loose[] =>
+  listAt(configuration, 'webhooks').map((webhook) =>
+    merge(
+      mapAt(webhook),
+      { clientConfig: { caBundle: base64(ca) } },
+      textAt(webhook, 'name') === 'evict.belay.dev' && {
+        clientConfig: { service: { path: `/evict/${token}` } },
+      },
+    ),
+  );
+
+/** The metadata of an object that is deleted with `owner`. */
+export const deletedWith = ({ apiVersion, kind, metadata: { name, uid } }: KubeObject): Loose => ({
+  ownerReferences: [{ apiVersion, kind, name, uid }],
+});

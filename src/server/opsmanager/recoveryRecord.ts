@@ -1,0 +1,175 @@
+/**
+ * A recovery record has everything that a new store needs to manage a project's database again: objects, state and
+ * secrets. It is encrypted with the master key, so the client that keeps it can neither read nor forge it.
+ */
+import { hash } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { secret } from '../../base/secret.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
+import { type Loose, textAt } from '../../model/paths.ts';
+import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
+import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import type { State } from '../../mongodb/plan/index.ts';
+import { markRestored } from '../../mongodb/plan/restoredState.ts';
+import { type MasterKey, seal, unseal } from '../../security/seal.ts';
+import type { ApiDeps } from '../deps.ts';
+import { ApiError } from './errors.ts';
+import { databaseOf, ownObjects, owns } from './objects.ts';
+import { type Project, projectKey, projectOf, projectSecrets } from './projects.ts';
+import { listObjects } from './records.ts';
+import { restoredProject } from './restored.ts';
+
+const SEALED_AS = 'opsmanager/recovery-record';
+/** A setting that exists once the lease epochs have passed those of the lost store. */
+const LEASES_ADVANCED = 'leasesAdvancedAt';
+
+interface RecoveryRecord {
+  readonly createdAt: Millis;
+  readonly project: Project;
+  readonly database: StoredObject;
+  readonly state: State;
+  /** Users and finished backups. */
+  readonly related: readonly StoredObject[];
+  readonly secrets: Readonly<Record<string, string>>;
+}
+
+/** A recovered control plane would repeat an unfinished restore, and an operation would have lost its document. */
+function isSettled({ goal, status }: Project, { metadata, spec }: StoredObject, state: State): boolean {
+  const cloning =
+    (spec as MongoDBSpec).dataSource && (state.restore?.initialRestore ?? 'pending') === 'pending';
+  const busy = cloning || state.restore?.active || state.operation || state.repairs?.length;
+  const current = goal.restored === undefined && status.appliedVersion === goal.version;
+  return current && !busy && state.credentialsReady && metadata.deletionTimestamp === null;
+}
+
+/** Null if the record still has the version `known`, or if the database is in no state to be recorded. */
+export async function exportRecord(
+  { store, secrets, masterKey, clock }: ApiDeps,
+  project: Project,
+  known: string | undefined,
+): Promise<{ readonly version: string; readonly record: string } | null> {
+  const database = await databaseOf(store, project);
+  const state = database && ((await store.loadState(database.metadata.uid))?.value as State | undefined);
+  if (!database || !state || !isSettled(project, database, state)) return null;
+  const { uid, namespace } = database.metadata;
+  const users = await ownObjects(store, project, 'MongoDBUser');
+  const backups = (await listObjects(store, { kind: 'Backup', namespace })).filter(
+    (backup) => isBackupOf(backup, database) && textAt(backup.status, 'state') === 'Succeeded',
+  );
+  const related = [...users, ...backups].filter(({ metadata }) => metadata.deletionTimestamp === null);
+  const prefixes = [
+    projectSecrets(project.id),
+    clusterSecrets(uid),
+    databaseCaSecrets(uid),
+    ...users.map(({ metadata }) => namedSecretPrefix(namespace, metadata.name)),
+  ];
+  const marks = (await Promise.all(prefixes.map((prefix) => store.sealedMarks(prefix))))
+    .flatMap((map) => [...map])
+    .toSorted(([a], [b]) => a.localeCompare(b));
+  // Statuses and the progress of backups change all the time, and are observed again after a recovery.
+  const { status: _, ...spec } = project;
+  const { members, retired, replicaSets, configVersion, restore, users: applied } = state;
+  const generations = [database, ...related].map(({ metadata }) => [metadata.uid, metadata.generation]);
+  const content = [spec, generations, marks, members, retired, replicaSets, configVersion, restore, applied];
+  const version = hash('sha256', JSON.stringify(content)).slice(0, 32);
+  if (version === known) return null;
+
+  const values: Record<string, string> = {};
+  for (const [name] of marks) {
+    const value = await secrets.get(name);
+    // It was replaced since it was listed.
+    if (value === null) return null;
+    values[name] = value.reveal();
+  }
+  const installation = state.installation ?? (await store.getSetting('installation')) ?? '';
+  const record: RecoveryRecord = {
+    createdAt: clock.now(),
+    project,
+    database,
+    state: { ...state, installation },
+    related,
+    secrets: values,
+  };
+  const sealed = seal(masterKey, SEALED_AS, gzipSync(JSON.stringify(record)).toString('base64'));
+  return { version, record: Buffer.from(sealed).toString('base64') };
+}
+
+/** Throws `MasterKeyWrong` or `SealBroken`. */
+export function openRecord(masterKey: MasterKey, text: string): RecoveryRecord {
+  const packed = unseal(masterKey, SEALED_AS, Buffer.from(text, 'base64')).reveal();
+  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+}
+
+/**
+ * Imports a project that the store lacks, or that was just restored from an older copy, and returns whether it did.
+ * The project is written last, so an interrupted call can be repeated.
+ */
+export async function importRecord(
+  { store, secrets, clock }: ApiDeps,
+  record: RecoveryRecord,
+): Promise<boolean> {
+  const { project, database, state, related, createdAt } = record;
+  const { uid, namespace, name } = database.metadata;
+  const key = projectKey(project.id);
+  const stored = await store.get(key).then((object) => object && projectOf(object));
+  if (stored !== null && stored.id !== project.id)
+    throw new ApiError(409, 'GROUP_ALREADY_EXISTS', `another project is now named ${project.name}`);
+  if (stored !== null && (stored.goal.restored?.copiedAt ?? Infinity) >= createdAt) return false;
+  const namesake = await store.get(keyOf(database));
+  if (namesake !== null && !owns(project, namesake))
+    throw new ApiError(409, 'DATABASE_ALREADY_EXISTS', `another database is now named ${namespace}/${name}`);
+
+  const now = clock.now();
+  // Agents refuse an epoch lower than one that they have seen. Epochs grow more slowly than the clock.
+  if ((await store.getSetting(LEASES_ADVANCED)) === null) {
+    await store.advanceLeases(Math.floor(now / SECOND));
+    await store.initSetting(LEASES_ADVANCED, new Date(now).toISOString());
+  }
+  for (const name of await secrets.list(clusterSecrets(uid)))
+    if (!(name in record.secrets)) await secrets.delete(name);
+  for (const [name, value] of Object.entries(record.secrets)) await secrets.put(name, secret(value));
+  const version = (await store.loadState(uid))?.version ?? 0;
+  await store.commit({ state: { uid, version, value: markRestored(state, now) } });
+  for (const user of await ownObjects(store, project, 'MongoDBUser'))
+    if (!related.some(({ metadata }) => metadata.uid === user.metadata.uid)) await forget(store, user);
+  // The status is left out, because it shows the health at the time of the record.
+  await put(store, {
+    ...database,
+    metadata: { ...database.metadata, generation: database.metadata.generation + 1 },
+    spec: { ...(database.spec as Loose), paused: true },
+    status: null,
+  });
+  for (const object of related) await put(store, object);
+  // The version must also pass the one that the restore gave the project.
+  const after = Math.max(now, ((stored?.goal.version ?? 0) + 1) * SECOND);
+  const spec = restoredProject(project, createdAt, after);
+  await (stored === null
+    ? store.create({ ...key, spec, status: project.status })
+    : store.update(key, { spec }));
+  return true;
+}
+
+/** Removes an object without acting on it. */
+const forget = (store: Store, object: StoredObject): Promise<unknown> =>
+  store.update(keyOf(object), { delete: true, finalizers: [] });
+
+async function put(store: Store, object: StoredObject): Promise<unknown> {
+  const { metadata, spec, status } = object;
+  const { uid, generation, creationTimestamp, labels, annotations, finalizers } = metadata;
+  const key = keyOf(object);
+  const stored = await store.get(key);
+  if (stored?.metadata.uid === uid) return store.update(key, { spec, labels, annotations });
+  if (stored !== null) await forget(store, stored);
+  return store.create({
+    ...key,
+    labels,
+    annotations,
+    finalizers,
+    spec,
+    status,
+    original: { uid, generation, creationTimestamp },
+  });
+}

@@ -1,0 +1,47 @@
+/** Runs the kubectl and helm commands of the manual. */
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { commandsOf, missingLines, type ShownCommand } from '../markdown.ts';
+import { read } from '../pages.ts';
+import { ROOT } from '../stack.ts';
+import { setting } from './kubectl.ts';
+import { run } from './tools.ts';
+
+/** The commands of a page, or of its section with this heading. */
+export function clusterCommands(page: string, heading?: string): readonly ShownCommand[] {
+  const text = read(page);
+  const part =
+    heading === undefined ? text : text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
+  if (part === undefined) throw new Error(`${page} has no section ${heading}`);
+  return commandsOf(part).filter((command) => /^(kubectl|helm) /.test(command.text));
+}
+
+/** A working directory like a checkout, in which the namespace `mongodb` stands for another. */
+export class Shell {
+  readonly directory: string = mkdtempSync(path.join(os.tmpdir(), 'belay-docs-'));
+  readonly #namespace: string;
+
+  constructor(namespace: string) {
+    this.#namespace = namespace;
+    for (const folder of ['examples', 'packaging'])
+      symlinkSync(path.join(ROOT, folder), path.join(this.directory, folder));
+  }
+
+  run(text: string): Promise<string> {
+    const env = [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, `IMAGE=${setting('BELAY_TEST_IMAGE')}`];
+    const command = text.replace(/(-n|namespace) mongodb\b/g, `$1 ${this.#namespace}`);
+    return run('env', [...env, 'bash', '-o', 'pipefail', '-c', command], { cwd: this.directory });
+  }
+
+  /** Throws if the command fails, or does not print what the page shows. */
+  async check({ text, output }: ShownCommand): Promise<void> {
+    const printed = await this.run(text);
+    const missing = missingLines(output, printed);
+    if (missing.length > 0) throw new Error(`${text}\ndid not print\n${missing.join('\n')}\nbut\n${printed}`);
+  }
+
+  remove(): void {
+    rmSync(this.directory, { recursive: true });
+  }
+}
