@@ -1,5 +1,6 @@
 /** Restores, drills and the loss of the whole cluster, with kubectl and Helm alone. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type Remedy, remedyCommand } from '../../src/model/remedy.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
@@ -24,6 +25,12 @@ const items = async () => (await belay.connect(secret)).db('shop').collection('i
 const write = async (written: string) => (await items()).insertOne({ written });
 const written = async () => (await items()).distinct('written');
 const field = (name: string, path: string) => belay.kubectl('get', name, `-o=jsonpath={.status.${path}}`);
+
+/** For remedies whose cause takes hours to arise. Returns the resource that the command creates. */
+async function pasteRemedy(remedy: Remedy): Promise<string> {
+  const scope = { namespace: belay.namespace, name: 'orders', kubernetesNamespace: belay.namespace };
+  return (await paste(remedyCommand(remedy, scope) ?? '')).split(' ')[0] ?? '';
+}
 
 async function backUp(name: string): Promise<string> {
   await belay.apply(resource('Backup', name, { mongodbResourceRef }));
@@ -94,10 +101,26 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await runSection(belay, 'Restore in place');
     await belay.phase('mdb/orders', 'Running');
     expect(await written()).toEqual(['first']);
-    await belay.apply(resource('Restore', 'undo', { mongodbResourceRef, undo: 'rewind' }));
-    await belay.phase('restores.belay.dev/undo', 'Succeeded');
+    const restore = `rewind-${(await belay.get('restores.belay.dev/rewind')).metadata.uid.slice(0, 8)}`;
+    await belay.phase(await pasteRemedy({ action: 'UndoRestore', restore, description: '' }), 'Succeeded');
     await belay.phase('mdb/orders', 'Running');
     expect(await written()).toEqual(['first', 'second']);
+  });
+
+  test('the remedies that cancel a backup and raise the feature compatibility version can be pasted', async () => {
+    await belay.patch('mdb/orders', { spec: { paused: true } });
+    await until('the pause', async () => /paused/i.test(await field('mdb/orders', 'message')));
+    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef }));
+    await until('the backup to be queued', () => field('backups.belay.dev/stuck', 'submittedGeneration'));
+    await belay.phase(
+      await pasteRemedy({ action: 'CancelBackup', backup: 'stuck', description: '' }),
+      'Succeeded',
+    );
+    await belay.patch('mdb/orders', { spec: { paused: false } });
+    expect((await belay.phase('backups.belay.dev/stuck', 'Failed')).status).toMatchObject({
+      state: 'Cancelled',
+    });
+    await belay.phase(await pasteRemedy({ action: 'RaiseFCV', description: '' }), 'Succeeded');
   });
 
   test('the only member is not replaced; when its pod cannot return, the advice leads to a restore', async () => {
@@ -154,5 +177,13 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await belay.phase('restores.belay.dev/oldest', 'Succeeded');
     await belay.phase('mdb/orders', 'Running');
     expect(await written()).toEqual(['first']);
+  });
+
+  test('without data or a backup, the advice deletes the database and its claim', async () => {
+    await belay.apply(mongodb('bare', { members: 1 }));
+    await belay.phase('mdb/bare', 'Running');
+    await belay.kubectl('delete', 'pvc/data-bare-0', 'pod/bare-0');
+    await paste(await advised(belay, 'bare', 'DeleteDatabase'));
+    await belay.kubectl('wait', '--for=delete', '--timeout=4m', 'pvc/data-bare-0');
   });
 });

@@ -45,8 +45,16 @@ const CHECK_MEMBER: Adviser = ({ all }, wait) => {
     wait.member === undefined ? !isHealthy(v, all) : v.member.name === wait.member,
   );
   if (members.length === 0) return [manual("read the members' logs, or revert the last change")];
-  return members.flatMap(({ member: { name } }): readonly Advice[] => [
-    { action: 'ReadLogs', member: name, description: `look for the cause in the log of ${name}` },
+  return members.flatMap(({ member: { name, process, host }, observed }): readonly Advice[] => [
+    // The log of a pod that does not run cannot be read.
+    process !== undefined && host !== null && observed?.connected !== true
+      ? {
+          action: 'StartAgent',
+          host,
+          member: name,
+          description: `find out why the agent of ${name} does not run`,
+        }
+      : { action: 'ReadLogs', member: name, description: `look for the cause in the log of ${name}` },
     recover(name),
   ]);
 };

@@ -1,9 +1,9 @@
 /** Status warnings about spec fields that are not in effect on running members. */
 
-import { belay } from '../../base/commandLine.ts';
 import { requiresClientCertificates } from '../../model/clientCertificates.ts';
 import { enforcedMechanisms } from '../../model/mechanisms.ts';
 import { capabilitiesOf } from '../../model/platforms.ts';
+import { commandText } from './advice/scope.ts';
 import { goalHash } from './configInputs.ts';
 import { type MemberView, runsAssignedConfig } from './interpret.ts';
 import { pendingOplogSize, resizeObstacle } from './rollout/oplog.ts';
@@ -34,7 +34,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
   const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member) ?? desired;
   if (upToDate && enforcedMechanisms(mongodConfig) !== null && facts?.enforced?.authenticationModes !== true)
     warnings.push(
-      `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run ${belay(desired.namespace, 'restart', desired.name)}`,
+      `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run ${commandText(desired, 'RestartMembers')}`,
     );
   if (
     !capabilitiesOf(desired).schedulesMembers &&
@@ -51,7 +51,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(
-      `spec.security.authentication.requireClientTLSAuthentication: is not enforced on members that an older agent started; upgrade the agent, then run ${belay(desired.namespace, 'restart', desired.name)}`,
+      `spec.security.authentication.requireClientTLSAuthentication: is not enforced on members that an older agent started; upgrade the agent, then run ${commandText(desired, 'RestartMembers')}`,
     );
   if (facts?.pbm?.unconfined !== undefined && state.backup?.storagePaths?.length)
     warnings.push(

@@ -1,7 +1,7 @@
 /** Whether a database is addressed with `belay` or with `kubectl`. */
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl, kubectlCreate } from '../../../model/kubectl.ts';
-import type { RemedyScope } from '../../../model/remedy.ts';
+import { type RemedyScope, remedyCommand } from '../../../model/remedy.ts';
 import type { Desired } from '../types.ts';
 
 export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): RemedyScope {
@@ -10,6 +10,10 @@ export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): Rem
   const [, , inHostname, svc] = kubernetes.groups[0]?.processes[0]?.hostname.split('.') ?? [];
   return { namespace, name, kubernetesNamespace: (svc === 'svc' && inHostname) || namespace };
 }
+
+/** The command that raises the feature compatibility version, or restarts all members. */
+export const commandText = (desired: Desired, action: 'RaiseFCV' | 'RestartMembers'): string =>
+  remedyCommand({ action, description: '' }, scopeOf(desired)) ?? '';
 
 /** The command that ends a suspension. */
 export function resumeText(desired: Desired): string {

@@ -343,7 +343,10 @@ function exited(
   if (help !== null) return help;
   const detail = `${name} stopped: ${process.message}`;
   if (keepsFailing(process)) {
-    const description = `correct the reported error or revert the change; see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
+    const log = input.desired.kubernetes
+      ? 'read its log'
+      : `see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
+    const description = `correct the reported error or revert the change; ${log}`;
     return diskFull
       ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
       : blocked(

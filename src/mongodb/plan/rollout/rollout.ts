@@ -1,7 +1,7 @@
-import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../model/index.ts';
 import { editSpec } from '../../../model/remedy.ts';
+import { commandText } from '../advice/scope.ts';
 import { checkAvailability } from '../availability/check.ts';
 import { goalHash, restartToken } from '../configInputs.ts';
 import type { Decision, Reason, Step } from '../decisions.ts';
@@ -575,7 +575,7 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
     return wait(
       'WaitingForMembers',
       soon(input),
-      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: ${belay(desired.namespace, 'raise-fcv', desired.name)}`,
+      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: ${commandText(desired, 'RaiseFCV')}`,
     );
   return blocked(
     'FcvTooOld',
