@@ -52,7 +52,7 @@ export async function runSection(
 ): Promise<void> {
   const section =
     read(PAGE)
-      .split(/^#+ /m)
+      .split(/^#+ (?!file:)/m)
       .find((text) => text.startsWith(`${heading}\n`)) ?? '';
   expect(commandsOf(section), heading).not.toEqual([]);
   const cwd = mkdtempSync(path.join(os.tmpdir(), 'belay-docs-'));
