@@ -133,6 +133,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
   });
 
   test('a member that fell off the oplog is resynced', async () => {
+    await write('stale');
     const [member = ''] = await secondaries();
     await withoutPods([member], async () => {
       const stoppedAt = Date.now() / 1000;
@@ -154,14 +155,15 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
       ),
     );
     await follow(belay, 'orders', 'ResyncMember', member);
-    await expectWhole('corrupt');
+    await expectWhole('stale');
   });
 
   test('a frozen member is restarted', async () => {
+    await write('frozen');
     const [member = ''] = await secondaries();
     await inPod(member, 'kill -STOP $(cat /data/volumes/*/data/mongod.lock)');
     await follow(belay, 'orders', 'RestartMembers', member);
-    await expectWhole('corrupt');
+    await expectWhole('frozen');
   });
 
   test('after a lost majority, the survivor takes writes and the others are replaced', async () => {
@@ -180,6 +182,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
   });
 
   test('a restore succeeds with one member dead, one corrupt and one wiped', async () => {
+    await write('saved');
     await belay.apply(resource('Backup', 'nightly', { mongodbResourceRef }));
     await belay.phase('backups.belay.dev/nightly', 'Succeeded');
     await write('after the backup');
@@ -187,7 +190,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     await belay.kubectl('delete', 'pvc/data-orders-2', 'pod/orders-2');
     await until('the pod with an empty volume', () => inPod('orders-2', 'echo started').catch(() => ''));
     await withoutPods(['orders-0'], () => runSection(belay, 'Restore in place'));
-    await expectWhole('majority');
+    await expectWhole('saved');
     expect(await items.findOne({ _id: 'after the backup' })).toBeNull();
   });
 });
