@@ -24,11 +24,13 @@ export async function reconcileDrill(scope: Scope): Promise<Outcome> {
 export async function provideScratch(scope: Scope, project: Project, source: KubeObject): Promise<void> {
   const name = scratchNameInPods(source.metadata.name);
   const existing = scope.get('MongoDB', `${scope.namespace}/${name}`);
-  if (!project.isBelay || (existing === undefined && source.spec?.['backup'] === undefined)) return;
+  const isSource = scope.resource.kind === 'MongoDB';
+  const idle = isSource && existing === undefined && source.spec?.['backup'] === undefined;
+  if (idle || !project.isBelay) return;
   try {
     const drills = await project.call('GET', 'belay/drillStatus').catch(ignoreNotFound);
     const drill = drills?.['active'];
-    if (scope.resource.kind === 'MongoDB') scope.status['drills'] = drills?.['summary'];
+    if (isSource) scope.status['drills'] = drills?.['summary'];
     if (existing === undefined) {
       if (textAt(drill, 'status', 'stage') !== 'Creating') return;
       scope.context.cache.record(await scope.writer.create(scratchOf(source, mapAt(drill))));
