@@ -1,9 +1,10 @@
-/** Starts and stops a real one-node Kubernetes cluster. node/isolate.sh separates it from the machine. */
+/** Starts and stops a real Kubernetes cluster, which begins with the node n1. node/isolate.sh separates each node from the machine. */
 import { deepStrictEqual } from 'node:assert';
 import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { kubectl, until } from './kubectl.ts';
+import { copyImage, PAUSE_IMAGE } from './containerd.ts';
+import { kubectl, setting, until } from './kubectl.ts';
 import { run, TOOLS } from './tools.ts';
 
 const read = (...parts: readonly string[]): string => {
@@ -23,7 +24,7 @@ function machineState(): unknown {
   const folders = fs.globSync([
     '/{etc,opt,run,usr/libexec,var/lib,var/log}/{cni,containerd,containers,etcd,kubelet,kubernetes,pods}',
     '/sys/fs/cgroup/*/{kubepods,k8s.io}',
-    '/sys/class/net/cni0',
+    '/sys/class/net/{cni0,uplink,n[0-9]}',
   ]);
   return { settings: settings.sort().map((file) => [file, read(file)]), folders: folders.sort() };
 }
@@ -31,7 +32,7 @@ function machineState(): unknown {
 const assertMachineUnchanged = (directory: string): void =>
   deepStrictEqual(machineState(), JSON.parse(read(directory, 'machine.json')));
 
-/** The parent of the cluster's process 1, if it still runs. */
+/** The parent of a node's process 1, if it still runs. */
 function findProcess(directory: string): number | undefined {
   const pid = Number(read(directory, 'pid'));
   return read(`/proc/${pid}/cmdline`).includes(path.join(directory, 'isolate.sh')) ? pid : undefined;
@@ -54,8 +55,20 @@ export function checkRequirements(): void {
 /** `directory` must not exist. Unless it is `detached`, the cluster cannot outlive this process. */
 export function startCluster(directory: string, detached: boolean): void {
   fs.mkdirSync(directory, { mode: 0o700 });
+  boot(directory, 1, detached);
+}
+
+function boot(directory: string, number: number, detached: boolean): void {
+  const subnet = `10.244.${number - 1}`;
+  const first = number === 1 ? '' : clusterPid(path.dirname(directory));
   fs.cpSync(path.join(import.meta.dirname, 'node'), directory, { recursive: true });
-  fs.mkdirSync(path.join(directory, 'logs'));
+  for (const file of ['kubelet.yaml', 'cni/pods.conflist'])
+    fs.writeFileSync(path.join(directory, file), read(directory, file).replace('NODE_SUBNET', subnet));
+  fs.writeFileSync(
+    path.join(directory, 'node.env'),
+    `number=${number} name=n${number} subnet=${subnet} first_pid=${first}\n`,
+  );
+  for (const folder of ['logs', 'volumes']) fs.mkdirSync(path.join(directory, folder), { recursive: true });
   fs.writeFileSync(path.join(directory, 'machine.json'), JSON.stringify(machineState()));
   const log = fs.openSync(path.join(directory, 'logs/init.log'), 'a');
   const child = spawn(
@@ -94,9 +107,8 @@ const succeeds = (command: Promise<unknown>): Promise<boolean> =>
     () => false,
   );
 
-/** Pods, mounts and the network end with process 1. Throws if the machine's settings have changed. */
-export async function stopCluster(directory: string): Promise<void> {
-  if (read(directory, 'machine.json') === '') throw new Error(`${directory} is not a test cluster`);
+/** Pods, mounts and the network end with process 1. */
+async function halt(directory: string): Promise<void> {
   const pid = findProcess(directory);
   if (pid !== undefined) process.kill(pid, 'SIGKILL');
   for (const [cgroup] of read(directory, 'cgroups').matchAll(/\/.*\/belay-test-\d+$/gm))
@@ -104,6 +116,15 @@ export async function stopCluster(directory: string): Promise<void> {
       `the removal of ${cgroup}`,
       () => !fs.existsSync(cgroup) || succeeds(run('find', [cgroup, '-type', 'd', '-delete'])),
     );
+  for (const file of ['cgroups', 'ready', 'containerd.sock'])
+    fs.rmSync(path.join(directory, file), { force: true });
+}
+
+/** Throws if the machine's settings have changed. */
+export async function stopCluster(directory: string): Promise<void> {
+  if (read(directory, 'machine.json') === '') throw new Error(`${directory} is not a test cluster`);
+  for (const node of fs.globSync(`${directory}/n[2-9]`)) await halt(node);
+  await halt(directory);
   assertMachineUnchanged(directory);
   fs.rmSync(directory, { recursive: true });
 }
@@ -115,6 +136,29 @@ function requireOwnCluster(): string {
   const directory = ownCluster();
   if (directory === undefined) throw new Error('this needs the built-in cluster, not --kubeconfig');
   return directory;
+}
+
+/** n1 cannot be stopped, because it runs the Kubernetes control plane. */
+export type AddedNode = 'n2' | 'n3';
+
+/** Adds a node with the image under test, or starts a killed one again. It cannot outlive this process. */
+export async function startNode(name: AddedNode): Promise<void> {
+  const cluster = requireOwnCluster();
+  const directory = path.join(cluster, name);
+  await killNode(name);
+  for (const file of ['ca.crt', 'ca.key']) fs.cpSync(path.join(cluster, file), path.join(directory, file));
+  boot(directory, Number(name.slice(1)), false);
+  await untilStarted(directory, 'containerd.sock');
+  for (const image of [PAUSE_IMAGE, setting('BELAY_TEST_IMAGE')]) await copyImage(cluster, directory, image);
+  await untilStarted(directory, 'ready');
+}
+
+/** Like a power failure: the link goes first, so that no peer sees a connection close. The node keeps its files. */
+export async function killNode(name: AddedNode): Promise<void> {
+  const cluster = requireOwnCluster();
+  const ip = [`--net=/proc/${clusterPid(cluster)}/ns/net`, 'ip', 'link'];
+  if (await succeeds(run('nsenter', [...ip, 'show', name]))) await run('nsenter', [...ip, 'delete', name]);
+  await halt(path.join(cluster, name));
 }
 
 /** Kills the API server and waits until it is back. */

@@ -3,11 +3,13 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import type { PbmBuild } from '../../../src/agent/install/pbm.ts';
 import { setup as installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 import { installRelease, type Release } from '../release.ts';
-import { run, TOOLS } from './tools.ts';
+import { hasImage, importArchive, PAUSE_IMAGE } from './containerd.ts';
+import { installOnce, run, TOOLS } from './tools.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../../..');
 const OCI = 'application/vnd.oci.image';
@@ -20,10 +22,18 @@ interface Descriptor {
 }
 
 interface Layer {
-  /** A cluster imports the layer of each key once. */
+  /** Names the inputs of `fill`. A cluster imports the layer of each key once. */
   readonly key: string;
+  /** A layer that changes often is not kept for other clusters. */
+  readonly transient?: true;
   /** Puts files below the empty directory `root` and returns further arguments for tar. */
   fill(root: string): Promise<readonly string[]>;
+}
+
+interface Image {
+  readonly name: string;
+  readonly layers: readonly Layer[];
+  readonly config: object;
 }
 
 const sha256 = (data: string | Buffer): string => createHash('sha256').update(data).digest('hex');
@@ -52,8 +62,8 @@ const shell: Layer = {
   },
 };
 
-const databases: Layer = {
-  key: 'databases',
+const databases = (pbm: PbmBuild): Layer => ({
+  key: `databases ${MONGODB_8} ${MONGODB_7} ${pbm.version}`,
   async fill(root) {
     await installMongodb();
     for (const version of [MONGODB_8, MONGODB_7]) {
@@ -62,12 +72,11 @@ const databases: Layer = {
       for (const file of [...programs, ...(await Promise.all(programs.map(librariesOf))).flat()])
         add(root, file, file.replace(build, `/opt/mongodb/${version}`));
     }
-    const pbm = await pbmBuild();
     for (const name of ['pbm', 'pbm-agent'])
       add(root, path.join(pbm.directory, name), `usr/local/bin/${name}`);
     return [];
   },
-};
+});
 
 /** What `npm ci --omit=dev` installs. */
 function dependencies(source: string): Layer {
@@ -88,19 +97,36 @@ function dependencies(source: string): Layer {
   };
 }
 
-async function npmPackage(source: string, scratch: string): Promise<Layer> {
+async function unpackPackage(source: string, root: string): Promise<readonly string[]> {
+  const [scratch, target] = [path.dirname(root), path.join(root, 'opt/belay')];
   await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: source });
-  const [tarball = ''] = fs.globSync(`${scratch}/*.tgz`);
-  return {
-    key: sha256(fs.readFileSync(tarball)),
-    async fill(root) {
-      const target = path.join(root, 'opt/belay');
-      fs.mkdirSync(target, { recursive: true });
-      await run('tar', ['-xf', tarball, '--strip-components=1', '-C', target]);
-      return [];
-    },
-  };
+  fs.mkdirSync(target, { recursive: true });
+  await run('tar', ['-xf', ...fs.globSync(`${scratch}/*.tgz`), '--strip-components=1', '-C', target]);
+  return [];
 }
+
+/** Packed again only when a file that a pod may use has changed. */
+function checkoutPackage(): Layer {
+  const hash = createHash('sha256');
+  const inputs = fs.globSync(['package*.json', '{bin,packaging,scripts,simulator,src}/**'], { cwd: ROOT });
+  for (const name of inputs.sort()) {
+    const file = path.join(ROOT, name);
+    if (!/^packaging\/helm|\.test\.tsx?$/.test(name) && fs.statSync(file).isFile())
+      hash.update(name).update(fs.readFileSync(file));
+  }
+  return { key: hash.digest('hex'), transient: true, fill: (root) => unpackPackage(ROOT, root) };
+}
+
+/** An installed release has no development dependencies, so the checkout's tools compile a copy of it. */
+const releasePackage = (source: string): Layer => ({
+  key: source,
+  async fill(root) {
+    const copy = path.join(root, '../source');
+    fs.cpSync(source, copy, { recursive: true, filter: (file) => path.basename(file) !== 'node_modules' });
+    fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(copy, 'node_modules'));
+    return unpackPackage(copy, root).finally(() => fs.rmSync(copy, { recursive: true }));
+  },
+});
 
 /** The settings of the Dockerfile's last stage. */
 function runtimeConfig(source: string): object {
@@ -118,32 +144,43 @@ function runtimeConfig(source: string): object {
   };
 }
 
-async function writeLayer(layer: Layer, scratch: string, blobs: string): Promise<Descriptor> {
-  const root = fs.mkdtempSync(path.join(scratch, 'layer-'));
+const RECIPE = sha256(fs.readFileSync(import.meta.filename));
+const idOf = ({ key }: Layer): string => `layer-${sha256(RECIPE + key).slice(0, 16)}`;
+
+/** Creates `directory` with the files layer.tar and descriptor.json. */
+async function writeLayer(layer: Layer, directory: string): Promise<string> {
+  const [root, file] = [path.join(directory, 'root'), path.join(directory, 'layer.tar')];
+  fs.mkdirSync(root, { recursive: true });
   const more = await layer.fill(root);
-  const file = `${root}.tar`;
   await run('tar', ['-cf', file, '--owner=0', '--group=0', '--mode=a+rX', '-C', root, '.', ...more]);
   const hash = createHash('sha256');
   await pipeline(fs.createReadStream(file, { highWaterMark: 2 ** 20 }), hash);
-  const [digest, { size }] = [hash.digest('hex'), fs.statSync(file)];
-  fs.renameSync(file, path.join(blobs, digest));
-  return { mediaType: `${OCI}.layer.v1.tar`, digest: `sha256:${digest}`, size };
+  const [digest, { size }] = [`sha256:${hash.digest('hex')}`, fs.statSync(file)];
+  const descriptor: Descriptor = { mediaType: `${OCI}.layer.v1.tar`, digest, size };
+  fs.writeFileSync(path.join(directory, 'descriptor.json'), JSON.stringify(descriptor));
+  fs.rmSync(root, { recursive: true });
+  return directory;
 }
 
-async function importImage(
-  cluster: string,
-  scratch: string,
-  image: { readonly name: string; readonly layers: readonly Layer[]; readonly config: object },
-): Promise<void> {
-  const layout = fs.mkdtempSync(path.join(scratch, 'image-'));
+async function addBlob(layer: Layer, scratch: string, blobs: string): Promise<Descriptor> {
+  const directory = await (layer.transient
+    ? writeLayer(layer, path.join(scratch, idOf(layer)))
+    : installOnce(idOf(layer), (cached) => writeLayer(layer, cached)));
+  const descriptor = JSON.parse(fs.readFileSync(path.join(directory, 'descriptor.json'), 'utf8'));
+  fs.symlinkSync(path.join(directory, 'layer.tar'), path.join(blobs, descriptor.digest.split(':')[1]));
+  return descriptor;
+}
+
+async function importImage(cluster: string, scratch: string, image: Image): Promise<void> {
+  const layout = path.join(scratch, 'image');
   const blobs = path.join(layout, 'blobs/sha256');
   fs.mkdirSync(blobs, { recursive: true });
-  const record = ({ key }: Layer): string => path.join(cluster, `layer-${key}.json`);
+  const record = (layer: Layer): string => path.join(cluster, `${idOf(layer)}.json`);
   const layers: Descriptor[] = await Promise.all(
     image.layers.map((layer) =>
       fs.existsSync(record(layer))
         ? JSON.parse(fs.readFileSync(record(layer), 'utf8'))
-        : writeLayer(layer, scratch, blobs),
+        : addBlob(layer, scratch, blobs),
     ),
   );
   const blob = (type: string, value: object): Descriptor => {
@@ -161,34 +198,35 @@ async function importImage(
   const manifests = [{ ...manifest, annotations: { 'io.containerd.image.name': image.name } }];
   fs.writeFileSync(path.join(layout, 'index.json'), JSON.stringify({ schemaVersion: 2, manifests }));
   fs.writeFileSync(path.join(layout, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}');
-  const ctr = [path.join(TOOLS, 'debian/usr/bin/ctr'), '--address', path.join(cluster, 'containerd.sock')];
-  await run('sh', ['-c', 'tar -c * | "$@" -n k8s.io images import -', 'sh', ...ctr], { cwd: layout });
+  await importArchive(cluster, ['tar', '--create', '--dereference', '-C', layout, ...fs.readdirSync(layout)]);
   for (const [index, layer] of image.layers.entries())
     fs.writeFileSync(record(layer), JSON.stringify(layers[index]));
 }
 
-async function load(
-  cluster: string,
-  source: string,
-  pack: (scratch: string) => Promise<Layer>,
-): Promise<string> {
+async function load(cluster: string, image: Image): Promise<string> {
+  if (await hasImage(cluster, image.name)) return image.name;
   const scratch = fs.mkdtempSync(path.join(cluster, 'build-'));
-  try {
-    const pause = { Entrypoint: ['/usr/bin/tini', '--', '/bin/sleep', '3650d'] };
-    await importImage(cluster, scratch, { name: 'localhost/pause:1', layers: [shell], config: pause });
-    const layers = [shell, databases, dependencies(source), await pack(scratch)];
-    const config = runtimeConfig(source);
-    const name = `localhost/belay:test-${sha256(JSON.stringify([layers, config])).slice(0, 12)}`;
-    await importImage(cluster, scratch, { name, layers, config });
-    return name;
-  } finally {
-    fs.rmSync(scratch, { recursive: true });
-  }
+  await importImage(cluster, scratch, image).finally(() => fs.rmSync(scratch, { recursive: true }));
+  return image.name;
+}
+
+export const loadPauseImage = (cluster: string): Promise<string> =>
+  load(cluster, {
+    name: PAUSE_IMAGE,
+    layers: [shell],
+    config: { Entrypoint: ['/usr/bin/tini', '--', '/bin/sleep', '3650d'] },
+  });
+
+async function belayImage(source: string, belay: Layer): Promise<Image> {
+  const layers = [shell, databases(await pbmBuild()), dependencies(source), belay];
+  const config = runtimeConfig(source);
+  const tag = sha256(JSON.stringify([layers.map(idOf), config])).slice(0, 12);
+  return { name: `localhost/belay:test-${tag}`, layers, config };
 }
 
 /** Returns the name of the image of this checkout. */
-export const loadImage = (cluster: string): Promise<string> =>
-  load(cluster, ROOT, (scratch) => npmPackage(ROOT, scratch));
+export const loadImage = async (cluster: string): Promise<string> =>
+  load(cluster, await belayImage(ROOT, checkoutPackage()));
 
 /** Returns the name of a release's image and the directory of its chart. */
 export async function loadRelease(
@@ -196,12 +234,6 @@ export async function loadRelease(
   release: Release,
 ): Promise<{ readonly image: string; readonly chart: string }> {
   const source = path.resolve(await installRelease(release), '../..');
-  const image = await load(cluster, source, (scratch) => {
-    // The installed release has no development dependencies, so the checkout's tools compile a copy of it.
-    const copy = path.join(scratch, 'source');
-    fs.cpSync(source, copy, { recursive: true, filter: (file) => path.basename(file) !== 'node_modules' });
-    fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(copy, 'node_modules'));
-    return npmPackage(copy, scratch);
-  });
+  const image = await load(cluster, await belayImage(source, releasePackage(source)));
   return { image, chart: path.join(source, 'packaging/helm/belay') };
 }

@@ -16,14 +16,26 @@ import {
   stopCluster,
   untilStarted,
 } from './cluster.ts';
-import { loadImage } from './image.ts';
+import { importArchive } from './containerd.ts';
+import { loadImage, loadPauseImage } from './image.ts';
 import { installTools, TOOLS } from './tools.ts';
 
 const interruption = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interruption.abort());
 
+interface RunOptions {
+  readonly kubeconfig?: string;
+  readonly image?: string;
+  readonly archive?: string;
+}
+
+async function provideImage(directory: string, { image, archive }: RunOptions): Promise<string> {
+  if (archive !== undefined) await importArchive(directory, ['cat', archive]);
+  return image ?? loadImage(directory);
+}
+
 /** Returns the name of the image. */
-async function start(directory: string, detached: boolean): Promise<string> {
+async function start(directory: string, detached: boolean, options: RunOptions = {}): Promise<string> {
   checkRequirements();
   await installTools();
   // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
@@ -31,7 +43,8 @@ async function start(directory: string, detached: boolean): Promise<string> {
   startCluster(directory, detached);
   try {
     await untilStarted(directory, 'containerd.sock');
-    const image = await loadImage(directory);
+    await loadPauseImage(directory);
+    const image = await provideImage(directory, options);
     await untilStarted(directory, 'ready');
     return image;
   } catch (error) {
@@ -99,16 +112,19 @@ program
   .description('run a command against the cluster in BELAY_TEST_CLUSTER, or against a temporary one')
   .option('--kubeconfig <file>', 'use this cluster instead; its pods and DNS names must be reachable')
   .option('--image <name:tag>', 'an image of Belay that the cluster already has or can pull')
+  .option('--archive <file>', 'import --image from this archive into the built-in cluster')
   .allowUnknownOption()
-  .action(async (command: string[], { kubeconfig, image }: { kubeconfig?: string; image?: string }) => {
+  .action(async (command: string[], options: RunOptions) => {
+    const { kubeconfig, image, archive } = options;
+    if (archive !== undefined && image === undefined) return program.error('--archive needs --image');
     if (kubeconfig !== undefined) {
       if (image === undefined) return program.error('--kubeconfig needs --image');
       return execute(command, path.resolve(kubeconfig), image, { BELAY_TEST_CLUSTER: '' });
     }
     const running = ownCluster();
-    if (running !== undefined) return executeInside(running, image ?? (await loadImage(running)), command);
+    if (running !== undefined) return executeInside(running, await provideImage(running, options), command);
     const directory = path.join(os.tmpdir(), `belay-cluster-${process.pid}`);
-    const built = await start(directory, false);
+    const built = await start(directory, false, options);
     try {
       await executeInside(directory, built, command);
     } finally {

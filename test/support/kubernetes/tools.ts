@@ -2,7 +2,9 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { lockVersion } from '../../../src/agent/install/cache.ts';
 import { cacheDirectory } from '../../../src/agent/install/settings.ts';
+import { HOUR } from '../../../src/base/units.ts';
 
 export const TOOLS: string = path.join(cacheDirectory(process.env), 'test-kubernetes');
 
@@ -27,17 +29,31 @@ export function run(
   });
 }
 
-async function installOnce(name: string, install: (directory: string) => Promise<unknown>): Promise<void> {
+/** Returns the directory that `install` has created. Concurrent runs wait for the first. */
+export async function installOnce(
+  name: string,
+  install: (directory: string) => Promise<unknown>,
+): Promise<string> {
   const directory = path.join(TOOLS, name);
   const marker = path.join(directory, '.complete');
-  if (existsSync(marker)) return;
-  rmSync(directory, { recursive: true, force: true });
-  await install(directory);
-  writeFileSync(marker, '');
+  if (existsSync(marker)) return directory;
+  const unlock = await lockVersion(TOOLS, {
+    version: name,
+    signal: AbortSignal.timeout(HOUR),
+    progress() {},
+  });
+  try {
+    if (existsSync(marker)) return directory;
+    rmSync(directory, { recursive: true, force: true });
+    await install(directory);
+    writeFileSync(marker, '');
+    return directory;
+  } finally {
+    unlock();
+  }
 }
 
 export async function installTools(): Promise<void> {
-  mkdirSync(TOOLS, { recursive: true });
   await Promise.all([
     installOnce('conda', (prefix) =>
       run('micromamba', [

@@ -1,17 +1,35 @@
 #!/bin/bash
-# isolate.sh DIRECTORY TOOLS: runs the cluster in its own namespaces and cgroups, and aborts if any step fails.
+# isolate.sh DIRECTORY TOOLS: runs a node in its own namespaces and cgroups, and aborts if any step fails.
 # Without them, kubelet changes vm.overcommit_memory, kernel.panic and kernel.panic_on_oops for the whole machine.
 set -euo pipefail
 directory=$1 tools=$2
 cd "$directory"
+# Sets number, name and subnet. Further nodes get first_pid, a process in the network namespace of n1.
+source ./node.env
 
 create_network() {
   [ -z "$(ip -o link show up)" ]
   ip link set lo up
-  ip link add cni0 address 02:00:0a:f4:00:01 type bridge
-  ip address add 10.244.0.1/24 dev cni0
+  ip link add cni0 address "02:00:0a:f4:0$((number - 1)):01" type bridge
+  ip address add "$subnet.1/24" dev cni0
   ip link set cni0 up
   ip route add 10.96.0.0/24 dev cni0
+  echo 1 >/proc/sys/net/ipv4/ip_forward
+  # Packets for a dead node end on the bridge, where nothing answers them.
+  if [ "$name" = n1 ]; then ip route add 10.244.0.0/16 dev cni0; else connect_to_first_node; fi
+}
+
+# n1 routes between the nodes.
+connect_to_first_node() {
+  exec 3<"/proc/$first_pid/ns/net"
+  local first=(nsenter --net=/proc/self/fd/3 ip)
+  [[ $("${first[@]}" -o link show cni0) == *02:00:0a:f4:00:01* ]]
+  "${first[@]}" link add "$name" type veth peer name uplink netns $$
+  "${first[@]}" link set "$name" up
+  "${first[@]}" route add "$subnet.0/24" via "$subnet.1" dev "$name" onlink src 10.244.0.1
+  exec 3<&-
+  ip link set uplink up
+  ip route add 10.244.0.0/16 via 10.244.0.1 dev uplink onlink src "$subnet.1"
 }
 
 # The new cgroups are children of the current ones, whose limits therefore still apply.
@@ -67,6 +85,7 @@ protect_kernel_settings() {
 replace_system_folders() {
   bind "$tools" /run/tools
   bind "$directory" /run/cluster
+  [ "$name" = n1 ] || bind "$directory/../volumes" /run/cluster/volumes
   cd /run/cluster
   for folder in /var/lib /var/log /tmp; do
     mkdir -p "scratch$folder"
@@ -85,7 +104,7 @@ case ${3:-} in
     ;;
   init)
     [ $$ = 1 ]
-    hostname n1
+    hostname "$name"
     mount -t tmpfs tmpfs /run
     hide_other_cgroups
     protect_kernel_settings

@@ -1,6 +1,6 @@
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-address: 10.244.0.1
+address: NODE_SUBNET.1
 authentication: { x509: { clientCAFile: /run/cluster/ca.crt } }
 containerRuntimeEndpoint: unix:///run/cluster/containerd.sock
 cgroupDriver: cgroupfs
