@@ -58,6 +58,11 @@ const state: Read = ({ metadata, status }) =>
   metadata.deletionTimestamp === undefined
     ? (textAt(status, 'problem', 'reason') ?? textAt(status, 'state') ?? 'Waiting')
     : 'Deleting';
+/** An unusable backup has no range, even if the oplog after it is stored. */
+const restorable: Read = (object, now) =>
+  state(object, now) === 'Succeeded'
+    ? between('restoreTo', 'restorableUntil', range)(object, now)
+    : undefined;
 const location: Read = ({ spec }) =>
   textAt(spec, 'path') ?? ['s3:/', spec['bucket'], spec['prefix']].filter(Boolean).join('/');
 
@@ -128,7 +133,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
   Backup: {
     ...PROGRESS,
     'Data as of': field('restoreTo', ago),
-    Restorable: between('restoreTo', 'restorableUntil', range),
+    Restorable: restorable,
     'Range ended': field('rangeEndReason'),
     Size: size,
     Version: field('mongodbVersion'),

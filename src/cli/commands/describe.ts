@@ -1,6 +1,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
+import { seriesOf } from '../../model/series.ts';
 import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
@@ -11,7 +12,7 @@ import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
 /** Events shown with a description. */
 const EVENTS = '15';
 
-/** `belay describe KIND NAME`: everything a person at three in the morning wants, with the way out. */
+/** `belay describe KIND NAME`: the object's details, next steps and events. */
 export async function describe(context: Context, words: readonly string[]): Promise<void> {
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Event')
@@ -297,8 +298,9 @@ function adviceLines(
   held: ReadonlyMap<string, string>,
   isHostHeld: boolean,
 ): readonly string[] {
-  const advice = kind === 'MongoDB' ? [...memberAdvice(status, held), ...remedyLines(status)] : [];
   const { namespace, name } = object.metadata;
+  const advice = kind === 'MongoDB' ? [...remedyLines(status)] : [];
+  if (kind === 'MongoDB' && advice.length === 0) advice.push(...memberAdvice(object, status, held));
   const blocked = status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True');
   if (blocked !== undefined && status.remedies === undefined) advice.push(`  ${inLine(blocked.message)}`);
   if (kind === 'Host' && !isHostHeld && (object.status as HostStatus | undefined)?.connected !== true)
@@ -313,7 +315,7 @@ function adviceLines(
       `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
     );
   if (kind === 'MongoDB' && status.phase === 'Ready')
-    advice.push(`  connect:   ${belay(namespace, 'connect', name)}`);
+    advice.push(`  connect:   ${belay(namespace, 'connect', name)}`, ...fcvAdvice(object, status));
   if (kind === 'MongoDB' && status.phase === 'Suspended')
     advice.push(`  resume:   ${belay(namespace, 'resume', name)}`);
   const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);
@@ -334,19 +336,29 @@ function remedyLines({ remedies = [], replicaSets = [] }: StatusRow): readonly s
   ]);
 }
 
-/** Where to look for the cause of unhealthy members. Repairs and unreachable hosts come from `status.remedies`. */
-const memberAdvice = ({ members = [] }: StatusRow, held: ReadonlyMap<string, string>): readonly string[] =>
+/** Where to look for the cause of unhealthy members, while the status has no remedy. */
+const memberAdvice = (
+  { metadata: { namespace, name } }: ApiObject,
+  { members = [] }: StatusRow,
+  held: ReadonlyMap<string, string>,
+): readonly string[] =>
   members
     .filter((m) => m.hostName !== undefined && !held.has(m.name) && m.health === 'unhealthy')
-    .map(
-      (m) =>
-        `  ${m.name} ${unhealthyText(m)}${m.serviceId === undefined ? '' : `; see services/${m.serviceId}/mongod.log in the agent's data directory on host ${m.hostName}`}`,
-    );
+    .map((m) => `  ${m.name} ${unhealthyText(m)}; read its log:   ${belay(namespace, 'logs', name, m.name)}`);
 
 function unhealthyText({ state = 'DOWN' }: MemberRow): string {
   if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';
   if (state === 'STOPPING') return 'is shutting down';
-  return state === 'STARTUP' ? 'is running but not responding' : `is ${state} and unhealthy`;
+  return state === 'STARTUP' ? 'has not finished starting' : `is ${state} and unhealthy`;
+}
+
+/** An upgrade to another series leaves the feature compatibility version as it was. */
+function fcvAdvice({ metadata: { namespace, name } }: ApiObject, status: StatusRow): readonly string[] {
+  const [series, fcv] = [seriesOf(status.version ?? ''), status.featureCompatibilityVersion];
+  if (series === undefined || fcv === undefined || fcv === series) return [];
+  return [
+    `  finish the upgrade by raising the feature compatibility version from ${fcv} to ${series} (irreversible):   ${belay(namespace, 'raise-fcv', name)}`,
+  ];
 }
 
 function eventLines(events: readonly ApiObject[], now: number): readonly string[] {

@@ -389,7 +389,7 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
   expect(await silent([])).toContain('belay maintenance create --host db7 --duration 2h');
   expect(await silent([{ name: 'audit', defaultWriteConcern: 3 }])).not.toContain('maintenance create');
   expect(fault).toContain(
-    "audit-2 is DOWN: the agent restarts it automatically; see services/svc-of-audit-2/mongod.log in the agent's data directory on host db7",
+    'audit-2 is DOWN: the agent restarts it automatically; read its log:   belay logs audit audit-2 -n default',
   );
   const running = structuredClone(object);
   running.status.members = ['SECONDARY', 'STARTUP'].map((state, i) => ({
@@ -404,12 +404,12 @@ test('C6.4 describe shows a locked member as in maintenance, not as failed', asy
     new Map(),
   );
   expect(runs).not.toContain('restarts it automatically');
-  expect(runs).toContain('audit-0 is SECONDARY and unhealthy; see services/svc-of-audit-0/');
-  expect(runs).toContain('audit-1 is running but not responding; see');
+  expect(runs).toContain('audit-0 is SECONDARY and unhealthy; read its log');
+  expect(runs).toContain('audit-1 has not finished starting; read its log');
   const words = 'in maintenance: kernel (eve) until 2026-11-30T10:00:00Z';
   const held = await text(new Map(['audit-1', 'audit-2'].map((name) => [name, words])));
   expect(lines(held).filter((line) => line.endsWith(words))).toHaveLength(2);
-  expect(held).not.toContain('mongod.log');
+  expect(held).not.toContain('belay logs');
 });
 
 test('A14.1 describe shows the remedies of the status in their order', async () => {

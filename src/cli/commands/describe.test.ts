@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { describeText } from './describe.ts';
+
+const described = (kind: string, status: object): Promise<string> =>
+  describeText(
+    kind,
+    {
+      kind,
+      metadata: { name: 'cart', namespace: 'shop', creationTimestamp: '1970-01-01T00:00:00Z' },
+      spec: {},
+      status,
+    } as never,
+    [],
+    0,
+  );
+
+test('the next steps of a damaged member are its remedies, not a promised restart', async () => {
+  const members = [{ name: 'cart-2', hostName: 'db3', state: 'DOWN', health: 'unhealthy' }];
+  const remedies = [{ description: 'copy its data again', command: 'belay resync cart cart-2 -n shop' }];
+  const text = await described('MongoDB', { phase: 'Degraded', members, remedies });
+  expect(text).toContain('Next steps\n  copy its data again:   belay resync cart cart-2 -n shop');
+  expect(text).not.toContain('restarts it automatically');
+});
+
+test.each([
+  ['Ready', '8.0', true],
+  ['Ready', '8.3', false],
+  ['Reconciling', '8.0', false],
+])(
+  '%s on 8.3 with FCV %s: raise-fcv is a next step: %s',
+  async (phase, featureCompatibilityVersion, shown) => {
+    const text = await described('MongoDB', { phase, version: '8.3.7', featureCompatibilityVersion });
+    expect(text.includes('from 8.0 to 8.3 (irreversible):   belay raise-fcv cart -n shop')).toBe(shown);
+  },
+);
+
+test('only a usable backup shows a restorable range', async () => {
+  const status = {
+    state: 'Succeeded',
+    restoreTo: '2026-11-29T10:00:00Z',
+    restorableUntil: '2026-11-29T11:00:00Z',
+  };
+  expect(await described('Backup', status)).toMatch(/Restorable +2026-11-29T10:00:01Z to/);
+  for (const reason of ['Damaged', 'Inconsistent', 'DrillFailed'])
+    expect(await described('Backup', { ...status, problem: { reason } })).not.toContain('Restorable');
+  expect(await described('Backup', { ...status, state: 'Missing' })).not.toContain('Restorable');
+});
