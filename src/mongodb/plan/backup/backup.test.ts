@@ -219,6 +219,21 @@ test('A14.1 A14.3 deletion stops pbm-agent, waits for restores, and visits only 
 });
 
 test.each([
+  ['AgentNotConnected', 'start the agent of a host that can reach the storage'],
+  ['Internal', 'repair the storage'],
+])('backups that cannot be deleted because of %s get the remedy: %s', (code, description) => {
+  const f = new BackupFixture();
+  f.state = withBackup(f.state, { used: ['former'] });
+  f.desired = { ...f.desired, deleting: { keepVolumes: false } };
+  f.perform();
+  const retry = { action: 'purgeBackups', member: 'former', failures: 1, code, message: 'failed' };
+  f.state = { ...f.state, retries: [{ ...retry, nextTryAt: f.now + MINUTE }] };
+  expect(f.plan().blocks).toMatchObject([
+    { by: 'BackupCleanup', remedies: [{ description }, { action: 'DeleteDatabase' }] },
+  ]);
+});
+
+test.each([
   ['physical', {}],
   ['logical', undefined],
 ] as const)('a %s backup records the file layout %j', (type, layout) => {

@@ -62,12 +62,16 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
     );
   if (backingOff(input, 'purgeBackups', storage) === null)
     return act('Deleting', [{ kind: 'purgeBackups', storage }], `delete the backups and oplog on ${storage}`);
-  const failure = retryOf(input.state, 'purgeBackups', storage)?.message;
+  const failure = retryOf(input.state, 'purgeBackups', storage);
   return blocked(
     'BackupCleanup',
     'person',
-    `the backups on ${storage} could not be deleted: ${failure}`,
-    manual('repair the storage'),
+    `the backups on ${storage} could not be deleted: ${failure?.message}`,
+    manual(
+      failure?.code === 'AgentNotConnected'
+        ? 'start the agent of a host that can reach the storage'
+        : 'repair the storage',
+    ),
     KEEP,
   );
 }

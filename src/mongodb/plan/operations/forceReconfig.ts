@@ -47,10 +47,12 @@ export const FORCE_RECONFIG: OperationRule = {
     }
     const out = leftOut(input.state, work);
     const removed = out.filter((m) => m.stage === 'removing').map((m) => m.name);
-    const excluded = out.map((m) => m.name).filter((name) => !removed.includes(name));
+    const staying = out.filter((m) => m.stage !== 'removing');
+    const excluded = staying.filter((m) => !m.lost).map((m) => m.name);
     const message = [
       `${work.replicaSet} was reconfigured with ${members.join(', ')}`,
       ...(removed.length === 0 ? [] : [`removed: ${removed.join(', ')}`]),
+      ...(staying.some((m) => m.lost) ? ['the members on lost hosts will be replaced'] : []),
       ...(excluded.length === 0
         ? []
         : [`excluded: ${excluded.join(', ')}; recover their hosts, or replace them`]),

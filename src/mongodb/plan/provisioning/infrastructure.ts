@@ -325,7 +325,7 @@ const STARTS_WITHIN: Millis = MINUTE;
 
 function exited(
   input: PlannerInput,
-  { name, host, serviceId }: MemberState,
+  { name, host }: MemberState,
   process: Extract<ProcessFacts, { kind: 'exited' }>,
   diskFull: boolean,
 ): Decision {
@@ -343,10 +343,7 @@ function exited(
   if (help !== null) return help;
   const detail = `${name} stopped: ${process.message}`;
   if (keepsFailing(process)) {
-    const log = input.desired.kubernetes
-      ? 'read its log'
-      : `see services/${serviceId}/mongod.log in the agent's data directory on host ${host}`;
-    const description = `correct the reported error or revert the change; ${log}`;
+    const description = `find the cause in the log of ${name}, and correct it or revert the change that led to it`;
     return diskFull
       ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
       : blocked(

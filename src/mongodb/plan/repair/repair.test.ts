@@ -103,6 +103,16 @@ test('the members of two lost hosts out of five are replaced without locks, and 
   expect([set.pass(), set.locked, set.state.retired]).toEqual(['converged', [], undefined]);
 });
 
+test('a forced reconfiguration does not ask the user to replace the members of lost hosts', () => {
+  const set = new Damaged();
+  set.declareLost('db1', 'db2');
+  set.request(FORCE);
+  set.steps();
+  expect(set.state.ended.map(({ message }) => message)).toEqual([
+    'orders was reconfigured with orders-2; the members on lost hosts will be replaced',
+  ]);
+});
+
 test('declaring a majority lost forces nothing; the members are replaced after force-reconfig', () => {
   const set = new Damaged();
   set.declareLost('db1', 'db2');
