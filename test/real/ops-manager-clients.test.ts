@@ -24,6 +24,11 @@ const user = (name: string): Document => ({
 });
 const login = (username: string) => ({ auth: { username, password: 'password' } });
 
+async function connect(): Promise<MongoClient> {
+  const { connectionString } = await stack.status('myreplica-set', 'shop');
+  return new MongoClient(String(connectionString), login('app')).connect();
+}
+
 beforeAll(async () => {
   stack = await Stack.start({ agents: [], env: await pbmEnvironment() });
   const key = JSON.parse(await stack.run('api-key', 'create', 'test', '-o', 'json'));
@@ -53,8 +58,7 @@ beforeAll(async () => {
   };
   stack.spawn(['pod-agent', ...Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value])]);
   await om.until(id);
-  const { connectionString } = await stack.status('myreplica-set', 'shop');
-  client = await new MongoClient(String(connectionString), login('app')).connect();
+  client = await connect();
   await client
     .db('shop')
     .collection('items')
@@ -116,7 +120,7 @@ test('the replica set has the name of the config, and its hosts list their datab
   });
 });
 
-test('the goal of a restart is reached only when every member has restarted', async () => {
+test('slow: the goal of a restart is reached only when every member has restarted', async () => {
   const before = await pids();
   const time = new Date().toISOString();
   await request('lastRestart', [0, 1, 2], time);
@@ -134,7 +138,7 @@ test('with a dead member a restart waits, a resync repairs the member, and no wr
   const [dead, other] = [(primary + 1) % 3, (primary + 2) % 3];
   const [before, uuid] = [await pids(), await localUuid(dead)];
   const { dbPath } = (await ask(dead, { getCmdLineOpts: 1 })).parsed.storage;
-  const writer = await MajorityWriter.start(client, 100);
+  const writer = await MajorityWriter.start(await connect(), 100);
   const pid = before[dead] ?? 0;
   kill(pid, 'SIGSTOP');
   for (const file of globSync(`${dbPath}/WiredTiger.wt`))
@@ -176,10 +180,40 @@ test('adding a user leaves backups on, and a backup is listed as a snapshot', as
   expect(Math.round((Date.parse(snapshot.expires) - Date.parse(snapshot.created.date)) / 86_400_000)).toBe(2);
 });
 
+test('slow: the backup restores into a replica set that is not named after its database', async () => {
+  const items = client.db('shop').collection('items');
+  await items.insertOne({ later: true });
+  await om.call('PUT', `/groups/${id}/belay/restores/one`, { spec: { backup: 'one' } });
+  const status = async (): Promise<Document> => (await get('belay/restores/one')).status;
+  await stack.until(async () => (await status())?.finishedAt !== undefined, 'the restore', 500_000);
+  expect(await status()).toMatchObject({ state: 'Succeeded' });
+  await om.until(id);
+  expect(await items.countDocuments()).toBe(1);
+});
+
+test('slow: while automation is suspended, no change is reported as done', async () => {
+  const manualMode = (on: boolean) =>
+    om.editTyped(id, (config) => {
+      for (const process of config.processes) process.manualMode = on;
+    });
+  const before = await pids();
+  await manualMode(true);
+  await om.editTyped(id, (config) => config.auth.usersWanted.push(user('carol')));
+  const { version } = await request('lastRestart', [0]);
+  const { processes, belay } = await om.until(id, (status) => status.belay.reason !== 'ApplyConfig');
+  expect(belay.reason).toBe('Paused');
+  expect(processes.filter((process) => process.lastGoalVersionAchieved === version)).toEqual([]);
+  expect(await pids()).toEqual(before);
+  await manualMode(false);
+  await om.until(id);
+  expect(await pidOf(0)).not.toBe(before[0]);
+  await onMember(await primaryIndex(), (member) => member.connect(), 'carol');
+});
+
 test('slow: a resync of the whole replica set replaces the data of each member, the primary last', async () => {
   const uuids = () => Promise.all([0, 1, 2].map(localUuid));
   const [before, primary] = [await uuids(), await primaryIndex()];
-  const writer = await MajorityWriter.start(client, 100);
+  const writer = await MajorityWriter.start(await connect(), 100);
   await request('lastResync', [0, 1, 2]);
   await om.until(id, ({ belay }) => belay.ready || belay.reason === 'Refused', 500_000);
   expect((await uuids()).filter((uuid) => before.includes(uuid))).toEqual([]);

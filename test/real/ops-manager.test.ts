@@ -252,13 +252,17 @@ describe.skipIf(missing)('replica set', () => {
 describe.skipIf(missing)('other deployments', () => {
   test('B4.3 a sharded cluster has the shard names of the config, and its users log in at the router', async () => {
     const at = await endpoints(3);
-    const id = await deploy('events', withUser(shardedConfig('events', at)));
+    const id = await deploy('events', withUser(shardedConfig('myEvents', at)));
     expect((await (await connect(at)).db('admin').command({ listShards: 1 }))['shards']).toMatchObject([
-      { _id: 'events-0' },
+      { _id: 'myEvents-0' },
     ]);
     await change(id, (c) => Object.assign(c.auth.usersWanted[0], { initPwd: 'second' }));
     await connect(at, login('second'));
     await expect(connect(at)).rejects.toThrow('Authentication failed');
+    await closeClients();
+    const before = stack.mongods();
+    await change(id, (c) => Object.assign(c.processes.at(-1), { lastRestart: new Date().toISOString() }));
+    expect(stack.mongods().filter((pid) => !before.includes(pid))).toHaveLength(1);
     await remove(id);
   });
 

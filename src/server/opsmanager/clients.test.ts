@@ -11,6 +11,7 @@ import {
   shardedConfig,
 } from '../../../test/support/opsManager.ts';
 import { secret } from '../../base/secret.ts';
+import { OpsManagerClient as OperatorClient } from '../../operator/opsmanager/client.ts';
 import { type RunningServer, startServer } from '../start.ts';
 import { databaseName } from './deployment.ts';
 import { projectSecrets } from './projects.ts';
@@ -116,6 +117,11 @@ test('a change that is based on an older version gets 409', async () => {
     auth: { usersWanted: [{ user: winner }] },
   });
   expect((await om.send('PUT', url, adding('eve', 2), { 'if-match': '"2"' })).status).toBe(412);
+  const connection = { ...om, baseUrl: om.url, credentials: 'key', ca: undefined, verifyCertificate: true };
+  // Belay's operator repeats a reconcile after 412.
+  await expect(new OperatorClient(connection).send('PUT', url, adding('eve', 2))).rejects.toMatchObject({
+    status: 412,
+  });
   for (const [i, version] of [undefined, null, 0, 99].entries())
     expect((await om.call('PUT', url, adding(`user${i}`, version))).version).toBe(4 + i);
 });
