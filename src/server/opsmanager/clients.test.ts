@@ -127,27 +127,13 @@ test('a change that is based on an older version gets 409', async () => {
 });
 
 const index = { dbName: 'shop', collectionName: 'items', rsName: 'orders-0', key: [['sku', '1']] };
-const UNSUPPORTED: readonly (readonly [string, (config: Document) => unknown])[] = [
+type Cases = readonly (readonly [path: string, edit: (config: Document) => unknown])[];
+const UNSUPPORTED: Cases = [
   ['indexConfigs[0]', (c) => c.indexConfigs.push(index)],
   ['processes[0].lastCompact', each({ lastCompact: '2026-01-01T00:00:00Z' })],
-  ['processes[0].logRotate', each({ logRotate: { sizeThresholdMB: 5 } })],
-  ['processes[0].auditLogRotate', each({ auditLogRotate: { timeThresholdHrs: 1 } })],
   ['processes[0].defaultRWConcern', each({ defaultRWConcern: { defaultWriteConcern: { w: 1 } } })],
   ['processes[0].lastKmipMasterKeyRotation', each({ lastKmipMasterKeyRotation: '2026-01-01T00:00:00Z' })],
   ['processes[0].backupRestoreUrl', each({ backupRestoreUrl: 'https://backups.test/1' })],
-  ['processes[0].numCores', each({ numCores: 2 })],
-  ['processes[0].cpuAffinity', each({ cpuAffinity: [0] })],
-  [
-    'processes[0].args2_6.security.clusterAuthMode',
-    (c) => set(c.processes[0].args2_6, { security: { clusterAuthMode: 'x509' } }),
-  ],
-  ['replicaSets[0].settings', (c) => set(c.replicaSets[0], { settings: { chainingAllowed: false } })],
-  [
-    'replicaSets[0].writeConcernMajorityJournalDefault',
-    (c) => set(c.replicaSets[0], { writeConcernMajorityJournalDefault: 'false' }),
-  ],
-  ['auth.disabled', (c) => set(c.auth, { disabled: true })],
-  ['auth.authoritativeSet', (c) => set(c.auth, { authoritativeSet: true })],
   ['auth.usersDeleted[0]', (c) => set(c.auth, { usersDeleted: [{ user: 'other', dbs: ['admin'] }] })],
   ['sharding[0].collections[0]', (c) => set(c.sharding[0], { collections: [{ _id: 'shop.items' }] })],
   ['sharding[0].tags[0]', (c) => set(c.sharding[0], { tags: [{ ns: 'shop.items', tag: 'eu' }] })],
@@ -155,14 +141,39 @@ const UNSUPPORTED: readonly (readonly [string, (config: Document) => unknown])[]
   ['balancer', (c) => set(c, { balancer: { orders: { stopped: true } } })],
   ['mongosqlds[0]', (c) => c.mongosqlds.push({ id: 'bi' })],
   ['mongots[0]', (c) => c.mongots.push({ name: 'search' })],
-  ['prometheus.enabled', (c) => set(c, { prometheus: { enabled: true } })],
 ];
+
+test('harmless settings, such as those that MongoDB’s operator stages, are accepted with a warning', async () => {
+  const { id } = await project('harmless', config());
+  const cases: Cases = [
+    ['auth.disabled', (c) => set(c.auth, { disabled: true })],
+    ['auth.authoritativeSet', (c) => set(c.auth, { authoritativeSet: true })],
+    ['processes[0].logRotate', each({ logRotate: { sizeThresholdMB: 100, timeThresholdHrs: 1 } })],
+    ['processes[0].auditLogRotate', each({ auditLogRotate: { timeThresholdHrs: 1 } })],
+    ['processes[0].numCores', each({ numCores: 2 })],
+    ['processes[0].cpuAffinity', each({ cpuAffinity: [0] })],
+    [
+      'processes[0].args2_6.security.clusterAuthMode',
+      (c) => set(c.processes[0].args2_6, { security: { clusterAuthMode: 'x509' } }),
+    ],
+    ['replicaSets[0].settings', (c) => set(c.replicaSets[0], { settings: { chainingAllowed: false } })],
+    [
+      'replicaSets[0].writeConcernMajorityJournalDefault',
+      (c) => set(c.replicaSets[0], { writeConcernMajorityJournalDefault: 'false' }),
+    ],
+    ['prometheus.enabled', (c) => set(c, { prometheus: { enabled: true } })],
+  ];
+  for (const [path, edit] of cases) {
+    await om.edit(id, edit);
+    expect((await applied(id)).belay.warnings.join('\n')).toContain(`${path}: has no effect`);
+  }
+});
 
 test('a request that Belay cannot carry out is refused at its path', async () => {
   const { id, url } = await project('refused', shardedConfig('orders', endpoints(3)));
   await om.until(id, ({ belay }) => belay.message.includes('.test'));
   const now = new Date().toISOString();
-  const cases: typeof UNSUPPORTED = [
+  const cases: Cases = [
     ...UNSUPPORTED,
     ['processes[1].disabled', (c) => set(c.processes[1], { disabled: true })],
     ['processes[1].manualMode', (c) => set(c.processes[1], { manualMode: true })],
@@ -193,7 +204,6 @@ test('defaults, and settings that an earlier release stored, can be sent back an
   await om.editTyped(id, (c) => {
     c.auth.usersWanted.push(app);
     set(c.processes[0].defaultRWConcern.defaultWriteConcern, { wtimeout: 0 });
-    set(c.processes[1], { logRotate: { sizeThresholdMB: 1000, timeThresholdHrs: 24 } });
     set(c.processes[1].args2_6, { security: { clusterAuthMode: 'keyFile' } });
     set(c.replicaSets[1], { settings: { chainingAllowed: true, getLastErrorModes: {} } });
   });

@@ -25,6 +25,9 @@ interface Setting {
   readonly advice: string;
   /** The value describes what Belay does anyway. Defaults to empty and zero values. */
   readonly inEffect?: (value: unknown) => boolean;
+}
+
+interface Action extends Setting {
   /** A new value is accepted, because it asks for nothing that Belay leaves undone. */
   readonly accepts?: (value: unknown, change: Change) => boolean;
 }
@@ -49,12 +52,6 @@ const REPLICA_SET_DEFAULTS: Loose = {
   getLastErrorDefaults: { w: 1, wtimeout: 0 },
 };
 
-/** Ops Manager and its clients write these defaults into every process. */
-const LOG_ROTATE: Setting = {
-  advice: LOG_ROTATION,
-  accepts: hasOnly({ sizeThresholdMB: 1000, timeThresholdHrs: 24 }),
-};
-
 const hasProcesses = (config: Loose): boolean => listAt(config, 'processes').length > 0;
 
 /** The entry of `usersDeleted` names only users that this change removes from `usersWanted`. */
@@ -65,30 +62,16 @@ function isDropped(entry: unknown, { stored, next }: Change): boolean {
   return databases.length > 0 && databases.every((db) => wants(stored, db) && !wants(next, db));
 }
 
-/** A new value is refused. One that is already stored gives a warning, so that clients can still send it back. */
-const UNSUPPORTED: Readonly<Record<string, Setting>> = {
-  'auth.disabled': {
-    advice: 'Belay always enables authentication, so clients need a user',
-    accepts: (_, { next }) => !hasProcesses(next),
-  },
-  'auth.authoritativeSet': {
-    advice: 'Belay drops only the users that it created',
-    // A new database has no other users.
-    accepts: (_, { stored }) => !hasProcesses(stored),
-  },
-  'auth.usersDeleted.*': {
-    advice: 'a user is dropped when it leaves auth.usersWanted; for any other, run the dropUser command',
-    accepts: (entry, change) => !hasProcesses(change.stored) || isDropped(entry, change),
-  },
+/** Settings that MongoDB's operator and exported configs contain, and that do no harm without effect. Each warns. */
+const IGNORED: Readonly<Record<string, Setting>> = {
+  'auth.disabled': { advice: 'Belay always enables authentication, so clients need a user' },
+  'auth.authoritativeSet': { advice: 'Belay drops only the users that it created' },
   'processes.*.args2_6.security.clusterAuthMode': {
     advice: 'members authenticate to each other with a keyfile',
     inEffect: (value) => !value || value === 'keyFile',
   },
-  'processes.*.logRotate': LOG_ROTATE,
-  'processes.*.auditLogRotate': LOG_ROTATE,
-  'processes.*.defaultRWConcern': { advice: 'run the setDefaultRWConcern command' },
-  'processes.*.lastKmipMasterKeyRotation': { advice: 'Belay does not rotate encryption keys' },
-  'processes.*.backupRestoreUrl': { advice: 'create a Restore under belay/restores' },
+  'processes.*.logRotate': { advice: LOG_ROTATION },
+  'processes.*.auditLogRotate': { advice: LOG_ROTATION },
   'processes.*.cpuAffinity': { advice: 'limit the CPU of the pod' },
   'processes.*.numCores': { advice: 'limit the CPU of the pod' },
   'replicaSets.*.settings': {
@@ -99,6 +82,21 @@ const UNSUPPORTED: Readonly<Record<string, Setting>> = {
     advice: 'majority writes always wait for the journal',
     inEffect: (value) => String(value) !== 'false',
   },
+  'prometheus.enabled': { advice: 'scrape /metrics of the control plane' },
+};
+
+/**
+ * Actions that a client would believe done at the goal state. A new one is refused. One that is already stored warns,
+ * so that clients can still send it back.
+ */
+const ACTIONS: Readonly<Record<string, Action>> = {
+  'auth.usersDeleted.*': {
+    advice: 'a user is dropped when it leaves auth.usersWanted; for any other, run the dropUser command',
+    accepts: (entry, change) => !hasProcesses(change.stored) || isDropped(entry, change),
+  },
+  'processes.*.defaultRWConcern': { advice: 'run the setDefaultRWConcern command' },
+  'processes.*.lastKmipMasterKeyRotation': { advice: 'Belay does not rotate encryption keys' },
+  'processes.*.backupRestoreUrl': { advice: 'create a Restore under belay/restores' },
   'sharding.*.collections.*': { advice: 'run the shardCollection command' },
   'sharding.*.tags.*': { advice: 'run the updateZoneKeyRange command' },
   'sharding.*.shards.*.tags.*': { advice: 'run the addShardToZone command' },
@@ -106,7 +104,6 @@ const UNSUPPORTED: Readonly<Record<string, Setting>> = {
   'indexConfigs.*': { advice: 'run the createIndexes command' },
   'mongosqlds.*': { advice: 'Belay does not run the BI Connector' },
   'mongots.*': { advice: 'Belay does not run mongot' },
-  'prometheus.enabled': { advice: 'scrape /metrics of the control plane' },
 };
 
 interface Match {
@@ -150,7 +147,7 @@ export const refusedSettings = (document: Loose): Problem[] => [
 ];
 
 export const ignoredSettings = (document: Loose): Problem[] =>
-  Object.entries(UNSUPPORTED).flatMap(([pattern, { advice, inEffect }]) =>
+  Object.entries<Setting>({ ...IGNORED, ...ACTIONS }).flatMap(([pattern, { advice, inEffect }]) =>
     atFirst(occurrences(document, pattern, inEffect), `has no effect: ${advice}`),
   );
 
@@ -163,7 +160,7 @@ function withoutEmpty(value: unknown): unknown {
 
 /** `next` is the document as the client sent it, without defaults. */
 export const unsupportedChanges = (stored: Loose, next: Loose): Problem[] =>
-  Object.entries(UNSUPPORTED).flatMap(([pattern, { advice, inEffect, accepts }]) => {
+  Object.entries(ACTIONS).flatMap(([pattern, { advice, inEffect, accepts }]) => {
     const known = occurrences(stored, pattern, inEffect).map(({ value }) => withoutEmpty(value));
     const added = occurrences(next, pattern, inEffect).filter(
       ({ value }) =>
