@@ -5,12 +5,14 @@ import net from 'node:net';
 import { pipeline } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { newApiKey, newCertificate, newMasterKey } from '../../src/operator/release/objects.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
+import { CHART, Installation, mongodb, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { startPostgres } from '../support/store/postgres.ts';
 
 const ONE_OPERATOR = { operator: { replicas: 1 } };
+const POLL = { timeout: 300_000, interval: 2_000 };
 const render = (...args: readonly string[]): Promise<string> =>
   helm(['template', 'belay', CHART, '--set=image=belay', ...args]);
 
@@ -92,6 +94,7 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
   };
   const values = [
     SMALL,
+    SHORT_GRACE,
     { server: placement, operator: placement },
     { database: { podTemplate: { spec: { securityContext: placement.podSecurityContext } } } },
   ];
@@ -136,23 +139,12 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
 
   await belay.kubectl('delete', 'secret', 'belay-credentials', 'belay-tls');
   await belay.kubectl('wait', 'secret/belay-credentials', 'secret/belay-tls', '--for=create', '--timeout=5m');
-  const mayEvict = () =>
-    kubectl(
-      [
-        'create',
-        '--raw',
-        `/api/v1/namespaces/${belay.namespace}/pods/orders-0/eviction?dryRun=All`,
-        '-f',
-        '-',
-      ],
-      JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'orders-0' } }),
-    );
   await belay.patch('secret/orders-app-password', { stringData: { password: 'another password' } });
   await until(
     'the new password',
     async () => (await belay.secret('orders-orders-app-admin'))['password'] === 'another password',
   );
-  await expect.poll(mayEvict, { timeout: 300_000, interval: 2_000 }).toContain('Success');
+  await expect.poll(() => belay.evict('orders-0', true), POLL).toBeNull();
   const after = await state();
   expect(after.map((part, i) => isDeepStrictEqual(part, before[i]))).toEqual([
     true,
@@ -165,6 +157,33 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
   await client.close();
   await kubectl(['delete', 'namespace', belay.namespace, '--timeout=5m']);
   await kubectl(['wait', webhooks, '--for=delete', '--timeout=2m']);
+});
+
+test('existing Secrets are used, and none is generated', async () => {
+  const belay = await namespace();
+  const { 'ca.crt': caCertificate, ...pair } = await newCertificate({
+    name: 'belay',
+    namespace: belay.namespace,
+    hostname: `belay.${belay.namespace}.svc.cluster.local`,
+  });
+  const secrets = { 'own-key': newMasterKey(), 'own-api': newApiKey(), 'own-tls': pair };
+  for (const [name, stringData] of Object.entries(secrets))
+    await belay.apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData });
+  const existingSecrets = { masterKey: 'own-key', credentials: 'own-api', tls: 'own-tls' };
+  const evictionToken = 'e'.repeat(32);
+  await belay.upgrade(SMALL, { existingSecrets, caCertificate, webhook: { evictionToken } });
+  await belay.apply(mongodb('orders', { members: 1, credentials: 'own-api' }));
+  await belay.phase('mdb/orders', 'Running');
+  await expect.poll(() => belay.evict('orders-0', true), POLL).toBeNull();
+  const webhooks = `validatingwebhookconfiguration/belay.${belay.namespace}`;
+  expect(await belay.kubectl('get', webhooks, '-o', 'jsonpath={..path}')).toContain(
+    `/evict/${evictionToken}`,
+  );
+  expect(await belay.kubectl('get', 'secrets', '-o', 'name')).not.toContain('secret/belay-');
+
+  await belay.upgrade({ webhook: { enabled: false } });
+  await expect(belay.kubectl('get', webhooks)).rejects.toThrow('not found');
+  await belay.addUser('orders');
 });
 
 test('B5.1 a database in another namespace outlives an upgrade and a reinstallation', async () => {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { Installation, mongodb, primaryPod, SMALL } from '../support/kubernetes/installation.ts';
+import { Installation, mongodb, primaryPod, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { MajorityWriter } from '../support/writer.ts';
@@ -11,7 +11,7 @@ const id = randomBytes(2).toString('hex');
 const belay = new Installation(`plane-${id}`);
 const team = new Installation(`team-${id}`);
 const shell = new Shell(belay.namespace);
-const VALUES = { watchNamespaces: [team.namespace], projectNamespaces: [team.namespace] };
+const VALUES = { ...SHORT_GRACE, watchNamespaces: [team.namespace], projectNamespaces: [team.namespace] };
 let client: MongoClient;
 let writer: MajorityWriter;
 let processes: readonly unknown[];

@@ -80,6 +80,7 @@ test.runIf(ownCluster())(
     await team.addUser('single');
     await team.phase('mdb/orders', 'Running');
     expect(await kept()).toEqual(before);
+    expect(String((await team.get('mdb/orders')).status?.['warnings'])).toContain('defaults of Belay 0.2.0');
     // The second upgrade leaves out the API key's copy, which the first one marked to be kept.
     await belay.upgrade();
     await belay.cli('wait', 'mongodb', 'orders', '-n', team.namespace, '--for', 'Ready', '--timeout', '5m');

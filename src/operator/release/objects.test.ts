@@ -1,13 +1,13 @@
 import { X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { KubeObject } from '../plan/objects.ts';
-import { completedWebhooks, mayHoldStore, newCertificate, type Release } from './objects.ts';
+import { completedWebhooks, mayHoldStore, newCertificate } from './objects.ts';
 
 const object = (fields: object): KubeObject => fields as KubeObject;
 
 test('the generated certificate names the API and the webhooks, and is signed by its CA', async () => {
   const hostname = 'belay.shop.svc.cluster.local';
-  const files = await newCertificate({ name: 'belay', namespace: 'shop', hostname } as Release);
+  const files = await newCertificate({ name: 'belay', namespace: 'shop', hostname });
   const certificate = new X509Certificate(files['tls.crt']!);
   expect(certificate.subjectAltName).toBe(`DNS:${hostname}, DNS:belay-webhook.shop.svc, DNS:localhost`);
   expect(certificate.verify(new X509Certificate(files['ca.crt']!).publicKey)).toBe(true);

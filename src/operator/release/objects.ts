@@ -26,7 +26,11 @@ export const newApiKey = (): StringMap => ({
   privateKey: randomBytes(20).toString('hex'),
 });
 
-export async function newCertificate({ name, namespace, hostname }: Release): Promise<StringMap> {
+export async function newCertificate({
+  name,
+  namespace,
+  hostname,
+}: Pick<Release, 'name' | 'namespace' | 'hostname'>): Promise<StringMap> {
   const names = [hostname, `${name}-webhook.${namespace}.svc`, 'localhost'];
   const issued = await issueFromNewCa({ commonName: name, names, usages: ['server'] }, Date.now());
   const { keyPem, certificatePem } = splitCombined(issued.combinedPem.reveal());

@@ -27,6 +27,9 @@ export const SMALL = {
   },
 };
 
+/** Kubernetes checks a namespace that is being deleted again after half of its pods' grace period. */
+export const SHORT_GRACE = { database: { podTemplate: { spec: { terminationGracePeriodSeconds: 60 } } } };
+
 export interface Resource {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly uid: string; readonly generation?: number };
@@ -197,9 +200,15 @@ export class Installation {
   }
 
   /** Returns null if the pod was evicted, and otherwise the refusal. */
-  evict(pod: string): Promise<string | null> {
+  evict(pod: string, dryRun = false): Promise<string | null> {
     return kubectl(
-      ['create', '--raw', `/api/v1/namespaces/${this.namespace}/pods/${pod}/eviction`, '-f', '-'],
+      [
+        'create',
+        '--raw',
+        `/api/v1/namespaces/${this.namespace}/pods/${pod}/eviction${dryRun ? '?dryRun=All' : ''}`,
+        '-f',
+        '-',
+      ],
       JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod } }),
     ).then(
       () => null,
