@@ -138,7 +138,8 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
   await kubectl(['diff', '-f', '-'], manifests);
 
   await belay.kubectl('delete', 'secret', 'belay-credentials', 'belay-tls');
-  await belay.kubectl('wait', 'secret/belay-credentials', 'secret/belay-tls', '--for=create', '--timeout=5m');
+  for (const name of ['belay-credentials', 'belay-tls'])
+    await belay.kubectl('wait', `secret/${name}`, '--for=create', '--timeout=5m');
   await belay.patch('secret/orders-app-password', { stringData: { password: 'another password' } });
   await until(
     'the new password',
@@ -248,6 +249,26 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
 
   await belay.kubectl('delete', 'secret', 'belay-master-key');
   await expect(belay.upgrade()).rejects.toThrow('a new master key cannot open the store');
+});
+
+test("a deleted database returns on its claims after the control plane's volume was lost", async () => {
+  const belay = await namespace();
+  await belay.upgrade(SMALL);
+  await belay.apply(mongodb('orders', { members: 1 }));
+  await belay.phase('mdb/orders', 'Running');
+  const secret = await belay.addUser('orders');
+  const items = async () => (await belay.connect(secret)).db('shop').collection('items');
+  await (await items()).insertOne({ name: 'rope' });
+  await belay.kubectl('delete', 'mdb/orders', '--cascade=foreground', '--timeout=5m');
+  await belay.kubectl('delete', 'pvc/data-belay-server-0', 'pod/belay-server-0');
+
+  await belay.apply(mongodb('orders', { members: 1 }));
+  await belay.phase('mdb/orders', 'Running');
+  await belay.addUser('orders');
+  await expect.poll(async () => (await items()).findOne(), POLL).toMatchObject({ name: 'rope' });
+  await belay.kubectl('annotate', 'mdb/orders', 'belay.dev/delete-volumes=true');
+  await belay.kubectl('delete', 'mdb/orders', '--timeout=5m');
+  await expect(belay.get('secret/orders-recovery-record')).rejects.toThrow('not found');
 });
 
 /** A PostgreSQL server that pods reach at the node's address. */

@@ -21,7 +21,7 @@ import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
 import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
-import { readWithRecord } from './recoveryRecord.ts';
+import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
 import { encodeSecret, refuse, type Scope } from './scope.ts';
 
@@ -238,5 +238,6 @@ export async function finalizeMongoDB(scope: Scope): Promise<void> {
         .asLeader(project)
         .publish(withoutDeployment(stored.config, project.isBelay && deleteData), stored);
   });
+  if (deleteData) await deleteRecord(scope);
   if (deleteVolumes) for (const claim of claims) await scope.writer.delete(claim);
 }

@@ -83,6 +83,14 @@ async function importRecord(scope: Scope, client: OpsManagerClient, record: stri
     );
 }
 
+/** For a database whose data is deleted. */
+export async function deleteRecord(scope: Scope): Promise<void> {
+  const header = secretOf(scope.resource);
+  const stored = scope.get('Secret', idOf(header));
+  if (stored !== undefined && ownershipConflict(stored, header) === undefined)
+    await scope.writer.delete(stored);
+}
+
 async function save(scope: Scope, project: Project): Promise<void> {
   const stored = await readSecret(scope);
   const header = secretOf(scope.resource);
