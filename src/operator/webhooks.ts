@@ -5,6 +5,7 @@ import { SECOND } from '../base/units.ts';
 import { isMap, type Loose, listAt, numberAt, textAt } from '../model/paths.ts';
 import { checkAdmission } from './controllers/admission.ts';
 import { projectRefOf, reconnect } from './controllers/connect.ts';
+import { changesOverrides, dryRunProblems } from './controllers/dryRun.ts';
 import { owned } from './controllers/mongodb.ts';
 import { belongsToAnother } from './controllers/ownership.ts';
 import { type Context, Reader } from './controllers/reader.ts';
@@ -62,6 +63,10 @@ async function reviewSpec(
   const sets = owned(reader, 'StatefulSet', resource);
   const problems = changeProblems(database, sets);
   if (problems.length > 0) return denied(problems.map(describeProblem).join('; '));
+  const invalid = changesOverrides(resource, previous)
+    ? await dryRunProblems(context, database, owned(reader, 'Service', resource))
+    : [];
+  if (invalid.length > 0) return denied(invalid.join('; '));
   return {
     allowed: true,
     warnings: [...warnings, ...changeWarnings(database, sets), ...outageWarnings(database)],

@@ -88,12 +88,22 @@ test('B2.3 B2.6 B3.4 B5.2 the driver reaches a ReplicaSet through the generated 
 test.each([5, 3])('B2.5 scales to %i members and replaces no pod', async (count) => {
   const uids = async () => (await owned('pods', 'orders')).map(({ metadata }) => metadata.uid);
   const before = await uids();
-  await belay.patch('mdb/orders', { spec: { members: count } });
+  await belay.kubectl('scale', 'mdb/orders', `--replicas=${count}`);
   await belay.phase('mdb/orders', 'Running');
   expect(await members()).toEqual(Array.from({ length: count }, (_, index) => `orders-${index}`));
   await until(`${count} pods`, async () => (await uids()).length === count);
   expect((await uids()).slice(0, 3)).toEqual(before.slice(0, 3));
   await writer.proceeds();
+});
+
+test('an unsafe member count and direct scaling of the StatefulSet are refused', async () => {
+  await expect(belay.kubectl('scale', 'mdb/orders', '--replicas=4')).rejects.toThrow('spec.members');
+  await expect(belay.kubectl('scale', 'mdb/orders', '--replicas=0')).rejects.toThrow('spec.suspend');
+  for (const replicas of [0, 1]) {
+    const advice = 'scale mdb/orders';
+    await expect(belay.kubectl('scale', 'sts/orders', `--replicas=${replicas}`)).rejects.toThrow(advice);
+    await expect(belay.patch('sts/orders', { spec: { replicas } })).rejects.toThrow(advice);
+  }
 });
 
 test('B2.7 the primary is evicted, and a second eviction is refused until it is back', async () => {

@@ -5,9 +5,9 @@ import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
 import { listAt, valueAt } from '../../model/paths.ts';
-import { ApiError, hasStatus, messageOf } from '../http.ts';
+import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
-import { KubeError } from '../kubernetes/client.ts';
+import { isUnknownField, KubeError } from '../kubernetes/client.ts';
 import type { Metrics } from '../metrics.ts';
 import { Multimap } from '../multimap.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
@@ -59,11 +59,8 @@ const isRace = (error: unknown): boolean =>
 function outcomeOf(error: unknown): Outcome {
   if (error instanceof Halt) return error.outcome;
   if (isRace(error)) throw error;
-  // Server-side apply answers 500 for a field that the schema does not have.
   const refused =
-    error instanceof BelayError ||
-    hasStatus(error, 400, 403, 404, 413, 422) ||
-    (error instanceof ApiError && error.message.includes('typed patch object'));
+    error instanceof BelayError || hasStatus(error, 400, 403, 404, 413, 422) || isUnknownField(error);
   return refused ? failed('Refused', messageOf(error)) : pending('Retrying', messageOf(error));
 }
 

@@ -60,7 +60,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   if (other !== undefined)
     return failed(
       'ProjectInUse',
-      `Cannot have more than 1 MongoDB Cluster per project: project ${project.name} contains ${other}; change or remove projectName in the project ConfigMap`,
+      `Cannot have more than 1 MongoDB Cluster per project: project ${project.name} contains ${other}; change or remove projectName in the project ConfigMap. If that MongoDB was deleted while the project was unreachable, apply and delete it again`,
     );
   const certificates = await readCertificates(scope, database);
   const roles = readRoles(scope, database);

@@ -109,8 +109,8 @@ export class KubeClient {
   }
 
   /** Server-side apply: fields of an earlier apply that the object no longer has are removed. */
-  apply(object: Manifest): Promise<KubeObject> {
-    const path = `${objectPath(object)}?fieldManager=${OPERATOR}&force=true`;
+  apply(object: Manifest, dryRun = false): Promise<KubeObject> {
+    const path = `${objectPath(object)}?fieldManager=${OPERATOR}&force=true${dryRun ? '&dryRun=All' : ''}`;
     return this.#send('PATCH', path, object, 'application/apply-patch+yaml');
   }
 
@@ -147,3 +147,7 @@ export class KubeClient {
 }
 
 export class KubeError extends ApiError {}
+
+/** Server-side apply answers 500 for a field that the schema does not have. */
+export const isUnknownField = (error: unknown): boolean =>
+  error instanceof KubeError && error.message.includes('typed patch object');
