@@ -14,9 +14,8 @@ spec:
   credentials: my-credentials
   persistent: true
   security:
-    certsSecretPrefix: my
     tls:
-      ca: my-ca
+      enabled: true
     authentication:
       enabled: true
       modes: ["SCRAM"]

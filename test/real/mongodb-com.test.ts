@@ -1,0 +1,57 @@
+/** The certificate and memory fields of a mongodb.com/v1 MongoDB on hosts, read back from mongod. */
+import { MongoClient, type MongoClientOptions } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { makeCertificate, tlsFiles } from '../support/certificates.ts';
+import { Database } from '../support/database.ts';
+import { user } from '../support/documents.ts';
+import { MONGODB_8 } from '../support/mongodb.ts';
+import { Stack } from '../support/stack.ts';
+import { secretOf, untilCondition } from '../support/suppliedCertificates.ts';
+
+let stack: Stack;
+
+beforeAll(async () => {
+  stack = await Stack.start();
+});
+afterAll(() => stack?.stop());
+
+test('B1.3 supplied certificates, client certificates and the memory limit take effect', async () => {
+  const ca = await makeCertificate('ca');
+  const database = new Database(stack, 'orders', {});
+  await stack.apply({
+    apiVersion: 'mongodb.com/v1',
+    kind: 'MongoDB',
+    metadata: { name: 'orders' },
+    spec: {
+      type: 'Standalone',
+      version: MONGODB_8,
+      podSpec: { memory: '1536Mi' },
+      security: {
+        certsSecretPrefix: 'prod',
+        tls: { ca: 'my-ca' },
+        authentication: { enabled: true, modes: ['SCRAM'], requireClientTLSAuthentication: true },
+      },
+    },
+  });
+  await stack.apply(user('orders'));
+  await untilCondition(database, 'SecretMissing');
+  const { 'ca.crt': caPem, ...files } = await tlsFiles(ca);
+  await stack.apply(secretOf('my-ca', { 'ca-pem': caPem }));
+  await stack.apply(secretOf('prod-orders-cert', files));
+  await database.ready();
+
+  const { connectionString } = await database.login();
+  const serverStatus = (options: MongoClientOptions) => {
+    const client = new MongoClient(connectionString, {
+      ca: ca.cert,
+      ...options,
+    });
+    return client
+      .db('admin')
+      .command({ serverStatus: 1 })
+      .finally(() => client.close());
+  };
+  const { cert, key } = await makeCertificate('app', { issuer: ca, names: ['app'] });
+  expect((await serverStatus({ cert, key }))['wiredTiger'].cache['maximum bytes configured']).toBe(2 ** 29);
+  await expect(serverStatus({ serverSelectionTimeoutMS: 3_000 })).rejects.toThrow();
+});
