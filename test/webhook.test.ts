@@ -269,6 +269,13 @@ test.each([
   expect(messages((await review(merge(previous, { spec }), previous)).problems)).toMatch(expected);
 });
 
+test('a change is checked while a member is down', async () => {
+  const degraded = merge(running(resourceOf(), '8.0'), {
+    status: { phase: 'Pending', runningGeneration: 1 },
+  });
+  expect(messages((await review(resourceOf({ port: 1 }), degraded)).problems)).toContain('spec.port');
+});
+
 test('a change that has not reached Running can be reverted', async () => {
   const stuck = merge(running(resourceOf(), '7.0'), { status: { phase: 'Failed' } });
   expect(

@@ -128,6 +128,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     await scope.writeSecret(pemSecret(group), filesOf(certificates, group));
   Object.assign(scope.status, achieved(database, observed), {
     configuredRoles: unlessEmpty(roles.map(roleId)),
+    runningGeneration: resource.metadata.generation,
     configuredSettings: isBelay ? undefined : unlessEmpty(configuredSettings(database, true)),
   });
   return plan.outcome;

@@ -48,8 +48,9 @@ function hostnameProblems({ groups, spec }: Database): readonly Problem[] {
 
 function runningDatabase(resource: KubeObject, server: Server): Database | undefined {
   const { status, metadata } = resource;
-  if (textAt(status, 'phase') !== 'Running' || numberAt(status, 'observedGeneration') !== metadata.generation)
-    return undefined;
+  // A database that has since lost a member still runs that spec.
+  const observed = textAt(status, 'phase') === 'Running' ? numberAt(status, 'observedGeneration') : undefined;
+  if ((observed ?? numberAt(status, 'runningGeneration')) !== metadata.generation) return undefined;
   const { object } = check(resource, undefined, server);
   return object?.kind === 'MongoDB' ? describeDatabase(resource, object.spec, '') : undefined;
 }
