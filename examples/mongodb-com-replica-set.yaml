@@ -14,8 +14,9 @@ spec:
   credentials: my-credentials
   persistent: true
   security:
+    certsSecretPrefix: my
     tls:
-      enabled: true
+      ca: my-ca
     authentication:
       enabled: true
       modes: ["SCRAM"]

@@ -44,6 +44,8 @@ export interface ValidateOptions {
   readonly current?: CurrentObject;
   /** Where a `mongodb.com/v1` resource will run. Defaults to hosts. */
   readonly target?: Target;
+  /** The certificate Secrets of a `mongodb.com/v1` resource do not exist, so Belay issues its certificates. */
+  readonly lacksCertificates?: boolean;
   /** Accept kinds that only the server writes: set by the server for its own objects. */
   readonly readOnlyKinds?: boolean;
   /**
@@ -70,7 +72,11 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
   if (tooLarge !== undefined) return failed([tooLarge]);
   const apiVersion = document['apiVersion'];
   if (apiVersion === MONGODB_COM)
-    return checkConverted(document, convertMongodbCom(document, options.current, options.target), options);
+    return checkConverted(
+      document,
+      convertMongodbCom(document, options.current, options.target, options.lacksCertificates),
+      options,
+    );
   const refusal = refuseOtherOperator(document);
   if (refusal !== undefined) return checkConverted(document, refusal, options);
   const skipped = skipReason(document);

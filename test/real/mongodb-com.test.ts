@@ -6,7 +6,7 @@ import { Database } from '../support/database.ts';
 import { user } from '../support/documents.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';
-import { secretOf, untilCondition } from '../support/suppliedCertificates.ts';
+import { secretOf } from '../support/suppliedCertificates.ts';
 
 let stack: Stack;
 
@@ -18,6 +18,9 @@ afterAll(() => stack?.stop());
 test('B1.3 supplied certificates, client certificates and the memory limit take effect', async () => {
   const ca = await makeCertificate('ca');
   const database = new Database(stack, 'orders', {});
+  const { 'ca.crt': caPem, ...files } = await tlsFiles(ca);
+  await stack.apply(secretOf('my-ca', { 'ca-pem': caPem }));
+  await stack.apply(secretOf('prod-orders-cert', files));
   await stack.apply({
     apiVersion: 'mongodb.com/v1',
     kind: 'MongoDB',
@@ -34,10 +37,6 @@ test('B1.3 supplied certificates, client certificates and the memory limit take 
     },
   });
   await stack.apply(user('orders'));
-  await untilCondition(database, 'SecretMissing');
-  const { 'ca.crt': caPem, ...files } = await tlsFiles(ca);
-  await stack.apply(secretOf('my-ca', { 'ca-pem': caPem }));
-  await stack.apply(secretOf('prod-orders-cert', files));
   await database.ready();
 
   const { connectionString } = await database.login();

@@ -42,15 +42,17 @@ export function dryRunBody(
       .filter((other) => textAt(other, 'kind') === 'Secret' && namespaceOf(other) === namespaceOf(value));
   const security = mapAt(value, 'spec', 'security');
   const prefix = textAt(security, 'tls', 'certsSecretPrefix') ?? textAt(security, 'certsSecretPrefix');
+  const earlier = documents.slice(0, documents.indexOf(document));
   let pendingSecrets: readonly unknown[] = [];
+  // A mongodb.com/v1 database does not wait for Secrets that follow it.
   if (prefix !== undefined)
-    pendingSecrets = secretsIn(documents).filter(
+    pendingSecrets = secretsIn('certsSecretPrefix' in security ? earlier : documents).filter(
       (secret) =>
         nameOf(secret).startsWith(`${prefix}-${nameOf(value)}-`) ||
         nameOf(secret) === textAt(security, 'tls', 'ca'),
     );
   else if (hasKey(value, 'tls.crt'))
-    pendingSecrets = secretsIn(documents.slice(0, documents.indexOf(document)))
+    pendingSecrets = secretsIn(earlier)
       .filter((secret) => hasKey(secret, 'ca-pem') || hasKey(secret, 'ca.crt'))
       .slice(-MAX_CA_SECRETS);
   return pendingSecrets.length === 0 ? value : { document: value, pendingSecrets };

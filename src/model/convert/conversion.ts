@@ -49,10 +49,13 @@ export class Conversion {
   readonly spec: Record<string, unknown> = {};
   readonly kept: Record<string, unknown> = {};
   readonly target: Target;
+  /** No Secret has the certificates that `certsSecretPrefix` names. */
+  readonly lacksCertificates: boolean;
   readonly #origins = new Map<string, string>();
 
-  constructor(target: Target) {
+  constructor(target: Target, lacksCertificates = false) {
     this.target = target;
+    this.lacksCertificates = lacksCertificates;
   }
 
   /** Sets a field unless the value is undefined. Two sources that disagree are an error. */

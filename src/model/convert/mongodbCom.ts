@@ -48,9 +48,10 @@ export function convertMongodbCom(
   document: Loose,
   stored?: unknown,
   target: Target = 'hosts',
+  lacksCertificates = false,
 ): ConversionResult {
   const kind = textAt(document, 'kind') ?? '';
-  const conversion = new Conversion(target);
+  const conversion = new Conversion(target, lacksCertificates);
   if (kind === 'MongoDB' && textAt(document, 'spec', 'topology') === 'MultiCluster')
     return unsupported('spec.topology', 'MultiCluster is not supported; declare one MongoDB per cluster');
   if (kind === 'MongoDB')

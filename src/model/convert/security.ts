@@ -107,7 +107,11 @@ function convertCertificates(spec: Spec, conversion: Conversion, stored: unknown
   const moves: Move[] = [];
   const issued =
     'has no effect without a prefix in spec.security.certsSecretPrefix: Belay issues the certificates';
-  if (prefix) {
+  if (prefix && conversion.lacksCertificates) {
+    const missing = `has no effect because no certificate Secret has the prefix ${prefix}, so Belay issues the certificates; to use your own, apply their Secrets first`;
+    conversion.ignored('security.certsSecretPrefix', prefix, missing);
+    conversion.ignored('security.tls.ca', tls?.ca, 'has no effect while Belay issues the certificates');
+  } else if (prefix) {
     moves.push({ from: 'security.certsSecretPrefix', to: 'security.tls.certsSecretPrefix', value: prefix });
     if (tls?.ca) moves.push({ from: 'security.tls.ca', to: 'security.tls.ca', value: tls.ca });
   } else if (usesTls(spec)) {
@@ -137,7 +141,7 @@ function convertCertificates(spec: Spec, conversion: Conversion, stored: unknown
 }
 
 const DEFERRED =
-  'is not in effect yet: an earlier release ignored it, and it can lock clients out. It applies with the next change of spec.security; to apply it now, apply the document once without it and then with it';
+  'is not in effect yet: the database has run without it, and it can lock clients out. It applies with the next change of spec.security; to apply it now, apply the document once without it and then with it';
 
 /** The fields that a database has run without, as long as its security settings stay the same. */
 function deferredMoves(moves: readonly Move[], conversion: Conversion, stored: unknown): readonly Move[] {

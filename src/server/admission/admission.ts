@@ -84,9 +84,10 @@ export function admit(
   current: StoredObject | null,
   now: Millis,
   clashes: readonly Problem[] = [],
+  lacksCertificates = false,
 ): Admitted {
   const further = (read: Loose) => furtherProblems(read, current, now);
-  const result = validate(document, current === null ? { further } : { current, further });
+  const result = validate(document, { further, lacksCertificates, ...(current !== null && { current }) });
   const problems = [
     ...result.problems,
     ...clashes,

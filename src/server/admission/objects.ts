@@ -32,7 +32,7 @@ import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
-import { certificateProblems } from './suppliedCertificates.ts';
+import { certificateProblems, lacksCertificates } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
 import { authorizeZerops, zeropsProblems } from './zerops.ts';
@@ -161,7 +161,13 @@ async function applyOver(
     ...(await lostHostProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
-  const admitted = admit(document, current, deps.clock.now(), clashes);
+  const admitted = admit(
+    document,
+    current,
+    deps.clock.now(),
+    clashes,
+    await lacksCertificates(deps, document, current),
+  );
   const unusable = await certificateProblems(deps, admitted, current);
   if (unusable.length > 0) throw invalid(document, unusable);
   if (admitted.kind === 'nothing')

@@ -2,18 +2,37 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec, SecretDocument } from '../../model/index.ts';
-import { namedSecret } from '../../mongodb/effects/names.ts';
+import { DEFAULT_NAMESPACE, type MongoDBSpec, type SecretDocument } from '../../model/index.ts';
+import { textAt } from '../../model/paths.ts';
+import { NAMED_SECRETS, namedSecret } from '../../mongodb/effects/names.ts';
 import { type ReadSecret, readChains } from '../../mongodb/effects/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/tls/supplied.ts';
 import { type Desired, desiredFrom, initialState, migrateState } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { Admitted } from './admission.ts';
+import { type Admitted, keyOf } from './admission.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 
 const desiredOf = ({ metadata, spec }: StoredObject): Desired =>
   desiredFrom({ metadata, spec: spec as MongoDBSpec });
+
+/** Whether a `mongodb.com/v1` document starts to use a certificate prefix for which no Secret exists. */
+export async function lacksCertificates(
+  { secrets }: Deps,
+  document: unknown,
+  current: StoredObject | null,
+): Promise<boolean> {
+  const prefix = textAt(document, 'spec', 'security', 'certsSecretPrefix');
+  const key = keyOf(document, DEFAULT_NAMESPACE);
+  if (
+    !prefix ||
+    key === null ||
+    textAt(current, 'spec', 'security', 'tls', 'certsSecretPrefix') !== undefined
+  )
+    return false;
+  const names = await secrets.list(`${NAMED_SECRETS}${key.namespace}/${prefix}-${key.name}-`);
+  return !names.some((name) => name.endsWith('-cert/tls.crt'));
+}
 
 export async function certificateProblems(
   deps: Deps,

@@ -43,7 +43,12 @@ function overlay(stored: Secrets, pending: readonly SecretDocument[]): Secrets {
       const values = byPrefix.get(path.slice(0, keyAt));
       return values === undefined ? stored.get(path) : (values.get(path.slice(keyAt)) ?? null);
     },
-    list: (prefix) => stored.list(prefix),
+    list: async (prefix) => {
+      const added = [...byPrefix].flatMap(([start, values]) => [...values.keys()].map((key) => start + key));
+      return [
+        ...new Set([...(await stored.list(prefix)), ...added.filter((name) => name.startsWith(prefix))]),
+      ];
+    },
     ensure: refuse,
     put: refuse,
     delete: refuse,
