@@ -9,14 +9,14 @@ import { mapAt, textAt } from '../model/paths.ts';
 import type { Context } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
 import type { Metrics } from './metrics.ts';
-import { reviewEviction, reviewResource } from './webhooks.ts';
+import { reviewEviction, reviewReadOnly } from './webhooks.ts';
 
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-const REVIEWS = { validate: reviewResource, evict: reviewEviction };
+const REVIEWS = { validate: reviewReadOnly, evict: reviewEviction };
 const TOKEN_HASH_FILE = 'eviction-token.sha256';
 
 type Close = () => Promise<void>;
@@ -65,10 +65,16 @@ export async function serveWebhooks(
   isReady: () => boolean,
 ): Promise<Close> {
   let served = await load();
-  const app = Fastify({ https: { cert: served.cert, key: served.key }, bodyLimit: 7 * MIB });
+  const app = Fastify({
+    https: { cert: served.cert, key: served.key },
+    bodyLimit: 7 * MIB,
+    return503OnClosing: false,
+  });
   const handler =
     (webhook: keyof typeof REVIEWS): RouteHandlerMethod =>
     async ({ body }, reply) => {
+      // The API server would reuse the connection after this pod has left the Service, and a failed call aborts a drain.
+      reply.header('connection', 'close');
       // With an empty cache, a database pod would pass for an unrelated one.
       if (!isReady()) return reply.code(503).send('caches are not synced\n');
       const request = mapAt(body, 'request');

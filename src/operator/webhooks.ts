@@ -11,6 +11,7 @@ import { belongsToAnother } from './controllers/ownership.ts';
 import { type Context, Reader } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
 import { type Database, describeDatabase } from './plan/database.ts';
+import { controlPlaneRefusal } from './plan/drainOrder.ts';
 import { merge } from './plan/merge.ts';
 import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } from './plan/objects.ts';
 import { operatorOf } from './plan/ownership.ts';
@@ -119,9 +120,23 @@ export async function reviewEviction(context: Context, request: Loose): Promise<
     ),
     sleep(EVICTION_LIMIT, 'the maintenance service did not answer in time', { ref: false }),
   ]);
-  return message === undefined
+  return retryLater(message);
+}
+
+const retryLater = (message: string | undefined): Verdict =>
+  message === undefined
     ? { allowed: true }
     : { allowed: false, status: { code: 429, reason: 'TooManyRequests', message } };
+
+/** Reviews without side effects. The only evictions that the chart sends here are those of the control plane. */
+export async function reviewReadOnly(context: Context, request: Loose): Promise<Verdict> {
+  if (request['subResource'] !== 'eviction') return reviewResource(context, request);
+  const pod = await context.client.get(
+    'Pod',
+    textAt(request, 'namespace') ?? '',
+    textAt(request, 'name') ?? '',
+  );
+  return retryLater(pod && controlPlaneRefusal(pod, context.cache.all()));
 }
 
 async function evictionRefusal(context: Context, request: Loose): Promise<string | undefined> {

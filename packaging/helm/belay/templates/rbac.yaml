@@ -38,6 +38,7 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 {{- define "belay.rules.lease" }}
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [{{ .Release.Name }}-operator], verbs: [get, update]}
+  - {apiGroups: [""], resources: [pods], resourceNames: [{{ .Release.Name }}-server-0], verbs: [get]}
 {{- end }}
 
 {{- define "belay.rules.roles" }}

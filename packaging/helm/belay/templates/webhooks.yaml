@@ -11,7 +11,9 @@ clientConfig:
     {{- if ne (last .) "evict" }}
     path: /validate
     {{- end }}
-{{- if not (has "*" $root.Values.watchNamespaces) }}
+{{- if eq (last .) "drain" }}
+namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote $root.Release.Namespace }}}}
+{{- else if not (has "*" $root.Values.watchNamespaces) }}
 namespaceSelector:
   matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]
 {{- end }}
@@ -57,4 +59,12 @@ webhooks:
           'belay.dev/statefulset' in oldObject.spec.selector.?matchLabels.orValue({})
       - name: replicas-change
         expression: object.spec.?replicas.orValue(0) != oldObject.spec.?replicas.orValue(0)
+  {{- if not .Values.server.postgresqlSecret }}
+  # The control plane may be tied to its node by its volume, so it leaves after the members whose evictions it grants.
+  - {{- include "belay.webhook" (list . "drain") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Ignore
+    rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}]
+    matchConditions: [{name: control-plane, expression: "request.name == '{{ .Release.Name }}-server-0'"}]
+  {{- end }}
 {{- end }}
