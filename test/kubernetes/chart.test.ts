@@ -112,9 +112,9 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
   );
   await kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]);
   await kubectl(['apply', '-f', '-'], manifests);
-  onTestFinished(
-    async () => void (await kubectl(['delete', '--ignore-not-found', '--wait=false', '-f', '-'], manifests)),
-  );
+  onTestFinished(async () => {
+    await kubectl(['delete', '--ignore-not-found', '--wait=false', '-f', '-'], manifests);
+  });
   await belay.apply(mongodb('orders', { members: 1 }));
   await belay.phase('mdb/orders', 'Running');
   const client = await belay.connect(await belay.addUser('orders'));
@@ -240,7 +240,7 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
   ]);
   expect(next).toContain(`--image=${setting('BELAY_TEST_IMAGE')}`);
 
-  await helm(['uninstall', 'belay', '-n', belay.namespace, '--wait', '--cascade=foreground']);
+  await belay.uninstall();
   await team.kubectl('wait', 'secret/belay-credentials', '--for=delete', '--timeout=2m');
   await belay.upgrade(ONE_OPERATOR, values);
   const client = await team.connect(await team.addUser('orders'));

@@ -238,19 +238,25 @@ export class Installation {
     });
   }
 
+  /** `helm uninstall --wait` sometimes fails at once, with an object that is still terminating. */
+  async uninstall(): Promise<void> {
+    await helm(['uninstall', 'belay', '--namespace', this.namespace, '--ignore-not-found']);
+    const pods = [
+      'get',
+      'pods',
+      '-l',
+      'app.kubernetes.io/name=belay,app.kubernetes.io/instance=belay',
+      '-o',
+      'name',
+    ];
+    await until("the release's pods to end", async () => (await this.kubectl(...pods)) === '');
+  }
+
   /** Deletes everything, unless BELAY_TEST_KEEP is set. */
   async remove(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     if (process.env['BELAY_TEST_KEEP']) return;
-    await helm([
-      'uninstall',
-      'belay',
-      '--namespace',
-      this.namespace,
-      '--ignore-not-found',
-      '--wait',
-      '--cascade=foreground',
-    ]);
+    await this.uninstall();
     await kubectl(['delete', 'namespace', this.namespace, '--wait=false', '--ignore-not-found']);
     // No operator is left to remove the finalizers.
     const kinds =
