@@ -107,22 +107,6 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     expect(await written()).toEqual(['first', 'second']);
   });
 
-  test('the remedies that cancel a backup and raise the feature compatibility version can be pasted', async () => {
-    await belay.patch('mdb/orders', { spec: { paused: true } });
-    await until('the pause', async () => /paused/i.test(await field('mdb/orders', 'message')));
-    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef }));
-    await until('the backup to be queued', () => field('backups.belay.dev/stuck', 'submittedGeneration'));
-    await belay.phase(
-      await pasteRemedy({ action: 'CancelBackup', backup: 'stuck', description: '' }),
-      'Succeeded',
-    );
-    await belay.patch('mdb/orders', { spec: { paused: false } });
-    expect((await belay.phase('backups.belay.dev/stuck', 'Failed')).status).toMatchObject({
-      state: 'Cancelled',
-    });
-    await belay.phase(await pasteRemedy({ action: 'RaiseFCV', description: '' }), 'Succeeded');
-  });
-
   test('the only member is not replaced; when its pod cannot return, the advice leads to a restore', async () => {
     await backUp('latest');
     await belay.apply(
@@ -185,5 +169,21 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await belay.kubectl('delete', 'pvc/data-bare-0', 'pod/bare-0');
     await paste(await advised(belay, 'bare', 'DeleteDatabase'));
     await belay.kubectl('wait', '--for=delete', '--timeout=4m', 'pvc/data-bare-0');
+  });
+
+  test('the remedies that cancel a backup and raise the feature compatibility version can be pasted', async () => {
+    await belay.patch('mdb/orders', { spec: { paused: true } });
+    await until('the pause', async () => /paused/i.test(await field('mdb/orders', 'message')));
+    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef }));
+    await until('the backup to be queued', () => field('backups.belay.dev/stuck', 'submittedGeneration'));
+    await belay.phase(
+      await pasteRemedy({ action: 'CancelBackup', backup: 'stuck', description: '' }),
+      'Succeeded',
+    );
+    await belay.patch('mdb/orders', { spec: { paused: false } });
+    expect((await belay.phase('backups.belay.dev/stuck', 'Failed')).status).toMatchObject({
+      state: 'Cancelled',
+    });
+    await belay.phase(await pasteRemedy({ action: 'RaiseFCV', description: '' }), 'Succeeded');
   });
 });
