@@ -23,6 +23,9 @@ const SHARDED = {
 };
 const isSharded = ({ name }: FieldCase): boolean => /^(shard|mongos|mongods|config)/.test(name);
 
+/** Without pods, the control plane cannot finish removing a member, and a later `suspend` would wait for it. */
+const CASES = crdCases().toSorted((a, b) => Number(a.name === 'members') - Number(b.name === 'members'));
+
 /** Immutable and unsupported fields. Admission must refuse these changes and no others. */
 const REFUSED = [
   /^type=(Standalone|ShardedCluster)$|^(service|clusterDomain|persistent=false|externalAccess\.externalDomain)$/,
@@ -153,8 +156,8 @@ const revertOf = (patch: Loose, original: unknown): Loose =>
   );
 
 test.concurrent.for([
-  ['set', 'the fields of a replica set', {}, crdCases().filter((one) => !isSharded(one)), false],
-  ['sharded', 'the fields of a sharded cluster', SHARDED, crdCases().filter(isSharded), false],
+  ['set', 'the fields of a replica set', {}, CASES.filter((one) => !isSharded(one)), false],
+  ['sharded', 'the fields of a sharded cluster', SHARDED, CASES.filter(isSharded), false],
   ['pods', 'the common fields of a pod template', {}, TEMPLATE_CASES, true],
   ['exposed', 'the fields of external Services', { externalAccess: {} }, SERVICE_CASES, true],
 ] as const)(
