@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
-const WITH_SERVERS = ['test/{e2e,real,kubernetes,systemd}/**/*.test.ts'];
+const WITH_SERVERS = ['test/{e2e,real,kubernetes,systemd,image}/**/*.test.ts'];
 
 export default defineConfig({
   test: {
@@ -25,7 +25,7 @@ export default defineConfig({
           hookTimeout: 60_000,
         },
       },
-      ...['e2e', 'real', 'kubernetes', 'systemd'].map((name) => ({
+      ...['e2e', 'real', 'kubernetes', 'systemd', 'image'].map((name) => ({
         extends: true as const,
         test: { name, include: [`test/${name}/**/*.test.ts`], testTimeout: 600_000, hookTimeout: 600_000 },
       })),
