@@ -19,7 +19,8 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
     /\.spec\.version defaults to 8\.0\.32-14$/,
     /\.spec\.(shard|configSrv)\.storage\.size defaults to 10Gi$/,
   ],
-  '0.2.0': [],
+  // A wildcard matches these names, and also those with a slash.
+  '0.2.0': [/^lost: Ops Manager GET \S*\/groups\/byName\/:name$/],
 };
 
 let current: Interfaces;
