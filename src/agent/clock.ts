@@ -6,7 +6,7 @@ import { OBSERVE_TIMEOUT } from './limits.ts';
 
 export { systemClock } from '../engine/systemClock.ts';
 
-/** The answer, or a failure after the time one observation may take (A7.1). */
+/** The answer, or a failure after the time one observation may take. */
 export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBSERVE_TIMEOUT): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = clock.at(clock.now() + limit, () => reject(new Error(`no response within ${limit} ms`)));

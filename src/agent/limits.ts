@@ -21,7 +21,7 @@ export const STOP_POLL: Millis = 50;
 export const LOG_TAIL: Bytes = 256 * 1024;
 /** Longest reason in a fact. */
 export const MESSAGE_LENGTH = 400;
-/** A log above this size is moved away (STO-07) … */
+/** A log above this size is moved away … */
 export const LOG_LIMIT: Bytes = 64 * MIB;
 /** … and so many old ones are kept. */
 export const LOGS_KEPT = 3;
@@ -34,7 +34,7 @@ export const PROBE_CAP: Millis = 1 * SECOND;
 export const RECONNECT_FIRST: Millis = 250;
 /** … doubling up to this. */
 export const RECONNECT_CAP: Millis = 4 * SECOND;
-/** One observation, whatever it asks (A7.1). */
+/** One observation, whatever it asks. */
 export const OBSERVE_TIMEOUT: Millis = 4 * SECOND;
 /** Looks at a set in which something is going on, at first … */
 export const STATUS_FIRST: Millis = 500;
@@ -50,7 +50,7 @@ export const LOGIN_RETRY_CAP: Millis = 10 * SECOND;
 export const CLIENT_IDLE: Millis = 60 * SECOND;
 /** Authorities whose TLS context is kept: one per installation, two while it changes. */
 export const CONTEXTS_KEPT = 8;
-/** So long an agent that has just started looks at its databases before it says anything: less than it may be silent (A7.1). */
+/** So long an agent that has just started looks at its databases before it says anything: less than it may be silent. */
 export const FIRST_LOOKS: Millis = 3 * SECOND;
 /** Disk sizes, host facts and logs are looked at this often. */
 export const HOUSEKEEPING: Millis = 30 * SECOND;

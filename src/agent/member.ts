@@ -409,7 +409,7 @@ export class Member {
     this.#report();
   }
 
-  /** Kept with the data before anybody is told that it answers: after a crash it is known what may have written there (S7). */
+  /** Kept with the data before anybody is told that it answers: after a crash it is known what may have written there. */
   #noteRun(version: string | null): void {
     const series = seriesOf(version ?? '');
     if (series === undefined || Number(series) <= Number(this.#newestRun ?? 0)) return;
@@ -418,7 +418,7 @@ export class Member {
       this.#newestRun = this.#options.inventory.noteRun(record.volumeId, series);
   }
 
-  /** The set's id goes into the volume's marker when first seen; data with another one is not ours (S6, INI-06). */
+  /** The set's id goes into the volume's marker when first seen; data with another one is not ours. */
   #identify(replicaSetId: string): void {
     if (this.#identified === replicaSetId) return;
     const { inventory } = this.#options;
@@ -446,7 +446,7 @@ export class Member {
     return holder === null ? null : `port ${port} is in use by ${holder}`;
   }
 
-  /** S6: only for what the process that runs on the data itself says of it. */
+  /** Only for what the process that runs on the data itself says of it. */
   #refuseData(message: string): void {
     if (this.#foreign !== null || !this.#snapshot || !this.#ownsPort(this.#snapshot)) return;
     this.#foreign = message;

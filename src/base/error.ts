@@ -21,7 +21,7 @@ export interface BelayErrorOptions {
 
 /**
  * The one exception type of adapters and faces. `code` is a stable PascalCase name that appears alike in
- * logs, events, API answers and the command line. The message never holds a secret (S8).
+ * logs, events, API answers and the command line. The message never holds a secret.
  */
 export class BelayError extends Error {
   readonly code: string;

@@ -1,7 +1,7 @@
 const HIDDEN = '***';
 
 /**
- * A value that must not be seen (S8): prints, serialises and inspects as `***`. `reveal()` is the only way
+ * A value that must not be seen: prints, serialises and inspects as `***`. `reveal()` is the only way
  * to the value, so every place that uses it can be found. Never store the revealed value in a longer-lived place.
  */
 export class Secret<T> {

@@ -7,21 +7,21 @@ import {
   upgradePath,
 } from './series.ts';
 
-/** One build of Percona Server for MongoDB that clusters may run (A1.1). */
+/** One build of Percona Server for MongoDB that clusters may run. */
 export interface CatalogBuild {
   /** Full version, `8.0.32-14`. */
   readonly version: string;
   /** Release series and feature compatibility version, `8.0`. */
   readonly series: string;
   readonly isDefault: boolean;
-  /** Accepted with a warning (A1.3). */
+  /** Accepted with a warning. */
   readonly deprecated: boolean;
   /** Name of the vendor's repository product, `psmdb-80`. */
   readonly repository: string;
   readonly source: CatalogSource;
 }
 
-/** Where a pin was read and when (A1.1). */
+/** Where a pin was read and when. */
 export interface CatalogSource {
   readonly index: string;
   readonly readOn: string;
@@ -33,12 +33,12 @@ export interface PreparationCommand {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Distribution suffix of all package pins (A1.2). */
+/** Distribution suffix of all package pins. */
 export const PACKAGE_SUFFIX = '.noble';
 /** Percona Backup for MongoDB for every series that it still supports. */
 export const PBM_VERSION = '2.16.0';
 export const PBM_PACKAGE_VERSION = `${PBM_VERSION}-1${PACKAGE_SUFFIX}`;
-/** Set while installing packages and when running the executables (A1.4). */
+/** Set while installing packages and when running the executables. */
 export const TELEMETRY_ENV: Readonly<Record<string, string>> = { PERCONA_TELEMETRY_DISABLE: '1' };
 /** When the package indexes behind the pins were read. */
 export const CATALOG_READ_ON = '2026-11-29';
@@ -59,7 +59,7 @@ const build = (version: string, flags: { isDefault?: boolean } = {}): CatalogBui
   };
 };
 
-/** All builds on offer, newest first (A1.1). */
+/** All builds on offer, newest first. */
 export const CATALOG: readonly CatalogBuild[] = [
   build('8.0.32-14', { isDefault: true }),
   build('8.0.29-13'),
@@ -126,7 +126,7 @@ function refused(cause: string): VersionResolution {
   };
 }
 
-/** Exact package pins (`name=version`) of one build, the same on every member (A1.2, A1.5). */
+/** Exact package pins (`name=version`) of one build, the same on every member. */
 export function packagePins(entry: CatalogBuild): readonly string[] {
   const version = `${entry.version}${PACKAGE_SUFFIX}`;
   return [
@@ -136,7 +136,7 @@ export function packagePins(entry: CatalogBuild): readonly string[] {
   ];
 }
 
-/** Prepares a machine for one build: pinned, identical for every member, plain data (A1.4, A1.5). */
+/** Prepares a machine for one build: pinned, identical for every member, plain data. */
 export function preparationCommands(entry: CatalogBuild): readonly PreparationCommand[] {
   const env = { DEBIAN_FRONTEND: 'noninteractive', ...TELEMETRY_ENV };
   const lines: readonly (readonly string[])[] = [

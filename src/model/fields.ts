@@ -11,7 +11,7 @@ export type DeepReadonly<T> = T extends readonly (infer Item)[]
     ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
     : T;
 
-/** Text that must be written in quotes, since YAML would read it as a number otherwise (VAL-07). */
+/** Text that must be written in quotes, since YAML would read it as a number otherwise. */
 export function quotedText(example: string): z.ZodString {
   return z.string({
     error: (issue) =>
@@ -134,7 +134,7 @@ export const objectReference = (what: string) =>
       .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
   });
 
-/** Reference to one value of a secret. The value itself never stands in a document (S8). */
+/** Reference to one value of a secret. The value itself never stands in a document. */
 export const secretKeyReference = (defaultKey: string) =>
   z.strictObject({
     name: nameText('orders-password').describe('Name of the secret.'),

@@ -23,7 +23,7 @@ const AUTH = 'remove it: access control is always on, and members authenticate w
 const BIND = 'remove it, and set the IPv4 and IPv6 addresses of a host with belay agent --bind-ip';
 
 /**
- * The one policy about overriding (A9.5, CFG-03): validation refuses these keys and the agent's rendering uses the
+ * The one policy about overriding: validation refuses these keys and the agent's rendering uses the
  * same table, so that what was admitted is what runs. Names are compared without case, dotted or nested alike;
  * deprecated aliases (`net.ssl.*`) and command-line spellings are included so that none slips through.
  */
@@ -88,7 +88,7 @@ export function managedKey(dotted: string): ManagedKey | undefined {
 
 /**
  * All owned keys that a configuration (nested, dotted or mixed, `{'net.tls': {mode: …}}` too) would override.
- * Values never appear in the messages: a configuration may hold passwords (S8).
+ * Values never appear in the messages: a configuration may hold passwords.
  */
 export function managedKeyProblems(config: unknown): readonly ManagedKeyProblem[] {
   if (!isMap(config)) return [];
@@ -109,7 +109,7 @@ const TWICE = 'is set more than once, in dotted and nested form; keep one of the
 
 /**
  * Keys that do not say which setting they mean: with nothing between two dots, or one setting in two spellings, of which
- * rendering would drop one without a word (CFG-02). Values never appear in the messages.
+ * rendering would drop one without a word. Values never appear in the messages.
  */
 export function unclearKeyProblems(config: unknown): readonly ManagedKeyProblem[] {
   if (!isMap(config)) return [];
@@ -153,7 +153,7 @@ function idsBelowAnother(ids: readonly string[]): ReadonlySet<string> {
 const idOf = (parts: readonly string[]): string => `${parts.join('\0')}\0`;
 const isEmptyMap = (value: unknown): boolean => isMap(value) && Object.keys(value).length === 0;
 
-/** Sections that mongos does not know (CFG-03): with one of their keys it does not start. One key is for routers alone. */
+/** Sections that mongos does not know: with one of their keys it does not start. One key is for routers alone. */
 const DATA_SECTIONS = /^(?:storage|replication)(?:\.|$)/i;
 const OF_ROUTERS = 'replication.localpingthresholdms';
 

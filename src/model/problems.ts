@@ -22,7 +22,7 @@ const MAX_PROBLEMS = 200;
 
 const SECRET_LIKE = /^(password|passwd|pwd|passphrase|secret|token|apikey|privatekey|connectionstring|uri)$/i;
 
-/** The schema's complaints as problems: one sentence each, saying what is accepted (B1.4). */
+/** The schema's complaints as problems: one sentence each, saying what is accepted. */
 export function problemsFromIssues(
   issues: readonly Issue[],
   document: unknown,
@@ -109,7 +109,7 @@ const WANTED: Readonly<Record<string, string>> = {
   record: 'a map',
 };
 
-/** The form of a value, never the value itself: it might be a secret in the wrong place (S8). */
+/** The form of a value, never the value itself: it might be a secret in the wrong place. */
 export function describe(value: unknown): string {
   if (value === null) return 'empty';
   if (Array.isArray(value)) return 'a list';

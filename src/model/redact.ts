@@ -8,7 +8,7 @@ const SECRET_KEY = /(passw|pwd$|passphrase|token$|apikey|api_key|privatekey|secr
 const URI_PASSWORD = /([a-z][a-z0-9+.-]{0,31}:\/\/[^:@/\s]+:)[^@/\s]+@/gi;
 
 /**
- * A copy of any value in which texts under secret-sounding names and passwords inside addresses are hidden (S8).
+ * A copy of any value in which texts under secret-sounding names and passwords inside addresses are hidden.
  * Objects never hold secrets, only references to them (`passwordSecretRef: {name}` stays); this is the second line of
  * defence for documents that were written otherwise.
  */

@@ -16,7 +16,7 @@ import { nearest } from './suggest.ts';
 export interface Validation {
   /** Typed, with all defaults; without the status of the document, which only the server writes. */
   readonly object?: BelayObject;
-  /** Set instead of an object for a Kubernetes `v1` Secret: to be sealed, never stored as an object (S8). */
+  /** Set instead of an object for a Kubernetes `v1` Secret: to be sealed, never stored as an object. */
   readonly secret?: SecretDocument;
   /** Set instead of an object for other documents of Kubernetes itself: why there is nothing to do. */
   readonly passedOver?: string;
@@ -39,7 +39,7 @@ export interface CurrentObject {
 export interface ValidateOptions {
   /**
    * The stored object of the same name: the change is checked too, and rules that the stored object already
-   * breaks become warnings, so that a stricter rule never locks an existing cluster (UPG-02).
+   * breaks become warnings, so that a stricter rule never locks an existing cluster.
    */
   readonly current?: CurrentObject;
   /** Where a `mongodb.com/v1` resource will run. Defaults to hosts. */
@@ -59,9 +59,9 @@ const NOTHING: Findings = { problems: [], warnings: [] };
 const failed = (problems: readonly Problem[]): Validation => ({ problems, warnings: [], report: [] });
 
 /**
- * Checks one document and gives every problem at once, each with its field path (B1.4). `mongodb.com/v1` documents
- * are converted first and their problems have the paths of the document as it was given (B1.3). Never throws,
- * whatever the input (VAL-01). Messages never repeat values that could be secrets (S8).
+ * Checks one document and gives every problem at once, each with its field path. `mongodb.com/v1` documents
+ * are converted first and their problems have the paths of the document as it was given. Never throws,
+ * whatever the input. Messages never repeat values that could be secrets.
  */
 export function validate(document: unknown, options: ValidateOptions = {}): Validation {
   if (!isMap(document)) {
@@ -188,7 +188,7 @@ function changesOf(info: KindInfo, current: CurrentObject, subject: Loose): Find
   return info.changes?.(current as unknown as Loose, subject) ?? NOTHING;
 }
 
-/** Problems that the stored object has too, word for word, were accepted once: they become warnings (UPG-02). */
+/** Problems that the stored object has too, word for word, were accepted once: they become warnings. */
 function ratchet(found: Findings, info: KindInfo, current: CurrentObject | undefined): Findings {
   if (current === undefined) return found;
   const before = info.rules?.(current as unknown as Loose).problems ?? [];

@@ -63,7 +63,7 @@ export interface ReplaceableAuthority extends CertificateAuthority {
   fork(options: Required<CaOptions>): Promise<void>;
   /** Called after another bundle or issuer was read; gives a canceller. */
   onChange(listener: () => void): () => void;
-  /** `stable` → `introduced`: a new one is made and trusted besides. Elsewhere: nothing (S10). */
+  /** `stable` → `introduced`: a new one is made and trusted besides. Elsewhere: nothing. */
   introduce(): Promise<void>;
   /** `introduced` → `switched`: from now on the new one issues. */
   switchOver(): Promise<void>;

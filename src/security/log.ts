@@ -13,7 +13,7 @@ export interface LogOptions {
 }
 
 /**
- * Names of fields that never reach a log whatever their value (S8). `Secret` values print as `***` anyway; this
+ * Names of fields that never reach a log whatever their value. `Secret` values print as `***` anyway; this
  * catches a plain value under a telling name, at the top and one or two levels down.
  */
 const HIDDEN_FIELDS = [

@@ -33,7 +33,7 @@ export function parseMasterKey(text: string): MasterKey {
   const trimmed = text.trim();
   if (/^[0-9a-f]{64}$/i.test(trimmed)) return masterKeyFrom(Buffer.from(trimmed, 'hex'));
   if (/^[A-Za-z0-9+/_-]{43}=?$/.test(trimmed)) return masterKeyFrom(Buffer.from(trimmed, 'base64'));
-  // The text itself stays out of the message: it may be a key with a typing error (S8).
+  // The text itself stays out of the message: it may be a key with a typing error.
   throw invalidKey(`expected 64 hex digits or 44 base64 characters, found ${trimmed.length} characters`);
 }
 

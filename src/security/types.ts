@@ -19,7 +19,7 @@ export interface CertificateAuthority {
   readonly caPem: string;
   /** The same in the planner's terms. */
   readonly authority: CaInfo;
-  /** Reads it again: another control plane may have gone on with its replacement (S12). */
+  /** Reads it again: another control plane may have gone on with its replacement. */
   refresh(): Promise<void>;
   /** Fingerprint of the trusted authority that issued a certificate; null: none of them did. */
   issuerOf(certificatePem: string): string | null;

@@ -33,7 +33,7 @@ export const stateConflict = (uid: string, expected: number, found: number): Bel
     fix: 'Reload the state and retry.',
   });
 
-/** S9: the writer no longer holds the lease it acts under; nothing of the batch was written. */
+/** The writer no longer holds the lease it acts under; nothing of the batch was written. */
 export const leaseLost = (lease: string, epoch: number, found: string): BelayError =>
   new BelayError('LeaseLost', `lease ${lease} with epoch ${epoch} is no longer held (${found})`, {
     retry: 'never',
@@ -112,7 +112,7 @@ export const storeDamaged = (where: string, cause: unknown): BelayError =>
   });
 
 export function invalidStoreUrl(why: string): BelayError {
-  // The URL itself is not repeated: it may hold a password (S8).
+  // The URL itself is not repeated: it may hold a password.
   return new BelayError('InvalidStoreUrl', `invalid store URL: ${why}`, {
     retry: 'never',
     fix: 'Use sqlite:/var/lib/belay/belay.db or postgres://user:password@host:5432/database.',

@@ -8,7 +8,7 @@ export interface StoreLimits {
   readonly eventsPerObject: number;
   /** Events kept in all, so that objects that are long gone do not fill the disk. */
   readonly events: number;
-  /** Finished steps kept per cluster; open intents are never trimmed (S16). */
+  /** Finished steps kept per cluster; open intents are never trimmed. */
   readonly journalPerCluster: number;
   /** Finished steps kept in all; deleted clusters leave theirs behind and age out here. */
   readonly journal: number;

@@ -101,7 +101,7 @@ export function applyRelease(current: StoredObject, finalizer: string, now: numb
 }
 
 /**
- * Who holds which lease from now on (S9). A lease that is free, expired or new goes to the asker with the next
+ * Who holds which lease from now on. A lease that is free, expired or new goes to the asker with the next
  * epoch; one's own, even when it ran out unnoticed, is renewed with the same epoch, since nobody else held it
  * in between. `holder` must be unique per start of a process.
  */

@@ -8,7 +8,7 @@ export interface CommandContext {
   /** The snapshot the process runs with. */
   readonly snapshot: MemberGoalConfig;
   readonly clients: ClientPool;
-  /** False when the port is somebody else's: nothing may be said to a stranger (S6). */
+  /** False when the port is somebody else's: nothing may be said to a stranger. */
   readonly ownsPort: () => boolean;
   /** Aborts when a newer epoch comes or time is up; checked between effects. */
   readonly signal: AbortSignal;
@@ -28,7 +28,7 @@ export function admin(context: Asking, login: Login | null): Db {
 /** The member's hello; needs no login. */
 export const hello = (context: Asking): Promise<Document> => admin(context, null).command({ hello: 1 });
 
-/** Only a writable primary takes writes; asked first, so that a secondary's answer is never mistaken (INI-02). */
+/** Only a writable primary takes writes; asked first, so that a secondary's answer is never mistaken. */
 export async function notPrimary(context: CommandContext): Promise<Refusal | null> {
   const { isWritablePrimary, primary } = await hello(context);
   if (isWritablePrimary === true) return null;

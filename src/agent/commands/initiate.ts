@@ -1,4 +1,4 @@
-/** `replSetInitiate`, once in a set's life (S6). */
+/** `replSetInitiate`, once in a set's life. */
 
 import { BSON, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
@@ -9,8 +9,8 @@ import { admin, type CommandContext, done, hello } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 /**
- * Initiates the set with all its members at once (A5.1). A set that exists with these members is done (INI-07), one with
- * others is reported and left alone. Before anything is sent every member must be reachable by its name (INI-04): the
+ * Initiates the set with all its members at once. A set that exists with these members is done, one with
+ * others is reported and left alone. Before anything is sent every member must be reachable by its name: the
  * server itself would wait half a minute for its own name and then leave it unclear who was missing.
  */
 export async function initiate(context: CommandContext, config: ReplSetConfig): Promise<CommandOutcome> {

@@ -80,7 +80,7 @@ export async function leads(context: Omit<CommandContext, 'ownsPort'>): Promise<
   return typeof isWritablePrimary === 'boolean' ? isWritablePrimary : null;
 }
 
-/** Hands the primary over. A member that is no primary (any more) is done. Never forced: smart never becomes force (S13). */
+/** Hands the primary over. A member that is no primary (any more) is done. Never forced: smart never becomes force. */
 export async function stepDown(context: CommandContext, command: Of<'stepDown'>): Promise<CommandOutcome> {
   if ((await hello(context))['isWritablePrimary'] !== true) return done({ already: true });
   try {
@@ -103,7 +103,7 @@ export async function stepDown(context: CommandContext, command: Of<'stepDown'>)
 
 /**
  * Raises the feature compatibility version. One that is there already is done; after a lost answer the stored one decides.
- * From 7.0 on the server wants to hear that it is meant (A8.5).
+ * From 7.0 on the server wants to hear that it is meant.
  */
 export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Promise<CommandOutcome> {
   const { version, as } = command;

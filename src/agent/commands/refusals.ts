@@ -1,7 +1,7 @@
 /** What helps against a refusal; the played agent of the deterministic world judges by it too. Pure. */
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 
-/** A5.4: elections, step-downs, shutdowns, conflicts, timeouts and networks pass by themselves. */
+/** Elections, step-downs, shutdowns, conflicts, timeouts and networks pass by themselves. */
 const TRANSIENT = new Set([
   6, 7, 24, 46, 50, 64, 74, 89, 91, 94, 109, 112, 117, 133, 189, 202, 216, 262, 308, 9001, 10107, 11600,
   11601, 11602, 13435, 13436,

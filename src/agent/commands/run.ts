@@ -24,7 +24,7 @@ import { addShard, setBalancer } from './sharding.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
 /**
- * The outcome, always: failures of server and driver become `refused` with their class (A5.4), no answer in time or an
+ * The outcome, always: failures of server and driver become `refused` with their class, no answer in time or an
  * abort in between becomes `unknown`. Commands are idempotent, so an unknown one is asked again after a look. After an
  * abort (a newer epoch, S9) what was sent already is still waited for, so that it cannot land behind a newer effect.
  */
@@ -56,7 +56,7 @@ export async function runCommand(
 
 async function attempt(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
   try {
-    // S6: nothing is said to a stranger on the port, who could take it for anything.
+    // Nothing is said to a stranger on the port, who could take it for anything.
     if (!context.ownsPort()) {
       const message = `this member's process is not listening on port ${context.snapshot.port}`;
       return { kind: 'refused', code: null, codeName: 'PortTaken', message, class: 'transient' };

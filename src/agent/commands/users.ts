@@ -27,7 +27,7 @@ const loginOf = (user: ManagedUser): Login | null =>
 
 /**
  * Creates the first user. When the exception is closed or the user exists, a login with this very credential decides: it
- * works after a lost answer (A5.1), and if it does not, somebody else made the users.
+ * works after a lost answer, and if it does not, somebody else made the users.
  */
 export async function createFirstUser(context: CommandContext, user: ManagedUser): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);

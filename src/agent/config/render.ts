@@ -11,7 +11,7 @@ import type { ServicePaths } from '../layout.ts';
 type Tree = Record<string, unknown>;
 
 /**
- * `mongod.conf` as YAML. Managed keys are ours whatever the user's configuration says (A9.5: the same table refuses them
+ * `mongod.conf` as YAML. Managed keys are ours whatever the user's configuration says (the same table refuses them
  * at admission); everything else of the user's is kept, and wins over our defaults for it (the cache size, RES-02).
  */
 export function renderConfig(

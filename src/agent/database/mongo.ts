@@ -9,7 +9,7 @@ import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Refusal, refused } from '../commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from '../limits.ts';
 
-/** Where a member listens; TLS exactly when the snapshot it runs with says so (TLS-08). */
+/** Where a member listens; TLS exactly when the snapshot it runs with says so. */
 export interface Endpoint extends Tls {
   readonly port: number;
 }

@@ -1,4 +1,4 @@
-/** What a process really shows to those who connect: the certificate on its port, not the one in its file (A9.4). */
+/** What a process really shows to those who connect: the certificate on its port, not the one in its file. */
 import { connect } from 'node:tls';
 import type { Millis } from '../../base/units.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';

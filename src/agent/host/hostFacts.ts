@@ -41,7 +41,7 @@ function memoryBytes(): number {
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
 }
 
-/** Equal on all agents of one machine, and says nothing else about it (A15.1). */
+/** Equal on all agents of one machine, and says nothing else about it. */
 function fingerprint(): string | null {
   try {
     const id = readFileSync('/etc/machine-id', 'utf8').trim();

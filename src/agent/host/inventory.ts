@@ -25,16 +25,16 @@ export interface ServiceRecord {
   readonly dataEpoch?: number;
 }
 
-/** `owner.json` in a volume: the only proof of whose data this is (S4). */
+/** `owner.json` in a volume: the only proof of whose data this is. */
 export interface VolumeRecord {
   readonly id: string;
   readonly owner: OwnerMarker;
   readonly createdAt: Millis;
-  /** settings.replicaSetId of the set this data belongs to, once seen (S6). */
+  /** settings.replicaSetId of the set this data belongs to, once seen. */
   readonly replicaSetId: string | null;
   /** What it may be counted on to hold; absent: nobody said. */
   readonly sizeBytes?: Bytes | null;
-  /** Newest release series, `8.0`, whose process has answered with this data (S7); absent: none has, or nobody noted it. */
+  /** Newest release series, `8.0`, whose process has answered with this data; absent: none has, or nobody noted it. */
   readonly newestRun?: string;
   /** The directory in use; absent before the first switch. */
   readonly inUse?: Pick<DataGoal, 'epoch' | 'directory' | 'generation' | 'existing'>;

@@ -1,6 +1,6 @@
 /**
  * Infrastructure on this host: import, deploy and the two deletions. Each is journalled before it begins, done once
- * whatever happens in between (S10), and can be asked about by its id for a long time.
+ * whatever happens in between, and can be asked about by its id for a long time.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -156,7 +156,7 @@ export class Operations {
 
   // ── import ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** What is there already and ours is adopted (A3.4); the rest gets new ids, and a free port where one may be chosen. */
+  /** What is there already and ours is adopted; the rest gets new ids, and a free port where one may be chosen. */
   #placeFor(spec: ServiceSpec): Place {
     const { inventory, fixedIds } = this.#options;
     if (fixedIds !== undefined) return { ...fixedIds, port: spec.port };
@@ -208,7 +208,7 @@ export class Operations {
     return { serviceId, volumeId, host, address: spec.address, port, ...size };
   }
 
-  /** A recorded volume id is authoritative (A4.4): it must be here and ours, and is never made anew. */
+  /** A recorded volume id is authoritative: it must be here and ours, and is never made anew. */
   #checkVolume(id: string, spec: ServiceSpec): void {
     const { inventory } = this.#options;
     if (!isId(id)) throw conflict(`"${id}" is not a valid volume ID on this host`);
@@ -318,7 +318,7 @@ export class Operations {
 
   /**
    * A volume here is a folder: growing it is a promise, which is given only while the disk has room for it. Nothing has to
-   * run for it, and what runs does not notice (STO-04).
+   * run for it, and what runs does not notice.
    */
   async #growVolume({
     volumeId,
@@ -362,7 +362,7 @@ export class Operations {
     return { serviceId, volumeId: record.volumeId };
   }
 
-  /** S4: only by id, and only when the marker inside says the same owner. */
+  /** Only by id, and only when the marker inside says the same owner. */
   async #deleteVolume(
     volumeId: string,
     clusterUid: string,

@@ -18,7 +18,7 @@ export const namesFullDisk = (message: string): boolean =>
 
 export interface ExitVerdict {
   readonly message: string;
-  /** The configuration is at fault: this snapshot will never run (A9.2). */
+  /** The configuration is at fault: this snapshot will never run. */
   readonly rejectsConfig: boolean;
   /** Starting it again by ourselves may help. */
   readonly retry: boolean;

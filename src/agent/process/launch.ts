@@ -19,11 +19,11 @@ export interface LaunchSpec {
 const CAP_NET_ADMIN = 1n << 12n;
 const SETPRIV = '/usr/bin/setpriv';
 
-/** Names of this process's environment that a database process gets; anything else could be a secret of ours (S8). */
+/** Names of this process's environment that a database process gets; anything else could be a secret of ours. */
 const PASSED_ON =
   /^(PATH|HOME|LANG|LC_\w+|TZ|TMPDIR|XDG_CACHE_HOME|XDG_RUNTIME_DIR|NODE_COMPILE_CACHE|BELAY_SIM_\w+)$/;
 
-/** What a database process sees: no telemetry (A1.4) and nothing it does not need. */
+/** What a database process sees: no telemetry and nothing it does not need. */
 export function processEnvironment(
   extra: Readonly<Record<string, string>>,
   own: NodeJS.ProcessEnv = process.env,

@@ -1,4 +1,4 @@
-/** STO-07: a server that writes its log for ever fills its disk; nobody but the agent rotates it. */
+/** A server that writes its log for ever fills its disk; nobody but the agent rotates it. */
 import { existsSync, renameSync, statSync } from 'node:fs';
 import { LOG_LIMIT, LOGS_KEPT } from '../limits.ts';
 

@@ -34,7 +34,7 @@ export type Goal =
   | { readonly kind: 'nothing' }
   | { readonly kind: 'stopped'; readonly configVersion: number }
   | { readonly kind: 'run'; readonly plan: RunPlan }
-  /** It must not run (S6); the reason is for people. */
+  /** It must not run; the reason is for people. */
   | {
       readonly kind: 'refused';
       readonly code: string;
@@ -95,7 +95,7 @@ export interface SupervisorOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: () => void;
-  /** Takes secrets out of a message; the last words of a process are not ours to trust (S8). */
+  /** Takes secrets out of a message; the last words of a process are not ours to trust. */
   readonly redact?: (message: string) => string;
   /** Who has its port just now, in a sentence; null: nobody. */
   readonly portHolder?: () => string | null;

@@ -30,7 +30,7 @@ export interface ConnectOptions {
   readonly shellArguments: readonly string[];
 }
 
-/** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments (S8). */
+/** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
 export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
   // `mongodb/orders`, as other verbs print it, is the same.
   const name = word.replace(/^(mongodb|mdb)\//i, '');

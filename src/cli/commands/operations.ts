@@ -1,4 +1,4 @@
-/** Operations (A13.1): ask for one, follow it, list them, cancel one. */
+/** Operations: ask for one, follow it, list them, cancel one. */
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';

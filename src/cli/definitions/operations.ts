@@ -1,4 +1,4 @@
-/** The verbs of operations (A13.1) and their options. */
+/** The verbs of operations and their options. */
 import type { Command } from 'commander';
 import { BelayError } from '../../base/error.ts';
 import type { Wish } from '../commands/operations.ts';

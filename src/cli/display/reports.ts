@@ -88,7 +88,7 @@ export function repeatedNames(documents: readonly SourceDocument[], namespace: s
 
 /**
  * Databases whose names cannot be beside those of documents before them: each alone would be accepted, and the second refused
- * when the first is stored already (B1.4). What the server refused in the same words is not said again.
+ * when the first is stored already. What the server refused in the same words is not said again.
  */
 export function clashingNames(
   documents: readonly SourceDocument[],

@@ -16,7 +16,7 @@ import { commonStatus, envelope } from '../meta.ts';
 export const AVAILABILITY_MODES = ['strong', 'weak', 'force', 'smart'] as const;
 export type AvailabilityMode = (typeof AVAILABILITY_MODES)[number];
 
-/** Most urgent and least urgent priority; a smaller number is more urgent (C3.1). */
+/** Most urgent and least urgent priority; a smaller number is more urgent. */
 export const PRIORITY_RANGE = { least: -100, most: 100 } as const;
 
 /**
@@ -290,7 +290,7 @@ export const topologyHealthSchema = z.strictObject({
 });
 export type TopologyHealth = DeepReadonly<z.output<typeof topologyHealthSchema>>;
 
-/** Each thing ages by itself (C5.3): one that the last push did not name keeps the time of the push that did. */
+/** Each thing ages by itself: one that the last push did not name keeps the time of the push that did. */
 const toldAt = {
   observedAt: timestampText()
     .optional()

@@ -24,7 +24,7 @@ export const DEFAULT_PORT = 27017;
 export const MAX_MEMBERS = 50;
 /** Most routers of a cluster; a limit of this product. */
 export const MAX_ROUTERS = 100;
-/** Numbers of voting members that make a sound majority (A6.1). */
+/** Numbers of voting members that make a sound majority. */
 export const VOTING_COUNTS: readonly number[] = [1, 3, 5, 7];
 
 /** Values of `spec.type`. */
@@ -58,7 +58,7 @@ const storageSchema = z.strictObject({
   class: z.string().optional().describe('Storage class, if the platform supports storage classes.'),
 });
 
-/** Settings of one member; its place in the list is the index of the member. Zero and absent differ (CFG-01). */
+/** Settings of one member; its place in the list is the index of the member. Zero and absent differ. */
 const memberConfigSchema = z.strictObject({
   votes: wholeNumber(0, 1)
     .optional()
@@ -196,7 +196,7 @@ const shardedFields = {
 
 const typeText = 'Deployment type: Standalone, ReplicaSet or ShardedCluster. Immutable.';
 
-/** A single server, run as a one-member set (B1.2). */
+/** A single server, run as a one-member set. */
 export const standaloneSpecSchema = z.strictObject({
   type: z.literal('Standalone').describe(typeText),
   ...common,

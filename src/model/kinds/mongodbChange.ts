@@ -13,7 +13,7 @@ import { inherited, shardSections, splitByOverride } from './shards.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 
-/** What may not change in an existing MongoDB, or not in this way (A6.5, A6.6, A8.4, S7). */
+/** What may not change in an existing MongoDB, or not in this way. */
 export function changeProblems(before: Loose, after: Loose): Found {
   const found: Found = { problems: [], warnings: [] };
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
@@ -59,7 +59,7 @@ function checkImmutable(old: Loose, next: Loose, problems: Problem[]): void {
   }
 }
 
-// A6.5, A6.7: compared with what is there: a shard of which nothing was made yet can be taken back.
+// Compared with what is there: a shard of which nothing was made yet can be taken back.
 function checkShards(before: Loose, old: Loose, next: Loose, problems: Problem[]): void {
   const [shards, wanted] = [numberAt(old, 'shardCount'), numberAt(next, 'shardCount')];
   if (shards === undefined || wanted === undefined || wanted >= shards) return;
@@ -103,7 +103,7 @@ const SIZES: readonly (readonly [readonly string[], readonly string[]])[] = [
   [['configSrv'], ['config']],
 ];
 
-// A6.6: compared with what is there, not with what was once wished for: a wish that no disk could hold can be taken back.
+// Compared with what is there, not with what was once wished for: a wish that no disk could hold can be taken back.
 function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Problem[]): void {
   const { shards, rest } = splitByOverride(before, next);
   for (const [place, roles] of SIZES) {
@@ -199,7 +199,7 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
   }
 }
 
-// S7: an upgrade whose first member fails to start is put back, not downgraded: its FCV is in force, and no newer binary has
+// An upgrade whose first member fails to start is put back, not downgraded: its FCV is in force, and no newer binary has
 // ever answered with anybody's data. A member of which that is not known may have run it.
 function neverRan(before: Loose, series: string): boolean {
   if (textAt(before, 'status', 'featureCompatibilityVersion') !== series) return false;

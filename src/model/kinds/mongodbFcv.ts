@@ -1,6 +1,6 @@
 /**
  * One rule about `spec.featureCompatibilityVersion`: it is what a new cluster begins with, and nothing afterwards. There it
- * neither changes what is in force (A8.5: an operation of its own does) nor stands in the way of another version.
+ * neither changes what is in force (an operation of its own does) nor stands in the way of another version.
  */
 
 import { belay } from '../../base/commandLine.ts';
@@ -13,14 +13,14 @@ const PATH = 'spec.featureCompatibilityVersion';
 const FIELD = 'featureCompatibilityVersion';
 const SAME = 'AlwaysMatchVersion';
 
-/** Whatever it is for, it is written like one (UPG-01, VAL-07). */
+/** Whatever it is for, it is written like one. */
 export function fcvFormProblems(spec: Loose): readonly Problem[] {
   const fcv = textAt(spec, FIELD);
   if (fcv === undefined || fcv === SAME || /^\d+\.\d+$/.test(fcv)) return [];
   return [{ path: PATH, message: `must be a quoted string such as "7.0", or ${SAME}` }];
 }
 
-/** A cluster begins with that of its binary (UPG-01): another one would be promised and ignored. */
+/** A cluster begins with that of its binary: another one would be promised and ignored. */
 export function newFcvProblems(document: Loose): readonly Problem[] {
   const spec = mapAt(document, 'spec');
   const [fcv, version] = [textAt(spec, FIELD), textAt(spec, 'version') ?? ''];

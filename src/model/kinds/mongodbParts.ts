@@ -21,7 +21,7 @@ export const BACKUP_TYPES = ['logical', 'physical'] as const;
 /** How backups may be packed. */
 export const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 's2', 'pgzip', 'zstd'] as const;
 
-/** Reaching the database from outside (A10.1). */
+/** Reaching the database from outside. */
 export const exposureSchema = z.strictObject({
   enabled: z
     .boolean()
@@ -86,7 +86,7 @@ const unavailableLimit = z.strictObject({
     .describe('Maximum percentage of unavailable processes; 0 for no limit.'),
 });
 
-/** When and how the database may be disturbed (C7.1, S1). */
+/** When and how the database may be disturbed. */
 export const maintenanceSchema = z.strictObject({
   limits: z
     .strictObject({
@@ -153,7 +153,7 @@ export const backupSchema = z.strictObject({
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 
-/** The backup a new cluster is filled from (A11.5). */
+/** The backup a new cluster is filled from. */
 export const dataSourceSchema = z.strictObject({
   backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
   namespace: labelText('default')

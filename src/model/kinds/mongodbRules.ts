@@ -43,7 +43,7 @@ const BY_TYPE: Readonly<Record<string, z.ZodType>> = {
 };
 const ANY_TYPE = envelope('MongoDB', anyMongodbSpecSchema, STATUS);
 
-/** Longest name of a MongoDB: `<name>-49-svc-external` must still be a DNS label (VAL-12). */
+/** Longest name of a MongoDB: `<name>-49-svc-external` must still be a DNS label. */
 export const MAX_SET_NAME_LENGTH = 63 - '-49-svc-external'.length;
 /** The same for sharded clusters, whose longest derived name is `<name>-mongos-99-svc-external`. */
 export const MAX_SHARDED_NAME_LENGTH = 63 - '-mongos-99-svc-external'.length;
@@ -71,7 +71,7 @@ export function explainMongodbField(
   return undefined;
 }
 
-/** Why arbiters are refused (B1.2). */
+/** Why arbiters are refused. */
 export const NO_ARBITERS =
   'arbiters are not supported, because they store no data and reduce write durability; use a data-bearing member';
 

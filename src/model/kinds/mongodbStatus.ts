@@ -4,7 +4,7 @@ import { commonStatus } from '../meta.ts';
 import { DATA_RISK } from '../remedy.ts';
 import { drillSummarySchema } from './drill.ts';
 
-/** Where a member stands in its life (A4.2, A6.3, A6.4, A8.1). */
+/** Where a member stands in its life. */
 export const MEMBER_STAGES = [
   'planned',
   'imported',
@@ -108,7 +108,7 @@ export const memberStatusSchema = z.strictObject({
 });
 export type MemberStatus = DeepReadonly<z.output<typeof memberStatusSchema>>;
 
-/** What one replica set of the cluster does (A2.3). */
+/** What one replica set of the cluster does. */
 export const replicaSetStatusSchema = z.strictObject({
   name: z.string().describe('Name of the replica set.'),
   role: z.enum(['replica', 'shard', 'config']).optional().describe('Role of the replica set in the cluster.'),
@@ -200,7 +200,7 @@ const remedySchema = z.strictObject({
   keepBackups: z.boolean().optional().describe('Whether the deletion keeps the backups.'),
 });
 
-/** Status of a MongoDB (A7.4). */
+/** Status of a MongoDB. */
 export const mongodbStatusSchema = z.strictObject({
   ...commonStatus,
   now: z

@@ -21,7 +21,7 @@ const OVERRIDE = { least: MINUTE, most: 30 * DAY, text: 'must be from 1m to 30d'
 
 const TYPE_TEXT = 'Type of the operation.';
 
-/** Imperative operations (A13.1), told apart by `type`. */
+/** Imperative operations, told apart by `type`. */
 export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('Restart').describe(TYPE_TEXT),

@@ -3,7 +3,7 @@ import { checkedText, type DeepReadonly, nameText } from '../fields.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
 import { roleSchema } from './role.ts';
 
-/** Modes of TLS, from none to only. The safe way from one to another goes through every mode between (A9.3). */
+/** Modes of TLS, from none to only. The safe way from one to another goes through every mode between. */
 export const TLS_MODES = ['disabled', 'allowTLS', 'preferTLS', 'requireTLS'] as const;
 export type TlsMode = (typeof TLS_MODES)[number];
 

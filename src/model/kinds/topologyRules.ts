@@ -1,6 +1,6 @@
 /**
  * Rules about several fields of a Topology, and about health that is pushed for one: what is named must be there, and there
- * once. A name that leads nowhere would make a node look as if it carried nothing, and it could be taken with data on it (C6.3).
+ * once. A name that leads nowhere would make a node look as if it carried nothing, and it could be taken with data on it.
  */
 import type { Problem } from '../../base/error.ts';
 import { formatCount, MINUTE, type Millis } from '../../base/units.ts';
