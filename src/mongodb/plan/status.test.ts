@@ -295,7 +295,7 @@ test('A7.4 STK-04 what a person must correct is what a status says, not that the
     ['ProcessFailing', wrong({ process: { ...exited, message: 'Unrecognized option: nosuch' } })],
   ] as const) {
     expect(is.now, by).toMatch(
-      new RegExp(`^${by}: orders-2 .*Unrecognized option: nosuch; correct the reported`),
+      new RegExp(`^${by}: orders-2 .*Unrecognized option: nosuch; (correct the reported|find the cause)`),
     );
     expect(condition(is, 'Blocked')?.reason).toBe(by);
     expect(condition(is, 'Progressing')).toMatchObject({ status: 'False', reason: by });

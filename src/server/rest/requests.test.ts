@@ -132,9 +132,9 @@ test('/openapi.json is 3.1, every reference leads somewhere, every route of the 
   const printed = apiRoutes(deps, () => CA_PEM).map((r) => `${r.method.toLowerCase()} ${r.path}`);
   expect(new Set(printed)).toEqual(described);
   const routed = app.printRoutes({ commonPrefix: false }).match(/\((?:[A-Z, ]+)\)/g) ?? [];
-  // The Ops Manager API, the console's pages and its one asset route are not part of the OpenAPI document.
+  // The OpenAPI document omits the Ops Manager API and its version route, and the console's pages and assets.
   expect(routed.join().match(/GET|POST|PUT|PATCH|DELETE/g)?.length).toBe(
-    printed.length + PUBLIC_ROUTES.length + PAGES.length + 1,
+    printed.length + PUBLIC_ROUTES.length + PAGES.length + 2,
   );
 });
 

@@ -52,9 +52,7 @@ test('STK-04 a configuration that cannot work is taken back: only the member tha
   play.crashing.add(2);
   for (let i = 0; i < 10; i++) expect(play.pass()).toBe('blocked ProcessFailing');
   const [block] = plan(play.reading(), play.desired, play.state, play.now).blocks;
-  expect(block?.fix).toMatch(
-    /services\/s-orders-2\/mongod\.log in the agent's data directory on host db3: belay logs/,
-  );
+  expect(block?.fix).toContain('revert the change that led to it: belay logs orders orders-2 -n default');
   play.desired = desired();
   expect(play.pass()).toBe('reload orders-2');
   play.crashing.clear();
