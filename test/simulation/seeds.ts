@@ -341,4 +341,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 7_250_318,
     showed: 'a certificate rotation waited for a new member that could not join until it ended',
   },
+  { seed: 12_250_650, showed: 'two killed members are locked together for their restarts, which is safe' },
 ];

@@ -7,7 +7,7 @@
  */
 import { disruptionsOf } from '../../../src/mongodb/plan/index.ts';
 import { type Checker, stopIsAskedFor } from '../stage.ts';
-import { groupOf, quorumOf } from '../truth.ts';
+import { groupOf, membersOf, quorumOf } from '../truth.ts';
 
 export const grants: Checker = (stage) => ({
   born: (plane, provider) => {
@@ -24,7 +24,13 @@ export const grants: Checker = (stage) => ({
           'S13',
           `${plane.name} sends ${step.kind} in ${name} without a grant for ${without.member}`,
         );
-      for (const part of new Set(down.map(({ member }) => `${uid}/${groupOf(member)}`))) {
+      // A member without a process may be repaired whatever other locks are held.
+      const running = down.filter(({ member }) =>
+        membersOf(world, uid).some(
+          ({ record, mongod }) => record.owner?.member === member && mongod !== null,
+        ),
+      );
+      for (const part of new Set(running.map(({ member }) => `${uid}/${groupOf(member)}`))) {
         const hosts = quorumOf(world, part)?.voters ?? [];
         const voters = hosts.length;
         // What is still held for one that has left its set takes nothing from it.
