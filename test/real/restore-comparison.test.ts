@@ -24,7 +24,8 @@ beforeAll(async () => {
     Database.create(stack, 'source', { ...SPEC, ...WITH_PITR }),
     Database.create(stack, 'copy', SPEC),
   ]);
-  await new Backups(source).untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined);
+  // PBM starts saving the oplog from the newest backup, so it must have started before the next two are taken.
+  await new Backups(source).untilSummary(({ restorable }) => restorable.length > 0);
   client = await stack.connect('source', 'backup');
   workload = new Workload(client, SEED);
   await workload.round();
