@@ -112,9 +112,10 @@ test('the replica set has the name of the config, and its hosts list their datab
   expect((await ask(0, { hello: 1 })).setName).toBe('myReplica_Set');
   const host = await get(`hosts/byName/localhost:${ports[1]}`);
   expect(host.replicaSetName).toBe('myReplica_Set');
+  // The agent logs in to a new secondary shortly after the users have replicated.
+  await expect.poll(() => get(`hosts/${host.id}/databases/shop`)).toEqual({ databaseName: 'shop' });
   const lists = await Promise.all([1, 2, 3].map(() => get(`hosts/${host.id}/databases`)));
   for (const { results } of lists) expect(results).toContainEqual({ databaseName: 'shop' });
-  expect(await get(`hosts/${host.id}/databases/shop`)).toEqual({ databaseName: 'shop' });
   expect(await get('agents/versions')).toMatchObject({
     entries: [{ hostname: 'localhost', version: expect.stringMatching(/^\d/), isVersionOld: false }],
   });
