@@ -24,6 +24,10 @@ ARG PBM_SOURCE=vendor,go
 RUN directory=$(BELAY_PBM_DIR=/tmp/pbm BELAY_INSTALL_SOURCES="$PBM_SOURCE" HOME=/tmp GOPATH=/tmp/go node /opt/installer/main.mjs pbm) \
  && install -D -m 755 -t /opt/pbm "$directory/pbm" "$directory/pbm-agent" && rm -rf /tmp/pbm /tmp/go /tmp/.cache
 
+FROM installer AS restic
+RUN directory=$(BELAY_RESTIC_DIR=/tmp/restic BELAY_INSTALL_SOURCES=conda HOME=/tmp node /opt/installer/main.mjs restic) \
+ && install -D -m 755 -t /opt/restic "$directory/restic" && rm -rf /tmp/restic
+
 FROM installer AS mongodb
 # Pods download any other version when they first need it.
 ARG MONGODB_VERSIONS="8.0.23 7.0.34"
@@ -40,6 +44,7 @@ COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
 # The control plane installs the MCP server on demand.
 COPY --from=dependencies /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
 COPY --from=pbm /opt/pbm /usr/local/bin
+COPY --from=restic /opt/restic /usr/local/bin
 COPY --from=mongodb /opt/mongodb /opt/mongodb
 COPY --from=dependencies /opt/belay/node_modules /opt/belay/node_modules
 COPY --from=build /opt/belay /opt/belay

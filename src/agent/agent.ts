@@ -63,6 +63,8 @@ export interface AgentOptions {
   readonly installer?: Installer | null;
   /** The agent closes it. Absent for the simulator, which has no backups. */
   readonly pbmInstaller?: Installer | null;
+  /** Without it, snapshots are not supported. */
+  readonly resticInstaller?: Installer | null;
   /** Addresses members listen on when their snapshot says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   /** Absent: this host opens no public routes. */
@@ -468,6 +470,7 @@ class Agent implements LocalAgent {
     this.#tunnels.close();
     await this.#options.installer?.close();
     await this.#options.pbmInstaller?.close();
+    await this.#options.resticInstaller?.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     for (const member of members) member.close();

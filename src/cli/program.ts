@@ -494,8 +494,10 @@ const installing = (command: Command): Command =>
 
 function processVerbs(program: Command, io: Io): void {
   installing(program.command('install'))
-    .description('install a MongoDB version, Percona Backup for MongoDB or the MCP server on this machine')
-    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm or mcp')
+    .description(
+      'install a MongoDB version, Percona Backup for MongoDB, restic or the MCP server on this machine',
+    )
+    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm, restic or mcp')
     .option('--archive <file>', 'install from this release archive')
     .action(async (version, o) => (await import('./commands/install.ts')).install(version, o, io));
   listen(

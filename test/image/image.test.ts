@@ -43,17 +43,18 @@ afterAll(() => {
 test('the Dockerfile builds, and any user can run its programs', { timeout: 3_600_000 }, async () => {
   await build(IMAGE);
   const output = await inImage(
-    'belay --version; npm --version; pbm version; for mongod in /opt/mongodb/*/bin/mongod; do $mongod --version; done',
+    'belay --version; npm --version; pbm version; restic version; for mongod in /opt/mongodb/*/bin/mongod; do $mongod --version; done',
   );
   for (const version of [MONGODB_8, MONGODB_7]) expect(output).toContain(`db version v${version}`);
   expect(output).toMatch(/^Version: +2\./m);
+  expect(output).toMatch(/^restic 0\./m);
 });
 
 test('a change of the source replaces only the last layer', { timeout: 3_600_000 }, async () => {
   fs.appendFileSync(at('source/src/cli/main.ts'), `process.env['BELAY_CHANGED'] = '${Date.now()}';\n`);
   const log = await build(`${IMAGE}-changed`);
   const installations = log.match(/(?<=RUN .*node \/opt\/installer\/main\.mjs.*\n).*/g);
-  expect(installations).toEqual(Array(2).fill(expect.stringContaining('Using cache')));
+  expect(installations).toEqual(Array(3).fill(expect.stringContaining('Using cache')));
   const [before, after] = [await layersOf(IMAGE), await layersOf(`${IMAGE}-changed`)];
   expect(after.filter((layer) => !before.includes(layer))).toEqual(after.slice(-1));
 });

@@ -21,7 +21,10 @@ import { healthStatus, unreadyReason } from './health.ts';
 const REGISTER_AFTER: Millis = 15 * SECOND;
 
 export interface PodAgentOptions
-  extends Pick<AgentOptions, 'dataDir' | 'binDir' | 'installer' | 'pbmInstaller' | 'bindIp' | 'log'> {
+  extends Pick<
+    AgentOptions,
+    'dataDir' | 'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'bindIp' | 'log'
+  > {
   readonly baseUrl: string;
   readonly project: string;
   readonly hostname: string;

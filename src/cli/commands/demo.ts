@@ -8,6 +8,7 @@ import { MongoClient } from 'mongodb';
 import { INSTALL_TIMEOUT, type Installer } from '../../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
+import { resticInstaller } from '../../agent/install/restic.ts';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { formatDuration } from '../../base/units.ts';
@@ -90,6 +91,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       binDir: options.simulate ? simulatedBuilds(scratch) : null,
       installer,
       pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
+      resticInstaller: installer && resticInstaller(options, io.env, scratch),
       mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),

@@ -1,10 +1,11 @@
-/** `belay install`: puts MongoDB, PBM or the MCP server into this machine's cache. It needs no control plane. */
+/** `belay install`: puts MongoDB, PBM, restic or the MCP server into this machine's cache. It needs no control plane. */
 
 import path from 'node:path';
 import { openExecutables } from '../../agent/host/executables.ts';
 import type { Installer } from '../../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../agent/install/pbm.ts';
+import { installRestic, resticInstaller } from '../../agent/install/restic.ts';
 import { BelayError } from '../../base/error.ts';
 import { chooseBuild, resolveVersion } from '../../model/index.ts';
 import { MCP_VERSION } from '../../server/mcp/installation.ts';
@@ -13,14 +14,19 @@ import { EXIT, Exit } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { mcpInstaller } from './mcpInstaller.ts';
 
+const TOOLS = new Map([
+  ['pbm', pbmInstaller],
+  ['restic', resticInstaller],
+  ['mcp', mcpInstaller],
+]);
+
 /** Prints progress on stderr and the directory of the executables on stdout. */
 export async function install(wanted: string, flags: InstallFlags, io: Io): Promise<void> {
   const terminal = terminalOf(io, true);
-  const parsed = wanted === 'pbm' || wanted === 'mcp' ? null : resolveVersion(wanted);
+  const parsed = TOOLS.has(wanted) ? null : resolveVersion(wanted);
   if (parsed?.kind === 'refused')
     throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
-  const toolInstaller = wanted === 'mcp' ? mcpInstaller : pbmInstaller;
-  const installer = (parsed === null ? toolInstaller : mongodbInstaller)(flags, io.env);
+  const installer = (TOOLS.get(wanted) ?? mongodbInstaller)(flags, io.env);
   const interrupted = io.interrupted();
   interrupted.addEventListener('abort', () => void installer.close());
   try {
@@ -28,6 +34,12 @@ export async function install(wanted: string, flags: InstallFlags, io: Io): Prom
       const directory = await installer.install(MCP_VERSION, terminal.err);
       terminal.err(`mongodb-mcp-server ${MCP_VERSION} is installed`);
       terminal.out(directory);
+      return;
+    }
+    if (wanted === 'restic') {
+      const build = await installRestic(installer, terminal.err);
+      terminal.err(`restic ${build.version} is installed`);
+      terminal.out(path.dirname(build.executable));
       return;
     }
     if (parsed === null) {

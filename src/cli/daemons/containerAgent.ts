@@ -4,6 +4,7 @@ import { runAgent } from '../../agent/agent.ts';
 import { takeOverVolume } from '../../agent/host/container.ts';
 import { mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
+import { resticInstaller } from '../../agent/install/restic.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { makeLog } from '../../security/log.ts';
@@ -34,6 +35,7 @@ try {
       joinToken: token ? new Secret(token) : null,
       installer: mongodbInstaller({}, process.env, dataDir),
       pbmInstaller: pbmInstaller({}, process.env, dataDir),
+      resticInstaller: resticInstaller({}, process.env, dataDir),
       log,
     }),
   );

@@ -40,12 +40,14 @@ async function run(flags: Flags): Promise<void> {
     throw new BelayError('Usage', `--probe-port ${flags.probePort} is not a port number`, { retry: 'never' });
   // Repeated signals must not interrupt the shutdown of mongod.
   const stopped = new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
-  const [{ runPodAgent }, { mongodbInstaller }, { pbmInstaller }, { makeLog }] = await Promise.all([
-    import('../../agent/pod/podAgent.ts'),
-    import('../../agent/install/mongodb.ts'),
-    import('../../agent/install/pbm.ts'),
-    import('../../security/log.ts'),
-  ]);
+  const [{ runPodAgent }, { mongodbInstaller }, { pbmInstaller }, { resticInstaller }, { makeLog }] =
+    await Promise.all([
+      import('../../agent/pod/podAgent.ts'),
+      import('../../agent/install/mongodb.ts'),
+      import('../../agent/install/pbm.ts'),
+      import('../../agent/install/restic.ts'),
+      import('../../security/log.ts'),
+    ]);
   const log = makeLog({ level: 'info' });
   const agent = await surviveFullDisk(log, () =>
     runPodAgent({
@@ -54,6 +56,7 @@ async function run(flags: Flags): Promise<void> {
       probes: { port },
       installer: mongodbInstaller(flags, process.env, flags.data),
       pbmInstaller: pbmInstaller(flags, process.env, flags.data),
+      resticInstaller: resticInstaller(flags, process.env, flags.data),
       log,
     }),
   );

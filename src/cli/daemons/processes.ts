@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runAgent } from '../../agent/index.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
+import { resticInstaller } from '../../agent/install/restic.ts';
 import { type NetworkFlags, networkOptions, networkWarnings } from '../../agent/routes/settings.ts';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
@@ -95,6 +96,7 @@ export async function agent(options: AgentVerbOptions): Promise<void> {
       ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
       installer: mongodbInstaller(options, process.env, options.data),
       pbmInstaller: pbmInstaller(options, process.env, options.data),
+      resticInstaller: resticInstaller(options, process.env, options.data),
       labels: labelsOf(options.label),
       log,
     }),

@@ -8,6 +8,7 @@ import { type RunningAgent, runAgent } from '../../agent/index.ts';
 import type { Installer } from '../../agent/install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
 import { pbmInstaller } from '../../agent/install/pbm.ts';
+import { resticInstaller } from '../../agent/install/restic.ts';
 import { type NetworkFlags, networkOptions, networkWarnings } from '../../agent/routes/settings.ts';
 import { BelayError, isDiskFull } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
@@ -58,6 +59,7 @@ export interface LocalOptions {
   /** Null for the simulator. */
   readonly installer: Installer | null;
   readonly pbmInstaller?: Installer | null;
+  readonly resticInstaller?: Installer | null;
   readonly mcpInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
@@ -100,6 +102,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       binDir: options.binDir,
       installer: options.installer,
       pbmInstaller: options.pbmInstaller ?? null,
+      resticInstaller: options.resticInstaller ?? null,
       labels: {},
       log,
     });
@@ -141,7 +144,7 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller' | 'mcpInstaller'>> {
+): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'mcpInstaller'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -168,6 +171,7 @@ async function chooseBinaries(
     binDir,
     installer,
     pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')),
+    resticInstaller: resticInstaller(options, env, path.join(dataDir, 'agent')),
     mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
   };
 }

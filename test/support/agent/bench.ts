@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
 import { pbmInstaller } from '../../../src/agent/install/pbm.ts';
+import { resticInstaller } from '../../../src/agent/install/restic.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
 import { findByConfig } from '../../../src/agent/process/procfs.ts';
 import { asBelayError } from '../../../src/base/error.ts';
@@ -104,6 +105,7 @@ export async function openBench(
       caFingerprint: caFingerprint(ca.caPem),
       binDir: options.binDir ?? BIN_DIR,
       pbmInstaller: pbmInstaller({ installSources: 'none' }, process.env),
+      resticInstaller: resticInstaller({ installSources: 'none' }, process.env),
       log: options.log ?? quiet,
     });
   const bench: Bench = {

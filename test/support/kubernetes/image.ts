@@ -4,10 +4,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { PbmBuild } from '../../../src/agent/install/pbm.ts';
+import type { ResticBuild } from '../../../src/agent/install/restic.ts';
 import { setup as installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 import { installRelease, type Release } from '../release.ts';
+import { resticBuild } from '../restic.ts';
 import { hasImage, importArchive, PAUSE_IMAGE } from './containerd.ts';
 import { installOnce, run, TOOLS } from './tools.ts';
 
@@ -62,8 +64,8 @@ const shell: Layer = {
   },
 };
 
-const databases = (pbm: PbmBuild): Layer => ({
-  key: `databases ${MONGODB_8} ${MONGODB_7} ${pbm.version}`,
+const databases = (pbm: PbmBuild, restic: ResticBuild): Layer => ({
+  key: `databases ${MONGODB_8} ${MONGODB_7} ${pbm.version} ${restic.version}`,
   async fill(root) {
     await installMongodb();
     for (const version of [MONGODB_8, MONGODB_7]) {
@@ -74,6 +76,7 @@ const databases = (pbm: PbmBuild): Layer => ({
     }
     for (const name of ['pbm', 'pbm-agent'])
       add(root, path.join(pbm.directory, name), `usr/local/bin/${name}`);
+    add(root, restic.executable, 'usr/local/bin/restic');
     return [];
   },
 });
@@ -218,7 +221,7 @@ export const loadPauseImage = (cluster: string): Promise<string> =>
   });
 
 async function belayImage(source: string, belay: Layer): Promise<Image> {
-  const layers = [shell, databases(await pbmBuild()), dependencies(source), belay];
+  const layers = [shell, databases(await pbmBuild(), await resticBuild()), dependencies(source), belay];
   const config = runtimeConfig(source);
   const tag = sha256(JSON.stringify([layers.map(idOf), config])).slice(0, 12);
   return { name: `localhost/belay:test-${tag}`, layers, config };
