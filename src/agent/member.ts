@@ -17,6 +17,7 @@ import type {
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
 import { isPbmCommand } from '../protocol/pbm.ts';
+import { isRecoveryCommand } from '../protocol/recovery.ts';
 import { refusedHere, refuseIfPrimary } from './commands/localRefusals.ts';
 import { CommandQueue } from './commands/queue.ts';
 import { isRepairCommand, runRepair } from './commands/repair.ts';
@@ -469,6 +470,8 @@ export class Member {
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
     if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
+    if (isRecoveryCommand(command))
+      return Promise.resolve(refusedHere('Unsupported', 'this agent cannot restore snapshots', 'permanent'));
     if (command.kind === 'discardData')
       return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
     if (isRepairCommand(command))

@@ -11,6 +11,7 @@ import type {
 } from '../protocol/facts.ts';
 import type { CommandOutcome } from '../protocol/goalConfig.ts';
 import { classifyPbmErrors, pbmFacts } from './pbm.ts';
+import { recoveryReport } from './recovery.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 
 const STATES = [
@@ -110,6 +111,7 @@ const member = object({
   }).exactOptional(),
   killed: object({ at: number.min(0).max(8e15), timeoutMillis: number, responsive: flag }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
+  recoveries: list(recoveryReport).exactOptional(),
   data: object({
     epoch: number,
     directory: number,

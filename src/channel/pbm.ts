@@ -25,7 +25,7 @@ export const pbmGoal: z.ZodType<PbmGoal> = object({
   physicalRestore: flag.exactOptional(),
 });
 
-const storage = union<PbmStorage, 'type'>('type', {
+export const storage = union<PbmStorage, 'type'>('type', {
   filesystem: object({ path: text.startsWith('/') }),
   s3: object({
     bucket: text,

@@ -18,6 +18,7 @@ import type { HostOperation, Precondition } from './agents.ts';
 import { type MemberItem, owner } from './facts.ts';
 import { type MonitorQuery, monitorQuery } from './monitor.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
+import { recoveryJob } from './recovery.ts';
 import { type TunnelRequest, tunnelRequest } from './tunnel.ts';
 import {
   decode,
@@ -230,6 +231,8 @@ const command = union<MemberCommand>('kind', {
   clearPbmConfig: object({}),
   reopenReplicaSet: object({ remove: list(text), epoch: z.int() }),
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),
+  startRecovery: object({ requestId: text, job: recoveryJob }),
+  cancelRecovery: object({ requestId: text }),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),
   stepDown: object({ as: login, forSeconds: number, catchUpSeconds: number }),

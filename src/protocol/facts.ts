@@ -8,6 +8,7 @@ import type { TlsMode } from '../model/index.ts';
 import type { DataFacts } from './dataDirectory.ts';
 import type { ExposureFacts, Horizons } from './exposure.ts';
 import type { PbmFacts } from './pbm.ts';
+import type { RecoveryReport } from './recovery.ts';
 
 /** The one process an agent supervises for a service. */
 export type ProcessFacts =
@@ -224,6 +225,8 @@ export interface MemberFacts {
   readonly pbm?: PbmFacts;
   /** Absent for older agents, which cannot switch data directories. */
   readonly data?: DataFacts;
+  /** Absent for older agents, which cannot restore snapshots. */
+  readonly recoveries?: readonly RecoveryReport[];
   readonly exposure?: ExposureFacts;
 }
 

@@ -10,6 +10,7 @@ import type { CheckDataCommand } from './dataCheck.ts';
 import type { DataGoal, DiscardDataCommand } from './dataDirectory.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { PbmCommand } from './pbm.ts';
+import type { RecoveryCommand } from './recovery.ts';
 
 export interface Login {
   readonly user: string;
@@ -179,7 +180,12 @@ export type RepairCommand =
       readonly restart: boolean;
     });
 
-export type MemberCommand = DatabaseCommand | RepairCommand | PbmCommand | DiscardDataCommand;
+export type MemberCommand =
+  | DatabaseCommand
+  | RepairCommand
+  | PbmCommand
+  | DiscardDataCommand
+  | RecoveryCommand;
 
 /** `unknown` means sent without a reply; observe before retrying. */
 export type CommandOutcome =
