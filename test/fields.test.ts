@@ -78,6 +78,8 @@ const SAMPLES: Loose = {
   oplogSpan: '1m',
   expireAfter: '1d',
   pointInTime: '2020-01-01T00:00:00Z',
+  seeds: 'db2:27017',
+  defaultWriteConcern: 'majority',
   size: '500Gi',
   spread: 'none',
   start: '04:00',
@@ -160,7 +162,8 @@ function databaseEffect(object: StoredObject): unknown {
     cpus: null,
     volumeBytes: null,
   };
-  const restore = restoreRequest(metadata, cloneSpec(metadata.name, (spec as MongoDBSpec).dataSource!), null);
+  const { dataSource } = spec as MongoDBSpec;
+  const restore = dataSource && restoreRequest(metadata, cloneSpec(metadata.name, dataSource), null);
   const status = {
     members: [{ name: 'router', role: 'router', hostName: 'db1' }],
   } as unknown as MongoDBStatus;
@@ -253,7 +256,16 @@ const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
 
 const SUBJECTS: readonly Subject[] = [
   database({ type: 'Standalone' }),
-  database({ type: 'ReplicaSet', members: 3 }),
+  {
+    ...database({ type: 'ReplicaSet', members: 3 }),
+    variants: [
+      {
+        type: 'ReplicaSet',
+        members: 3,
+        adoption: { seeds: ['db1:27017'], keyFileSecretRef: { name: 'key' } },
+      },
+    ],
+  },
   database(
     {
       type: 'ShardedCluster',

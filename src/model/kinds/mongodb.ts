@@ -3,6 +3,7 @@ import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '
 import { envelope } from '../meta.ts';
 import { DEFAULT_SERIES } from '../series.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
 import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';
 import {
@@ -159,6 +160,12 @@ const replicaSetFields = {
   connectivity: connectivitySchema
     .optional()
     .describe('Addresses that the replica set advertises to external clients.'),
+  replicaSetName: replicaSetNameSchema
+    .optional()
+    .describe('Name of the replica set. Defaults to metadata.name. Immutable.'),
+  adoption: adoptionSchema
+    .optional()
+    .describe('Running replica set to take over instead of creating one. Can be removed once finished.'),
 } as const;
 
 const memberCount = (what: string) =>
@@ -223,6 +230,8 @@ export const anyMongodbSpecSchema = z.strictObject({
   members: replicaSetFields.members.optional(),
   memberConfig: replicaSetFields.memberConfig,
   connectivity: replicaSetFields.connectivity,
+  replicaSetName: replicaSetFields.replicaSetName,
+  adoption: replicaSetFields.adoption,
   shardCount: shardedFields.shardCount.optional(),
   mongodsPerShardCount: shardedFields.mongodsPerShardCount.optional(),
   configServerCount: shardedFields.configServerCount.optional(),

@@ -6,6 +6,7 @@ import type { Warning } from '../problems.ts';
 import { parseBytes } from '../quantity.ts';
 import { compareVersions, seriesOf, upgradePath, upgradeStep } from '../series.ts';
 import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { adoptionChangeProblems } from './adoption.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
@@ -24,7 +25,7 @@ export function changeProblems(before: Loose, after: Loose): Found {
   checkTlsWithMembers(old, next, found.problems);
   checkBackupRemoval(old, next, found.warnings);
   checkOptionChanges(before, after, found);
-  found.problems.push(...kubernetesChangeProblems(before, next));
+  found.problems.push(...kubernetesChangeProblems(before, next), ...adoptionChangeProblems(before, next));
   found.warnings.push(...laterFcvWarnings(before, after));
   return found;
 }

@@ -17,6 +17,7 @@ import {
 } from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
+import { adoptionProblems } from './adoption.ts';
 import { backupPolicyProblems } from './backupRules.ts';
 import { dataAccessProblems } from './dataAccess.ts';
 import { horizonProblems } from './horizons.ts';
@@ -87,7 +88,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkAuthentication(spec, found.problems);
   checkRoles(spec, found.problems);
   checkExposure(spec, found);
-  found.problems.push(...horizonProblems(spec));
+  found.problems.push(...horizonProblems(spec), ...adoptionProblems(spec));
   checkWindows(spec, found.problems);
   checkSingles(spec, found);
   found.problems.push(...kubernetesProblems(document));

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { type DeepReadonly, timestampText } from '../fields.ts';
 import { commonStatus } from '../meta.ts';
 import { DATA_RISK } from '../remedy.ts';
+import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 
 /** Where a member stands in its life. */
@@ -295,6 +296,7 @@ export const mongodbStatusSchema = z.strictObject({
     })
     .optional()
     .describe('Effective grants of spec.dataAccess.'),
+  adoption: adoptionStatusSchema.optional().describe('Progress of spec.adoption.'),
   drills: drillSummarySchema.optional().describe('When a restore was last proven, and the next drill.'),
   planned: z.array(z.string()).optional().describe('Descriptions of the next planned steps.'),
 });

@@ -108,6 +108,9 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
       path: ['reason'],
       error: 'is required: specify the reason for overriding the maintenance windows',
     }),
+  z.strictObject({ type: z.literal('FinishAdoption').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('AbortAdoption').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('ResumeAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
   z.strictObject({
     type: z.literal('StopBalancer').describe(TYPE_TEXT),

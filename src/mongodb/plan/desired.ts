@@ -49,6 +49,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     namespace: metadata.namespace,
     name: metadata.name,
     ...setNameOf(source),
+    ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
     generation: metadata.generation,
     ...(spec.dataSource === undefined ? {} : { clone: true }),
     type: spec.type,
@@ -90,7 +91,8 @@ export function desiredFrom(source: DesiredSource): Desired {
 }
 
 function setNameOf({ metadata, spec }: DesiredSource): Pick<Desired, 'replicaSetName'> {
-  const name = spec.type === 'ShardedCluster' ? undefined : spec.kubernetes?.groups[0]?.replicaSet;
+  const own = spec.type === 'ReplicaSet' ? spec.replicaSetName : undefined;
+  const name = spec.type === 'ShardedCluster' ? undefined : (spec.kubernetes?.groups[0]?.replicaSet ?? own);
   return name === undefined || name === metadata.name ? {} : { replicaSetName: name };
 }
 

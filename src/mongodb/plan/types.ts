@@ -3,6 +3,7 @@
 import type { Result } from '../../base/result.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../model/index.ts';
+import type { AdoptionSpec } from '../../model/kinds/adoption.ts';
 import type { KubernetesSpec, PodProcess } from '../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../model/kinds/mongodbParts.ts';
 import type { Timing } from '../../model/kinds/timing.ts';
@@ -56,6 +57,7 @@ export interface Desired extends DesiredExposure {
   readonly name: string;
   /** The name of an unsharded database's replica set, if it differs from `name`. Read it with `replicaSetName`. */
   readonly replicaSetName?: string;
+  readonly adoption?: AdoptionSpec;
   readonly generation: number;
   readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
   readonly platform: MongoDBSpec['platform'];

@@ -1,0 +1,108 @@
+/** The takeover of a replica set that Belay did not create. */
+import { z } from 'zod';
+import { LAST_PORT } from '../../base/address.ts';
+import type { Problem } from '../../base/error.ts';
+import { checkedText, type DeepReadonly, secretKeyReference } from '../fields.ts';
+import { isIpv6 } from '../network.ts';
+import { booleanAt, isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
+import { seriesOf } from '../series.ts';
+
+export const replicaSetNameSchema = checkedText('rs0', (text) =>
+  /^[^/\p{Cc}]{1,255}$/u.test(text) ? undefined : 'must have 1 to 255 characters, and no slash',
+);
+
+export const hostPortText = (): z.ZodString =>
+  checkedText('db1.example.com:27017', (text) => {
+    const [, ipv6, port] = /^(?:\[(.+)\]|[\w.-]{1,253}):(\d{1,5})$/.exec(text) ?? [];
+    const valid = Number(port) > 0 && Number(port) <= LAST_PORT && (ipv6 === undefined || isIpv6(ipv6));
+    return valid ? undefined : 'must be a host and a port, such as "db1.example.com:27017"';
+  });
+
+export const adoptionSchema = z.strictObject({
+  seeds: z
+    .array(hostPortText())
+    .min(1, { error: 'must list at least one member' })
+    .max(50, { error: 'can list at most 50 members' })
+    .describe(
+      'Existing members as host:port. The first healthy one stays until belay adopt finish, so start with those in your connection strings.',
+    ),
+  keyFileSecretRef: secretKeyReference('keyfile').describe(
+    'Secret with the content of the existing keyfile.',
+  ),
+  defaultWriteConcern: z
+    .literal([1, 'majority'], { error: 'must be 1 or majority' })
+    .optional()
+    .describe(
+      'Default write concern to set: 1 or majority. If omitted, the current one is kept, and made explicit if removing an arbiter would change it.',
+    ),
+});
+export type AdoptionSpec = DeepReadonly<z.output<typeof adoptionSchema>>;
+
+export const ADOPTION_STAGES = [
+  'Checking',
+  'Moving',
+  'AwaitingFinish',
+  'Finishing',
+  'Finished',
+  'Aborting',
+  'Aborted',
+] as const;
+export type AdoptionStage = (typeof ADOPTION_STAGES)[number];
+
+export const adoptionStatusSchema = z.strictObject({
+  stage: z.enum(ADOPTION_STAGES).describe('Stage of the adoption. During Checking, the set is unchanged.'),
+  externalMembers: z
+    .array(z.string())
+    .describe('Members of the replica set that Belay does not run, as host:port.'),
+  clients: z
+    .array(
+      z.strictObject({
+        address: z.string().describe('IP address of the client.'),
+        application: z.string().optional().describe('Application or driver name that the client sent.'),
+        connected: z.boolean().describe('False if it connected in the last hour and has disconnected.'),
+      }),
+    )
+    .optional()
+    .describe('Clients of the seed during AwaitingFinish. Absent if the seed does not respond.'),
+});
+
+export function adoptionProblems(spec: Loose): readonly Problem[] {
+  const elsewhere = (textAt(spec, 'platform') ?? 'hosts') !== 'hosts';
+  const problems = ['replicaSetName', 'adoption']
+    .filter((field) => elsewhere && spec[field] !== undefined)
+    .map((field) => ({ path: `spec.${field}`, message: 'is supported only on platform hosts' }));
+  if (isMap(spec['adoption']) && spec['dataSource'] !== undefined)
+    problems.push({
+      path: 'spec.adoption',
+      message: 'cannot be combined with spec.dataSource: an adopted database keeps its data',
+    });
+  return problems;
+}
+
+/** External members share the replica set until the adoption ends, and Belay cannot change them. */
+export function adoptionChangeProblems(before: Loose, next: Loose): readonly Problem[] {
+  const old = mapAt(before, 'spec');
+  const problems: Problem[] = [];
+  const refuse = (field: string, message: string): void =>
+    void problems.push({ path: `spec.${field}`, message });
+  const [was, is] = [old, next].map(
+    (spec) => textAt(spec, 'replicaSetName') ?? textAt(before, 'metadata', 'name'),
+  );
+  if (was !== is) refuse('replicaSetName', `cannot be changed once created (currently ${was})`);
+  if (old['adoption'] === undefined) {
+    if (next['adoption'] !== undefined)
+      refuse('adoption', 'cannot be added to an existing database; adopt the replica set under a new name');
+    return problems;
+  }
+  const stage = textAt(before, 'status', 'adoption', 'stage') ?? 'Checking';
+  if (stage === 'Finished') return problems;
+  const until = 'until the adoption ends with belay adopt finish or belay adopt abort';
+  if (next['adoption'] === undefined) refuse('adoption', `cannot be removed ${until}`);
+  if (booleanAt(next, 'suspend') === true) refuse('suspend', `cannot be set ${until}`);
+  if (stage === 'Checking') return problems;
+  const mode = ['security', 'tls', 'mode'];
+  if (valueAt(old, mode) !== valueAt(next, mode)) refuse(mode.join('.'), `cannot be changed ${until}`);
+  if (seriesOf(textAt(old, 'version') ?? '') !== seriesOf(textAt(next, 'version') ?? ''))
+    refuse('version', `cannot change to another release series ${until}`);
+  return problems;
+}
