@@ -6,6 +6,7 @@ import type { MemberFacts } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
 import { containerMemory, withContainerCache } from './config/containerMemory.ts';
 import { renderConfig } from './config/render.ts';
+import { keysOf } from './database/mongo.ts';
 import { printOf } from './database/served.ts';
 import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from './files.ts';
 import type { Inventory, ServiceRecord } from './host/inventory.ts';
@@ -65,7 +66,7 @@ export function certificateOf(snapshot: MemberGoalConfig): MemberFacts['certific
 export function redactSecrets(snapshot: MemberGoalConfig | null, message: string): string {
   if (!snapshot) return message;
   const logins = [snapshot.monitor, snapshot.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);
-  const secrets = [snapshot.keyFile.reveal().trim(), ...logins];
+  const secrets = [snapshot.keyFile.reveal().trim(), ...keysOf(snapshot), ...logins];
   return secrets
     .filter((text) => text !== '')
     .reduce((text, hidden) => text.replaceAll(hidden, '***'), message);

@@ -5,6 +5,7 @@ import { type Document, MongoClient, type MongoClientOptions, MongoServerError }
 import type { Clock } from '../../base/clock.ts';
 import { Secret } from '../../base/secret.ts';
 import { HOUR, type Millis } from '../../base/units.ts';
+import { parseKeyfile } from '../../model/keyfile.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Refusal, refused } from '../commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from '../limits.ts';
@@ -36,12 +37,19 @@ interface PeerEndpoint extends Tls {
   readonly peer: string;
 }
 
-/** The keyfile credentials with which members authenticate to each other. */
-export const internalLogin = ({ keyFile }: MemberGoalConfig): Login => ({
-  user: '__system',
-  db: 'local',
-  password: new Secret(keyFile.reveal().replace(/\s/g, '')),
-});
+export function keysOf({ keyFile }: MemberGoalConfig): readonly string[] {
+  const keys = parseKeyfile(keyFile.reveal());
+  return keys.ok ? keys.value : [keyFile.reveal().trim()];
+}
+
+/**
+ * The keyfile credentials with which members authenticate to each other. The member's own process accepts every key
+ * of its config. Late in a rotation, a peer accepts only the second, which the next `attempt` uses.
+ */
+export function internalLogin(config: MemberGoalConfig, attempt = 0): Login {
+  const keys = keysOf(config);
+  return { user: '__system', db: 'local', password: new Secret(keys[attempt % keys.length] ?? '') };
+}
 
 /** Nothing here waits long: the process is on this machine. */
 const SELECTION: Millis = 3_000;

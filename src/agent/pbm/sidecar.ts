@@ -63,6 +63,8 @@ export class Sidecar {
   #refreshing: Promise<void> = Promise.resolve();
   #ticking: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
+  /** Selects the key of the keyfile. */
+  #failedConnections = 0;
   #connection: { readonly key: string; readonly client: MongoClient } | null = null;
   #primary: string | null = null;
   #reported: PbmFacts | null = null;
@@ -200,13 +202,15 @@ export class Sidecar {
       this.#primary === null
         ? local
         : { peer: this.#primary, caPem: local.caPem, ...clientCertificate(config) };
-    const key = JSON.stringify(endpoint);
+    const key = JSON.stringify([endpoint, config.keyFile.reveal()]);
     if (this.#connection?.key === key) return this.#connection.client;
     dropClient(this.#connection?.client ?? null);
-    const client = openClient(endpoint, internalLogin(config));
+    const client = openClient(endpoint, internalLogin(config, this.#failedConnections));
     // A client whose first connection fails closes its topology and never reconnects.
     client.once('topologyClosed', () => {
-      if (this.#connection?.client === client) this.#connection = null;
+      if (this.#connection?.client !== client) return;
+      this.#connection = null;
+      this.#failedConnections++;
     });
     this.#connection = { key, client };
     return client;
@@ -215,7 +219,7 @@ export class Sidecar {
   #connect(peer: string): MongoClient {
     const config = this.#options.config();
     if (config === null) throw new Error('the member has no configuration');
-    return openClient({ ...endpointOf(config), peer }, internalLogin(config));
+    return openClient({ ...endpointOf(config), peer }, internalLogin(config, this.#failedConnections));
   }
 
   async #readInventory(): Promise<PbmInventory | null> {

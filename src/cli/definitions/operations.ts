@@ -146,7 +146,7 @@ type MakeOperation = (
 ) => Command;
 
 function rotateVerbs(program: Command, operation: MakeOperation): Command {
-  const rotate = program.command('rotate').description('rotate passwords or certificates');
+  const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
   examples(
     operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
       type: 'RotateUsers',
@@ -160,6 +160,12 @@ function rotateVerbs(program: Command, operation: MakeOperation): Command {
       type: 'RotateTLS',
     })),
     'belay rotate tls orders',
+  );
+  examples(
+    operation(rotate, 'keyfile <name>', "replace the members' shared key, in two rolling restarts", () => ({
+      type: 'RotateKeyfile',
+    })),
+    'belay rotate keyfile orders',
   );
   return rotate;
 }

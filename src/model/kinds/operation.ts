@@ -51,6 +51,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     type: z.literal('RotateTLS').describe(TYPE_TEXT),
     ...target,
   }),
+  z.strictObject({ type: z.literal('RotateKeyfile').describe(TYPE_TEXT), ...target }),
   z.strictObject({
     type: z.literal('RaiseFCV').describe(TYPE_TEXT),
     ...target,
@@ -135,6 +136,7 @@ export const KUBERNETES_OPERATIONS = [
   'ForceReconfig',
   'RaiseFCV',
   'RotateUsers',
+  'RotateKeyfile',
   'OverrideWindows',
   'StartBalancer',
   'StopBalancer',

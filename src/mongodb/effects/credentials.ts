@@ -10,6 +10,7 @@ import { remembered } from '../../base/memo.ts';
 import { Secret } from '../../base/secret.ts';
 import { DAY, type Millis } from '../../base/units.ts';
 import { isDnsName, SYSTEM_USERNAMES } from '../../model/index.ts';
+import { parseKeyfile, renderKeyfile } from '../../model/keyfile.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
@@ -21,10 +22,12 @@ import {
   type OwnerMarker,
   serviceHostname,
 } from '../plan/index.ts';
+import { IMPORTED_KEY, ORIGINAL_KEY } from '../plan/keyIds.ts';
 import { requiredNames } from '../plan/tls/names.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
   clusterSecrets,
+  importedKeySecret,
   keyFileSecret,
   memberCertificateSecret,
   ownerKeySecret,
@@ -81,12 +84,39 @@ export class Credentials {
     return this.#secrets.ensure(name, newPassword);
   }
 
-  /** Each data generation has its own key, so that members of different ones cannot connect to each other. */
-  async keyFile(uid: string, generation = 0): Promise<Secret<string>> {
-    const key = await this.#existing(keyFileSecret(uid));
-    return generation === 0
-      ? key
-      : new Secret(createHmac('sha512', key.reveal()).update(`generation ${generation}`).digest('hex'));
+  /** Each data generation has its own keys, so that members of different ones cannot connect to each other. */
+  async keyFile(
+    uid: string,
+    generation = 0,
+    ids: readonly string[] = [ORIGINAL_KEY],
+  ): Promise<Secret<string>> {
+    const keys = await Promise.all(ids.map((id) => this.#key(uid, id)));
+    const texts = keys.map((key) =>
+      (generation === 0 ? key : derive(key, `generation ${generation}`)).reveal(),
+    );
+    return new Secret(renderKeyfile(texts));
+  }
+
+  /** A rotated key is derived, so a store that was restored from before the rotation still has it. */
+  async #key(uid: string, id: string): Promise<Secret<string>> {
+    if (id === ORIGINAL_KEY) return this.#existing(keyFileSecret(uid));
+    if (id === IMPORTED_KEY) return this.importedKey(uid);
+    return derive(await this.#existing(ownerKeySecret(uid)), `keyfile ${id}`);
+  }
+
+  /** Stores the key of an adopted replica set. Of two keys it takes the last, which a rotation would keep. */
+  async importKey(uid: string, keyfile: Secret<string>): Promise<void> {
+    const keys = parseKeyfile(keyfile.reveal());
+    if (!keys.ok)
+      throw new BelayError('Invalid', `the keyfile of the external replica set ${keys.error}`, {
+        retry: 'later',
+        fix: 'put the content of the file that security.keyFile names into its Secret',
+      });
+    await this.#secrets.put(importedKeySecret(uid), new Secret(keys.value.at(-1) ?? keys.value[0]));
+  }
+
+  importedKey(uid: string): Promise<Secret<string>> {
+    return this.#existing(importedKeySecret(uid));
   }
 
   async login(uid: string, user: SystemUsername = USER_ADMIN): Promise<Login> {
@@ -278,6 +308,9 @@ export class Credentials {
     return clusterSecrets(uid);
   }
 }
+
+const derive = (key: Secret<string>, purpose: string): Secret<string> =>
+  new Secret(createHmac('sha512', key.reveal()).update(purpose).digest('hex'));
 
 /** The subject alternative names of a member's certificate. */
 export function certificateNames(desired: Desired, member: MemberState): readonly string[] {

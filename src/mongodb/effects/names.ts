@@ -27,7 +27,9 @@ export const clusterSecrets = (uid: string): string => `clusters/${uid}/`;
 export const DATABASE_CAS = 'database-cas/';
 export const databaseCaSecrets = (uid: string): string => `${DATABASE_CAS}${uid}/`;
 export const keyFileSecret = (uid: string): string => `clusters/${uid}/keyfile`;
-/** HMAC key behind the owner markers. */
+/** The key that an adopted replica set had. */
+export const importedKeySecret = (uid: string): string => `clusters/${uid}/imported-key`;
+/** HMAC key behind the owner markers and the rotated keyfile keys. It never leaves the control plane. */
 export const ownerKeySecret = (uid: string): string => `clusters/${uid}/owner-key`;
 export const systemPasswordSecret = (uid: string, user: string): string => `clusters/${uid}/users/${user}`;
 /** Prefix of the passwords staged during a rotation. */

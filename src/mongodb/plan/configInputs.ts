@@ -3,6 +3,7 @@
 import { cacheGb } from '../../model/cacheSize.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
+import { fingerprintKeys, keysOf } from './keyIds.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
 import {
   type ComponentKey,
@@ -19,8 +20,10 @@ export { cacheGb };
 /** Excludes the member count, so that scaling restarts no member, and the version, which is rolled out separately. */
 export function configFingerprint(
   desired: Pick<Desired, 'tlsMode' | 'mongodConfig' | 'certificateDomains' | 'memoryBytes' | 'cpus'>,
+  keys: readonly string[] = keysOf({}),
 ): string {
   return stable({
+    keys: fingerprintKeys(keys),
     tlsMode: desired.tlsMode,
     config: desired.mongodConfig,
     domains: [...desired.certificateDomains].sort(),
@@ -67,7 +70,7 @@ export function nextTlsMode(current: readonly TlsMode[], wanted: TlsMode): TlsMo
  * may need reverting (`stuck`).
  */
 export function goalOf(
-  state: Pick<State, 'members' | 'replicaSets'>,
+  state: Pick<State, 'members' | 'replicaSets' | 'keyfile'>,
   desired: Desired,
   stuck = false,
   settling = false,
@@ -82,31 +85,38 @@ export function goalOf(
     underWay && together && !stuck && current[0] !== undefined
       ? current[0]
       : nextTlsMode(current, desired.tlsMode);
+  const phase = { tlsMode, keys: keysOf(state) };
   return {
     tlsMode,
-    hash: hashOf(desired, { role: 'replicaSet' }, tlsMode),
+    hash: hashOf(desired, { role: 'replicaSet' }, phase),
     ...(desired.sharded === null
       ? {}
-      : { roles: roleHashes(state, desired, tlsMode), ...shardHashes(desired, tlsMode) }),
+      : { roles: roleHashes(state, desired, phase), ...shardHashes(desired, phase) }),
   };
+}
+
+/** The settings that change in several rollouts, so that any two members can always connect. */
+interface Phase {
+  readonly tlsMode: TlsMode;
+  readonly keys: readonly string[];
 }
 
 /** The routers' fingerprint includes the list of config servers. */
 function roleHashes(
   state: Pick<State, 'members' | 'replicaSets'>,
   desired: Desired,
-  tlsMode: TlsMode,
+  phase: Phase,
 ): NonNullable<Goal['roles']> {
   return {
-    configServer: hashOf(desired, { role: 'configServer' }, tlsMode),
-    shardServer: hashOf(desired, { role: 'shardServer' }, tlsMode),
-    router: `${hashOf(desired, { role: 'router' }, tlsMode)} ${configServerList(state) ?? ''}`,
+    configServer: hashOf(desired, { role: 'configServer' }, phase),
+    shardServer: hashOf(desired, { role: 'shardServer' }, phase),
+    router: `${hashOf(desired, { role: 'router' }, phase)} ${configServerList(state) ?? ''}`,
   };
 }
 
-function shardHashes(desired: Desired, tlsMode: TlsMode): Pick<Goal, 'shards'> {
+function shardHashes(desired: Desired, phase: Phase): Pick<Goal, 'shards'> {
   const hash = (shardIndex: number | null): string =>
-    hashOf(desired, { role: 'shardServer', shardIndex }, tlsMode);
+    hashOf(desired, { role: 'shardServer', shardIndex }, phase);
   const different = Object.keys(desired.sharded?.overrides ?? {})
     .map(Number)
     .filter((index) => hash(index) !== hash(null));
@@ -114,14 +124,14 @@ function shardHashes(desired: Desired, tlsMode: TlsMode): Pick<Goal, 'shards'> {
 }
 
 /** Memoized, because every reconcile needs it and `desired` is immutable. */
-function hashOf(desired: Desired, of: ComponentKey, tlsMode: TlsMode): string {
+function hashOf(desired: Desired, of: ComponentKey, { tlsMode, keys }: Phase): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys}`;
   const there = known.get(key);
   if (there !== undefined) return there;
   const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
-  const hash = configFingerprint({ ...desired, tlsMode, mongodConfig, memoryBytes, cpus });
+  const hash = configFingerprint({ ...desired, tlsMode, mongodConfig, memoryBytes, cpus }, keys);
   known.set(key, hash);
   return hash;
 }

@@ -52,6 +52,7 @@ export type Reason =
   | 'QuorumLost'
   | 'VolumeGrowth'
   | 'PasswordRotation'
+  | 'KeyfileRotation'
   | 'FcvRequested'
   | 'CertificateRotation'
   | 'CertificateExpiring'

@@ -15,6 +15,7 @@ import type { CaInfo } from '../../protocol/trust.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
+import type { KeyfileState } from './keyIds.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
 import type { MemberDamage } from './repair/types.ts';
 import type { RestoreRequest, RestoreState } from './restore/types.ts';
@@ -302,6 +303,8 @@ export interface State extends ExposureState {
   /** By replica set or router group. Indexes are never reused. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;
   readonly credentialsReady: boolean;
+  /** Absent while the members have the original key. */
+  readonly keyfile?: KeyfileState;
   readonly members: readonly MemberState[];
   readonly replicaSets: readonly ReplicaSetState[];
   readonly pending: readonly PendingOperation[];
@@ -382,6 +385,7 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  | { readonly kind: 'RotateKeyfile' }
   /** A Replace in pods. */
   | { readonly kind: 'ReplaceVolume'; readonly hostname: string }
   /** `before`: the members' certificate fingerprints at the start. */

@@ -19,6 +19,7 @@ import {
   runsAssignedConfig,
   views,
 } from './interpret.ts';
+import { updateKeyfile } from './keyfile.ts';
 import { updateReplacements } from './membership/replacements.ts';
 import { holdsMembership, updateOperations } from './operations/index.ts';
 import { runningWork } from './operations/running.ts';
@@ -90,6 +91,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateReplicaSets(next, observed);
   next = updateRepairs(next, desired, observed, now);
   if (!isSwitchingData(next)) next = updateReplacements(next, observed);
+  next = updateKeyfile(next, observed);
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
   next = updateScramSha1(next, desired);

@@ -31,6 +31,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
         <Menu.Dropdown>
           {item('Restart', 'Rolling restart')}
           {item('RotateUsers', 'Rotate system passwords')}
+          {item('RotateKeyfile', 'Rotate the keyfile')}
           {status?.balancer === 'on' && item('StopBalancer', 'Stop the balancer')}
           {status?.balancer === 'off' && item('StartBalancer', 'Start the balancer')}
           {edit && (

@@ -13,6 +13,7 @@ import {
   type MemberGoalConfig,
   type MemberState,
 } from '../../plan/index.ts';
+import { keysIn, keysOf } from '../../plan/keyIds.ts';
 import type { MemberCertificate } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';
@@ -39,7 +40,7 @@ export async function publish(
   const target = member(work, name);
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
-    credentials.keyFile(state.uid, state.restore?.generation),
+    credentials.keyFile(state.uid, state.restore?.generation, own ? keysIn(own.hash) : keysOf(state)),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {
@@ -116,7 +117,7 @@ export async function giveLogins(work: Work, name: string, configVersion: number
   const [certificate, keyFile, logins] = await Promise.all([
     (await work.certificates.prepare(work, work.reading, target)) ??
       credentials.certificateInUse(state.uid, name),
-    credentials.keyFile(state.uid, state.restore?.generation),
+    credentials.keyFile(state.uid, state.restore?.generation, keysOf(state)),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {

@@ -33,6 +33,7 @@ import { RAISE_FCV } from './raiseFcv.ts';
 import { REPLACE } from './replace.ts';
 import { RESTART } from './restart.ts';
 import { RESYNC } from './resync.ts';
+import { ROTATE_KEYFILE } from './rotateKeyfile.ts';
 import { ROTATE_TLS } from './rotateTls.ts';
 import { ROTATE_USERS } from './rotateUsers.ts';
 import type { OperationRule } from './rule.ts';
@@ -43,6 +44,7 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   Restart: RESTART,
   RotateTLS: ROTATE_TLS,
   RotateUsers: ROTATE_USERS,
+  RotateKeyfile: ROTATE_KEYFILE,
   Replace: REPLACE,
   Move: MOVE,
   Resync: RESYNC,

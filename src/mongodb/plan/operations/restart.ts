@@ -14,8 +14,7 @@ export const RESTART: OperationRule = {
   refuse: (input, request) => {
     const unknown = wanted(request).filter((name) => !input.state.members.some((m) => m.name === name));
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
-    const never = indispensable(input, wanted(request));
-    return never === null ? null : `${never.by}: ${blockText(input, never)}`;
+    return restartRefusal(input, wanted(request));
   },
   waitFor: () => null,
   begin: ({ state }, request) => {
@@ -40,17 +39,17 @@ export const RESTART: OperationRule = {
 };
 
 /**
- * The block for the first member that the spec never allows to restart. Current health is ignored, because a member may
- * recover.
+ * Why the spec never allows one of these members to restart, or one of all if none is named. Current health is ignored,
+ * because a member may recover.
  */
-function indispensable(input: PlannerInput, names: readonly string[]): ReturnType<typeof restartBlock> {
+export function restartRefusal(input: PlannerInput, names: readonly string[]): string | null {
   for (const view of input.all) {
     const { name, replicaSet } = view.member;
     const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
     const asked = names.length === 0 || names.includes(name);
     if (!asked) continue;
     const never = restartBlock(input, view, members);
-    if (never !== null) return never;
+    if (never !== null) return `${never.by}: ${blockText(input, never)}`;
   }
   return null;
 }

@@ -24,6 +24,7 @@ import {
   runsAssignedConfig,
   stateOf,
 } from '../interpret.ts';
+import { keysIn, keysOf } from '../keyIds.ts';
 import {
   act,
   backingOff,
@@ -439,7 +440,10 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
   return act(reason, [step], `${member.name}: ${what} ${role}`);
 }
 
-function reloadPurpose({ goal }: State, { activated }: MemberState, reason: Reason): string {
+function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
+  const { goal } = state;
+  if (reason === 'KeyfileRotation')
+    return keysOf(state).length > 1 ? 'add the new key on' : 'remove the unused key on';
   if (goal !== null && activated !== null && activated.tlsMode !== goal.tlsMode)
     return `TLS ${activated.tlsMode} → ${goal.tlsMode} on`;
   return reason === 'RestartRequested' ? 'requested restart of' : 'apply the new configuration to';
@@ -455,7 +459,9 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
   if (need === 'certificate') return certificateReason(input, member);
   const { goal } = input.state;
   if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
-  return member.activated?.tlsMode !== input.state.goal?.tlsMode ? 'TlsChanged' : 'ConfigurationChanged';
+  if (member.activated?.tlsMode !== goal?.tlsMode) return 'TlsChanged';
+  const sameKeys = keysIn(member.activated?.configHash ?? '').join() === keysOf(input.state).join();
+  return sameKeys ? 'ConfigurationChanged' : 'KeyfileRotation';
 }
 
 /** Rotates the certificate without a restart, one member at a time. */

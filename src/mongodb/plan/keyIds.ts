@@ -1,0 +1,25 @@
+/** Identifies the keys of a keyfile. The id of a rotated key is the uid of its operation. */
+
+/** Generated with the database. */
+export const ORIGINAL_KEY = 'original';
+/** The key that an adopted replica set had. */
+export const IMPORTED_KEY = 'imported';
+
+export interface KeyfileState {
+  /** The keys of every config that is sent now: one, or the old and the new one. */
+  readonly keys: readonly string[];
+  /** Members that Belay does not manage need the old key. */
+  readonly hold?: true;
+}
+
+export const keysOf = ({ keyfile }: { readonly keyfile?: KeyfileState | undefined }): readonly string[] =>
+  keyfile?.keys ?? [ORIGINAL_KEY];
+
+/** The `keys` of a config fingerprint. The original key is left out, as in the fingerprints of earlier releases. */
+export const fingerprintKeys = (keys: readonly string[]): readonly string[] | undefined =>
+  keys.join() === ORIGINAL_KEY ? undefined : keys;
+
+export function keysIn(fingerprint: string): readonly string[] {
+  const json = /^\{.*\}/s.exec(fingerprint)?.[0] ?? '{}';
+  return (JSON.parse(json) as { readonly keys?: readonly string[] }).keys ?? [ORIGINAL_KEY];
+}

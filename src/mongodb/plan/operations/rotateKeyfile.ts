@@ -1,0 +1,53 @@
+import { hasKeys, withKeys } from '../keyfile.ts';
+import { keysOf } from '../keyIds.ts';
+import { restartRefusal } from './restart.ts';
+import type { OperationRule } from './rule.ts';
+
+/**
+ * RotateKeyfile adds a key to the goal. The rollout and `updateKeyfile` do the rest, even if a restore supersedes the
+ * operation.
+ */
+export const ROTATE_KEYFILE: OperationRule = {
+  refuse: (input) => {
+    if (input.state.keyfile?.hold)
+      return 'the external members need the current key; finishing the adoption rotates it';
+    // These agents would take the list of keys for one password.
+    const old = input.all.find(({ facts }) => facts !== null && facts.data === undefined);
+    return old === undefined
+      ? restartRefusal(input, [])
+      : `the agent of ${old.member.name} does not support two keys; upgrade it first`;
+  },
+  waitFor: ({ state, all }) => {
+    const keys = keysOf(state);
+    // A keyfile holds at most two keys.
+    if (keys.length > 1) return 'the previous rotation has not finished';
+    const late = all.find((view) => !hasKeys(view, keys));
+    return late === undefined
+      ? null
+      : `${late.member.name} is not running with the current key; wait for it, or repair or replace it`;
+  },
+  begin: ({ state }, { uid }) => ({
+    begun: { members: state.members.map(({ name }) => name), work: { kind: 'RotateKeyfile' } },
+    state: withKeys(state, [...keysOf(state), uid]),
+  }),
+  progress: ({ state, all }, { uid, members }) => {
+    const keys = keysOf(state);
+    const removing = keys.length === 1;
+    const pending = all
+      .filter((view) => !hasKeys(view, keys) && !(removing && view.member.excluded))
+      .map(({ member }) => member.name);
+    const completed = removing ? members.filter((name) => !pending.includes(name)) : [];
+    const percent = Math.round((removing ? 100 : 50) - (50 * pending.length) / Math.max(1, all.length));
+    if (!keys.includes(uid))
+      return { completed: [], ended: { state: 'Failed', message: 'the members report a later key' } };
+    const succeeded = { state: 'Succeeded', message: 'every member has only the new key' } as const;
+    return { completed, percent, ended: removing && pending.length === 0 ? succeeded : null };
+  },
+  cancel: ({ state }) => {
+    const keys = keysOf(state);
+    return keys.length === 1
+      ? 'the old key is being removed, so the rotation must finish'
+      : withKeys(state, keys.slice(0, 1));
+  },
+  movesMembers: false,
+};
