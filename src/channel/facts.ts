@@ -149,6 +149,7 @@ const host = object({
   backups: z.enum(['supported', 'simulated']).exactOptional(),
   unusable: list(text).exactOptional(),
   confinesPbm: flag.exactOptional(),
+  snapshots: flag.exactOptional(),
   warnings: list(object({ code: text, message: text, fix: text })).exactOptional(),
   installable: list(text).nullable().exactOptional(),
   labels: z.record(text, text),

@@ -8,6 +8,8 @@ import type {
   StorageCommand,
   StorageResult,
 } from '../protocol/pbm.ts';
+import type { SnapshotRepository } from '../protocol/snapshot.ts';
+import { snapshotMetadata, snapshotName, snapshotProgress, snapshotSource } from './snapshot.ts';
 import { flag, list, number, object, secretText, text, union } from './wire.ts';
 
 const optionalText = text.exactOptional();
@@ -41,11 +43,22 @@ export const storage = union<PbmStorage, 'type'>('type', {
   }),
 });
 
+export const snapshotRepository: z.ZodType<SnapshotRepository> = object({ storage, password: secretText });
+const snapshots = object({ password: secretText.exactOptional() }).exactOptional();
+
 export const pbmJob = union<PbmJob>('kind', {
+  snapshot: object({
+    name: snapshotName,
+    repository: snapshotRepository,
+    source: snapshotSource,
+    interrupts: flag,
+    readData: flag,
+  }),
   configure: object({
     storage,
     pitr: object({ enabled: flag, oplogSpanMin: number.exactOptional(), compression: optionalText }),
     resync: flag.exactOptional(),
+    oplogOnly: object({ restart: flag, base: name.exactOptional() }).exactOptional(),
   }),
   setPitr: object({ enabled: flag }),
   addProfile: object({ name, storage }),
@@ -57,7 +70,7 @@ export const pbmJob = union<PbmJob>('kind', {
     compression: optionalText,
   }),
   deleteBackup: object({ name }),
-  deletePitr: object({ olderThan: number.exactOptional() }),
+  deletePitr: object({ olderThan: number.exactOptional(), snapshot: flag.exactOptional() }),
   restore: object({
     backup: name,
     time: number.exactOptional(),
@@ -70,7 +83,7 @@ export const pbmJob = union<PbmJob>('kind', {
 
 export const storageCommand = union<StorageCommand>('kind', {
   check: object({ storage }),
-  list: object({ storage }),
+  list: object({ storage, snapshots }),
   verify: object({
     storage,
     backup: name,
@@ -78,8 +91,8 @@ export const storageCommand = union<StorageCommand>('kind', {
     namespaces: list(text).exactOptional(),
     skipChecks: flag.exactOptional(),
   }),
-  deleteBackup: object({ storage, backup: name }),
-  purge: object({ storage }),
+  deleteBackup: object({ storage, snapshots, backup: name }),
+  purge: object({ storage, snapshots }),
 });
 
 const STATES = ['running', 'succeeded', 'failed', 'cancelled'] as const;
@@ -98,6 +111,7 @@ const backup = object({
   mongodbVersion: text,
   fcv: text,
   replicaSets: list(object({ name: text, configServer: flag })),
+  snapshot: snapshotMetadata.exactOptional(),
 });
 
 const node = object({ replicaSet: text, host: text, ok: flag, error: optionalText });
@@ -125,6 +139,7 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
       name: optionalText,
       message: text,
       backup: backup.exactOptional(),
+      progress: snapshotProgress.exactOptional(),
     }),
   ),
   inventory: object({

@@ -195,6 +195,7 @@ const command = union<MemberCommand>('kind', {
   pbmGoal: object({ goal: pbmGoal }),
   pbmStart: object({ requestId: text, job: pbmJob }),
   pbmCancel: object({ requestId: text }),
+  pbmLock: object({ requestId: text }),
   checkData: object({
     as: login,
     requestId: text,

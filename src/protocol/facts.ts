@@ -285,6 +285,8 @@ export interface HostFacts {
   readonly unusable?: readonly string[];
   /** The agent knows `PbmGoal.storagePaths`. */
   readonly confinesPbm?: boolean;
+  /** The agent takes, lists and deletes snapshots. */
+  readonly snapshots?: boolean;
   readonly warnings?: readonly HostWarning[];
   readonly labels: Readonly<Record<string, string>>;
   /** The agent's certificate and CA bundle. Absent for older agents. */

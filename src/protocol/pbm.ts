@@ -1,6 +1,7 @@
 /** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
+import type { SnapshotJob, SnapshotMetadata, SnapshotProgress } from './snapshot.ts';
 
 /** Versioned separately from the member's config. A change never restarts mongod. */
 export interface PbmGoal {
@@ -48,6 +49,7 @@ export type PbmStorage =
 
 /** Work that the agent journals and then runs in the background, one job at a time per member. */
 export type PbmJob =
+  | SnapshotJob
   | {
       /** Replaces PBM's config. If the storage changes, or with `resync`, it ends when the resync has ended. */
       readonly kind: 'configure';
@@ -58,6 +60,13 @@ export type PbmJob =
         readonly compression?: string;
       };
       readonly resync?: boolean;
+      /** Saves the oplog without a base backup of PBM's. When the job ends, every later write will be saved. */
+      readonly oplogOnly?: {
+        /** The data was restored, so the saved oplog must not be continued. */
+        readonly restart: boolean;
+        /** A backup of PBM's to continue from, if no saved oplog follows it yet. */
+        readonly base?: string;
+      };
     }
   /** Turning it off ends when oplog slicing has stopped. */
   | { readonly kind: 'setPitr'; readonly enabled: boolean }
@@ -74,7 +83,12 @@ export type PbmJob =
   /** Succeeds if PBM does not know the backup. */
   | { readonly kind: 'deleteBackup'; readonly name: string }
   /** Deletes oplog chunks on the main storage, all of them without `olderThan`. */
-  | { readonly kind: 'deletePitr'; readonly olderThan?: Millis }
+  | {
+      readonly kind: 'deletePitr';
+      readonly olderThan?: Millis;
+      /** `olderThan` is the time of a snapshot, which PBM does not know. The chunk that contains it stays. */
+      readonly snapshot?: boolean;
+    }
   | {
       readonly kind: 'restore';
       readonly backup: string;
@@ -95,7 +109,9 @@ export type PbmCommand =
   /** For a member of the replica set, or of the config servers. A known `requestId` is never run again. */
   | { readonly kind: 'pbmStart'; readonly requestId: string; readonly job: PbmJob }
   /** Cancels a queued job or a running backup. An unknown `requestId` is recorded as cancelled, so it cannot start later. */
-  | { readonly kind: 'pbmCancel'; readonly requestId: string };
+  | { readonly kind: 'pbmCancel'; readonly requestId: string }
+  /** Lets a snapshot in the stage `awaitingLock` lock its member. */
+  | { readonly kind: 'pbmLock'; readonly requestId: string };
 
 export interface PbmRequest {
   readonly id: string;
@@ -109,6 +125,8 @@ export interface PbmRequest {
   readonly message: string;
   /** The result of a backup job. */
   readonly backup?: PbmBackup;
+  /** Of a running snapshot. */
+  readonly progress?: SnapshotProgress;
 }
 
 export interface PbmBackup {
@@ -128,6 +146,8 @@ export interface PbmBackup {
   readonly mongodbVersion: string;
   readonly fcv: string;
   readonly replicaSets: readonly { readonly name: string; readonly configServer: boolean }[];
+  /** Present if `type` is `snapshot`. PBM's inventory has none. */
+  readonly snapshot?: SnapshotMetadata;
 }
 
 /** Oplog without a gap on every replica set. A time is restorable if `start <= base.restoreTo < time <= end`. */
@@ -193,7 +213,11 @@ export interface PbmFacts {
 }
 
 /** Direct access to a storage from a host. Needs neither a database nor PBM. All are idempotent. */
-export type StorageCommand = { readonly storage: PbmStorage } & (
+export type StorageCommand = {
+  readonly storage: PbmStorage;
+  /** The directory has snapshots, which an older agent would overlook. With the password, `list` also checks their data. */
+  readonly snapshots?: { readonly password?: Secret<string> };
+} & (
   | /** Writes, reads, lists and deletes a small file. */ { readonly kind: 'check' }
   /** Finds PBM directories at or below the prefix. */
   | { readonly kind: 'list' }
@@ -207,7 +231,7 @@ export type StorageCommand = { readonly storage: PbmStorage } & (
     }
   /** Deletes one backup's files, also those of an unfinished one. */
   | { readonly kind: 'deleteBackup'; readonly backup: string }
-  /** Deletes the backups, oplog chunks and markers directly at the prefix, and no other files. */
+  /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
   | { readonly kind: 'purge' }
 );
 
@@ -232,7 +256,7 @@ export type StorageResult =
       readonly ok: false;
       /** `StorageUnavailable` may pass on a retry. */
       readonly code: 'StorageUnavailable' | 'StorageAccessDenied' | 'BackupIncomplete' | 'OplogMissing';
-      /** A `verify` is still running. Send it again. */
+      /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
       readonly pending?: boolean;
       readonly message: string;
     };

@@ -2,6 +2,7 @@
 import { mkdir } from 'node:fs/promises';
 import { MINUTE } from '../../base/units.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
+import type { SnapshotJob } from '../../protocol/snapshot.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
 import { storageConfig } from './storageConfig.ts';
@@ -10,7 +11,7 @@ const RESYNC = ['config', '--force-resync'];
 
 export async function runRepeatable(
   context: JobContext,
-  job: Exclude<PbmJob, TransferJob>,
+  job: Exclude<PbmJob, TransferJob | SnapshotJob>,
 ): Promise<unknown> {
   switch (job.kind) {
     case 'configure':

@@ -108,6 +108,7 @@ async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
     }
     if (job.kind === 'backup') return await runCheckedBackup(context, job);
     if (job.kind === 'restore') return await runCheckedRestore(context, job);
+    if (job.kind === 'snapshot') throw new Error('snapshots are not available yet');
     await runRepeatable(context, job);
     return { state: 'succeeded', message: '' };
   } catch (error) {

@@ -7,11 +7,12 @@ import {
   durationWithin,
   nameText,
   objectReference,
+  secretKeyReference,
   someText,
   timestampText,
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
-import { BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
+import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
 
 const bucket = checkedText('belay-backups', (text) =>
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(text)
@@ -40,6 +41,17 @@ const certificates = checkedText('-----BEGIN CERTIFICATE-----', (text) =>
 
 const STORAGE_TYPE =
   'S3 (or an S3-compatible service) or Filesystem (a directory mounted on every host of the cluster).';
+
+const encryption = z
+  .strictObject({
+    passwordSecretKeyRef: secretKeyReference('password').describe(
+      'Secret that contains the password. Without a copy of it, no snapshot can be restored.',
+    ),
+  })
+  .optional()
+  .describe(
+    'Encryption of snapshots, which require it. Other backups and the oplog are not encrypted with it.',
+  );
 
 const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
@@ -83,10 +95,12 @@ const s3Schema = z.strictObject({
     })
     .optional()
     .describe('Server-side encryption.'),
+  encryption,
 });
 const filesystemSchema = z.strictObject({
   type: z.literal('Filesystem').describe(STORAGE_TYPE),
   path: absolutePath.describe('Directory path, identical on every host.'),
+  encryption,
 });
 
 const storageStatus = z.strictObject({
@@ -123,7 +137,7 @@ const backupSpec = z.strictObject({
   storage: nameText('minio')
     .optional()
     .describe("Name of the BackupStorage. Defaults to the database's main storage."),
-  type: z.enum(BACKUP_TYPES).default('logical').describe('logical or physical.'),
+  type: z.enum(BACKUP_TYPES).default('logical').describe(BACKUP_TYPE_TEXT),
   compression: z
     .enum(COMPRESSIONS)
     .optional()
@@ -161,7 +175,7 @@ const backupStatus = z.strictObject({
               .record(z.string(), z.string())
               .optional()
               .describe(
-                'For a physical backup, the non-default options that determine the format of the data files. Absent if unknown.',
+                'For a snapshot or physical backup, the non-default options that determine the format of the data files. Absent if unknown.',
               ),
           }),
         )
@@ -172,9 +186,30 @@ const backupStatus = z.strictObject({
     .describe('The database at the time of the backup; kept after the database is deleted.'),
   storage: z.string().optional().describe('BackupStorage in this namespace that contains the backup.'),
   prefix: z.string().optional().describe('Directory of the source database within that storage.'),
-  pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
+  pbmName: z.string().optional().describe('Name of the backup within that directory.'),
   destination: z.string().optional().describe('URL or path of that directory.'),
-  sizeBytes: z.number().optional().describe('Stored size, in bytes.'),
+  sizeBytes: z
+    .number()
+    .optional()
+    .describe('Stored size, in bytes. For a snapshot, the bytes that it added to the storage.'),
+  progress: z
+    .strictObject({
+      doneBytes: z.number().describe('Bytes that have been read.'),
+      totalBytes: z.number().describe('Size of the data files.'),
+    })
+    .optional()
+    .describe('Progress of the current pass of a running snapshot.'),
+  snapshot: z
+    .strictObject({
+      id: z.string().describe('ID of the snapshot in the restic repository.'),
+      path: z.string().describe('The data directory within the snapshot.'),
+      member: z.string().describe('Member whose files were copied.'),
+      restoredBytes: z.number().describe('Size of the files once they are restored.'),
+      addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
+      lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
+    })
+    .optional()
+    .describe('Details of a successful snapshot.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),
   restoreTo: timestampText().optional().describe('Point in time at which the backup is consistent.'),

@@ -17,7 +17,9 @@ import { isTimeOfDay, WEEKDAYS } from '../schedule.ts';
 import { drillPolicySchema } from './drill.ts';
 
 /** Kinds of backup that can be scheduled. */
-export const BACKUP_TYPES = ['logical', 'physical'] as const;
+export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
+export const BACKUP_TYPE_TEXT =
+  "snapshot (an incremental copy of a member's files; not for sharded clusters), logical, or physical (Percona Server only).";
 /** How backups may be packed. */
 export const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 's2', 'pgzip', 'zstd'] as const;
 
@@ -122,7 +124,7 @@ export type Maintenance = DeepReadonly<z.output<typeof maintenanceSchema>>;
 const scheduleSchema = z.strictObject({
   name: labelText('nightly').describe('Name of the schedule, used in backup names.'),
   cron: cronText().describe('Schedule as a cron expression, in UTC.'),
-  type: z.enum(BACKUP_TYPES).default('logical').describe('logical or physical.'),
+  type: z.enum(BACKUP_TYPES).default('logical').describe(BACKUP_TYPE_TEXT),
   keep: wholeNumber(1, 10_000)
     .default(7)
     .describe('Number of completed backups to retain for this schedule.'),

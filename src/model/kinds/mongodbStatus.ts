@@ -150,6 +150,7 @@ export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSche
 
 const backupSummarySchema = z.strictObject({
   running: z.string().optional().describe('Backup that is running.'),
+  member: z.string().optional().describe('Member whose files the running snapshot copies.'),
   lastSuccessful: z
     .strictObject({
       name: z.string().describe('Name of the Backup.'),

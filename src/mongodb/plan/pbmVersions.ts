@@ -23,7 +23,10 @@ export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] =
 /** Why the backups of `spec.backup` could not be restored. */
 export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {
   if (backup === undefined) return null;
-  const kinds = [...backupKinds(false, backup.pitr), ...backup.schedules.map(({ type }) => type)];
+  const kinds = [
+    ...backupKinds(false, backup.pitr),
+    ...backup.schedules.flatMap(({ type }) => (type === 'snapshot' ? [] : type)),
+  ];
   return pbmRefusal(runningPbm(all), version, kinds);
 }
 

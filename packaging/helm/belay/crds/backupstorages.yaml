@@ -52,6 +52,20 @@ spec:
                   properties:
                     algorithm: {description: AES256 or aws:kms., type: string, enum: [AES256, aws:kms]}
                     kmsKeyId: {description: KMS key ID for aws:kms., type: string}
+                encryption:
+                  description: Encryption of snapshots, which require it. Other backups and the oplog are not encrypted with it.
+                  type: object
+                  required: [passwordSecretKeyRef]
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    passwordSecretKeyRef:
+                      description: Secret that contains the password. Without a copy of it, no snapshot can be restored.
+                      type: object
+                      required: [name]
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        name: {description: Name of the secret., type: string}
+                        key: {description: Key in the secret that contains the value., type: string, minLength: 1}
                 opsManager:
                   description: Used while no MongoDB names this storage. Defaults to the ConfigMap belay-project.
                   type: object

@@ -72,6 +72,7 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         ),
       };
     case 'backup':
+      if (task.type === 'snapshot') throw new BelayError('Unsupported', 'snapshots are not available yet');
       return {
         kind: 'backup',
         type: task.type,

@@ -8,8 +8,10 @@ import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
 import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
+import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { CAPABILITIES } from '../../../model/platforms.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
+import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
@@ -62,6 +64,12 @@ export function keySecretsOf(storage: StoredObject): readonly string[] {
       );
 }
 
+/** The sealed secret with the password of the snapshots. */
+export function passwordSecretOf(storage: StoredObject): string | null {
+  const reference = storageSpecOf(storage).encryption?.passwordSecretKeyRef;
+  return reference ? namedSecret(storage.metadata.namespace, reference.name, reference.key) : null;
+}
+
 /** A dedicated host gets a storage's credentials only if its database uses that storage. */
 export const dedicatedHostsOf = (users: readonly StoredObject[]): readonly string[] =>
   users
@@ -91,11 +99,7 @@ export class Storages {
 
   /** A folder of the named storage, with credentials. Throws StorageNotFound or SecretMissing. */
   async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
-    const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
-    if (object === null)
-      throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {
-        retry: 'later',
-      });
+    const object = await this.#object(namespace, name);
     const storage = folderOf(storageSpecOf(object), folder);
     const [accessKeyId, secretAccessKey] = await Promise.all(
       keySecretsOf(object).map((secret) => this.#key(secret)),
@@ -104,6 +108,21 @@ export class Storages {
     const resolved = { ...storage, credentials: { accessKeyId, secretAccessKey } };
     if (this.#local?.serves(object)) this.#reachable.add(resolved);
     return resolved;
+  }
+
+  /** Like `resolve`, with the password of the snapshots. SecretMissing also means that the storage names none. */
+  async resolveRepository(namespace: string, name: string, folder: string): Promise<SnapshotRepository> {
+    const secret = passwordSecretOf(await this.#object(namespace, name));
+    if (secret === null) throw new BelayError('SecretMissing', noPasswordText(name), { retry: 'later' });
+    return { password: await this.#key(secret), storage: await this.resolve(namespace, name, folder) };
+  }
+
+  async #object(namespace: string, name: string): Promise<StoredObject> {
+    const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
+    if (object !== null) return object;
+    throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {
+      retry: 'later',
+    });
   }
 
   async #key(secret: string): Promise<Secret<string>> {

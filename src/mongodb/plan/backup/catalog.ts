@@ -3,6 +3,7 @@
 import type { Millis } from '../../../base/units.ts';
 import type { BackupStorage } from '../../../model/index.ts';
 import type { PbmBackup } from '../../../protocol/pbm.ts';
+import type { SnapshotMetadata } from '../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../planner.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
@@ -50,6 +51,11 @@ export function withChecks(
   };
 }
 
+function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
+  const { id, path, member, restoredBytes, addedBytes, lockedMillis } = metadata;
+  return { id, path, member, restoredBytes, addedBytes, lockedMillis };
+}
+
 export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
   state: 'Succeeded',
   pbmName: backup.name,
@@ -58,6 +64,7 @@ export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
   mongodbVersion: backup.mongodbVersion,
   featureCompatibilityVersion: backup.fcv,
   replicaSets: backup.replicaSets.map(({ name }) => name),
+  ...(backup.snapshot && { snapshot: snapshotStatus(backup.snapshot) }),
   ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
 });
 

@@ -3,6 +3,7 @@
 import { hash } from '../../../base/rng.ts';
 import { formatMoment } from '../../../base/units.ts';
 import type { Backup } from '../../../model/kinds/backup.ts';
+import { BACKUP_TYPES } from '../../../model/kinds/mongodbParts.ts';
 import type { PbmBackup, StoredBackups } from '../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
 import { rangeAfter } from './ranges.ts';
@@ -22,8 +23,9 @@ export function discoveredBackups(
   { prefix, backups, ranges }: StoredBackups,
 ): readonly DiscoveredBackup[] {
   return backups.flatMap(({ problem, ...backup }) => {
-    const { type, restoreTo } = backup;
-    if (backup.state !== 'succeeded' || (type !== 'logical' && type !== 'physical')) return [];
+    const { restoreTo } = backup;
+    const type = BACKUP_TYPES.find((known) => known === backup.type);
+    if (backup.state !== 'succeeded' || type === undefined) return [];
     const source = sourceOf(backup, `${storage}/${prefix}`);
     const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
     const status: Partial<BackupStatus> = {
@@ -46,8 +48,17 @@ export function discoveredBackups(
 }
 
 /** The uid is that of no database, so no retention policy or database deletion applies to an imported backup. */
-function sourceOf({ replicaSets }: PbmBackup, folder: string): NonNullable<BackupStatus['source']> {
+function sourceOf({ replicaSets, snapshot }: PbmBackup, folder: string): NonNullable<BackupStatus['source']> {
   const uid = `imported/${folder}`;
+  if (snapshot !== undefined) {
+    const { name, type, fileLayout } = snapshot.source;
+    return {
+      uid,
+      name: label(name),
+      type,
+      replicaSets: [{ name: snapshot.replicaSet, role: 'replicaSet', fileLayout }],
+    };
+  }
   const config = replicaSets.find((set) => set.configServer)?.name;
   const others = replicaSets
     .flatMap((set) => (set.configServer ? [] : set.name))

@@ -1,0 +1,17 @@
+/** The file `NAME.snapshot.json`, beside the repository. */
+import { snapshotMetadata } from '../../channel/snapshot.ts';
+import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { readParsed } from '../storage/layout.ts';
+
+/** Captures the directory and the name. */
+export const SNAPSHOT_FILE = /^(?:(.*)\/)?(snapshot-[\w-]+)\.snapshot\.json$/;
+
+export const snapshotFile = (name: string): string => `${name}.snapshot.json`;
+
+/** Null if the file is missing or damaged. `name` may begin with a directory. */
+export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise<SnapshotMetadata | null> =>
+  readParsed(files, snapshotFile(name), (data) => snapshotMetadata.parse(JSON.parse(String(data))));
+
+export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
+  files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
