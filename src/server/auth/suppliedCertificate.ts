@@ -3,18 +3,16 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { reloadFiles } from '../reloadFiles.ts';
 import type { ListenerCertificate } from './listenerCertificate.ts';
 
 export interface CertificateFiles {
   readonly certFile: string;
   readonly keyFile: string;
 }
-
-/** Polled, because a file watch misses the symlink swaps of Kubernetes and certbot. */
-const RELOAD_EVERY: Millis = 10 * SECOND;
 
 /** Throws `Usage` for an unusable pair. Later, an unusable pair is logged and the previous one stays in use. */
 export async function suppliedCertificate(
@@ -27,31 +25,19 @@ export async function suppliedCertificate(
     log.warn('the API certificate is expired or not yet valid', { file: files.certFile });
   const keep: ListenerCertificate['keep'] = (server) => {
     let served = first;
-    let reported = '';
-    let stopped = false;
-    const reload = async (): Promise<void> => {
-      try {
-        const pem = await readPair(files);
-        if (!isCurrent(pem, clock.now())) throw unusable(`${files.certFile} is expired or not yet valid`);
-        reported = '';
-        if (stopped || pem === served) return;
-        server.setSecureContext({ key: pem, cert: pem });
-        served = pem;
-        log.info('reloaded the API certificate', { file: files.certFile });
-      } catch (failure) {
-        const { message } = asBelayError(failure);
-        if (message !== reported) log.warn('the API keeps its previous certificate', { reason: message });
-        reported = message;
-      } finally {
-        if (!stopped) cancel = schedule();
-      }
+    const apply = (pem: string): void => {
+      if (!isCurrent(pem, clock.now())) throw unusable(`${files.certFile} is expired or not yet valid`);
+      if (pem === served) return;
+      server.setSecureContext({ key: pem, cert: pem });
+      served = pem;
+      log.info('reloaded the API certificate', { file: files.certFile });
     };
-    const schedule = (): (() => void) => clock.at(clock.now() + RELOAD_EVERY, () => void reload());
-    let cancel = schedule();
-    return () => {
-      stopped = true;
-      cancel();
-    };
+    return reloadFiles(
+      { clock, log },
+      'the API keeps its previous certificate',
+      () => readPair(files),
+      apply,
+    );
   };
   return { pem: first, keep };
 }

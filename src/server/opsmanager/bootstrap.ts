@@ -2,48 +2,27 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { equalValues } from '../../base/equal.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import { BelayError } from '../../base/error.ts';
 import type { ApiDeps } from '../deps.ts';
+import { reloadFiles } from '../reloadFiles.ts';
 import { keyDigest } from './digest.ts';
 import { createOrganization, isPublicKey, listKeys, readKey, revokeKey, saveKey } from './keys.ts';
 import { isId } from './records.ts';
-
-/** Polled, because a file watch misses the symlink swaps of Kubernetes. */
-const RELOAD_EVERY: Millis = 10 * SECOND;
 
 type KeyFiles = Readonly<Record<'orgId' | 'orgName' | 'publicKey' | 'privateKey', string>>;
 
 /** Stores the key now and whenever its files change, until the returned function is called. */
 export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<() => void> {
-  const { clock, log } = deps;
   let applied = await readFiles(directory);
   await storeKey(deps, applied);
-  let reported = '';
-  let stopped = false;
-  const reload = async (): Promise<void> => {
-    try {
-      const files = await readFiles(directory);
-      reported = '';
-      // Comparing with the store would undo the work of a control plane whose files were updated first.
-      if (stopped || equalValues(files, applied)) return;
-      await storeKey(deps, files);
-      applied = files;
-      log.info('reloaded the bootstrap API key', { publicKey: files.publicKey });
-    } catch (failure) {
-      const { message } = asBelayError(failure);
-      if (message !== reported) log.warn('the previous bootstrap API key stays in use', { reason: message });
-      reported = message;
-    } finally {
-      if (!stopped) cancel = schedule();
-    }
+  const apply = async (files: KeyFiles): Promise<void> => {
+    // Comparing with the store would undo the work of a control plane whose files were updated first.
+    if (equalValues(files, applied)) return;
+    await storeKey(deps, files);
+    applied = files;
+    deps.log.info('reloaded the bootstrap API key', { publicKey: files.publicKey });
   };
-  const schedule = (): (() => void) => clock.at(clock.now() + RELOAD_EVERY, () => void reload());
-  let cancel = schedule();
-  return () => {
-    stopped = true;
-    cancel();
-  };
+  return reloadFiles(deps, 'the previous bootstrap API key stays in use', () => readFiles(directory), apply);
 }
 
 async function readFiles(directory: string): Promise<KeyFiles> {
