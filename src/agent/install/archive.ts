@@ -1,10 +1,12 @@
 /** Downloads, verifies and unpacks release archives from `http:`, `https:` and `file:` URLs. */
+import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { chmod, mkdir, rename, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
 import { pipeline } from 'node:stream/promises';
+import { promisify } from 'node:util';
 import { formatBytes, GIB, MIB, SECOND } from '../../base/units.ts';
 import { proxiedFetch } from '../../net/proxy.ts';
 import type { InstallJob } from './source.ts';
@@ -86,7 +88,22 @@ export async function readChecksums(
   return [first, ...rest];
 }
 
-/** Unpacks a tar archive with one top-level directory into the job's target, after checking its SHA-256 if one is given. */
+/** `name` is `PROGRAM_VERSION_PLATFORM.bz2`. */
+async function unpackExecutable(file: string, name: string, job: InstallJob): Promise<void> {
+  const executable = join(job.target, 'bin', name.replace(/_.*/, ''));
+  await mkdir(join(job.target, 'bin'));
+  await rename(file, `${executable}.bz2`);
+  await promisify(execFile)('bzip2', ['-d', `${executable}.bz2`], { signal: job.signal }).catch((error) => {
+    const reason = error.code === 'ENOENT' ? 'bzip2 is not on PATH' : error.stderr?.trim().split('\n')[0];
+    throw new Error(`cannot unpack ${name}: ${reason || error.message}`);
+  });
+  await chmod(executable, 0o755);
+}
+
+/**
+ * Unpacks a tar archive with one top-level directory, or a compressed executable, into the job's target. Its SHA-256 is checked
+ * first, if one is given.
+ */
 export async function installArchive(url: URL, sha256: string | null, job: InstallJob): Promise<void> {
   const name = basename(url.pathname);
   const file = `${job.target}.archive`;
@@ -105,6 +122,7 @@ export async function installArchive(url: URL, sha256: string | null, job: Insta
     throw new Error(`checksum mismatch: ${name} has SHA-256 ${actual}, expected ${sha256}`);
   job.progress('unpacking');
   await mkdir(job.target);
+  if (name.endsWith('.bz2')) return unpackExecutable(file, name, job);
   const { extract } = await import('tar');
   await extract({ file, cwd: job.target, strip: 1, strict: true, preserveOwner: false }).catch(
     (error: Error) => {

@@ -4,15 +4,16 @@ import { existsSync, globSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { BelayError } from '../../base/error.ts';
-import { MINUTE } from '../../base/units.ts';
+import { HOUR, MINUTE } from '../../base/units.ts';
 import { compareVersions } from '../../model/series.ts';
 import { processEnvironment } from '../process/launch.ts';
 import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
 import { goSource } from './go.ts';
 import { Installer } from './installer.ts';
+import { mirrorSource } from './mirror.ts';
 import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
-import type { InstallJob, Software } from './source.ts';
+import type { InstallJob, Software, Source } from './source.ts';
 
 const PINNED = '0.18.1';
 /** The first release that reports every error as JSON. */
@@ -23,7 +24,7 @@ export interface ResticBuild {
   readonly version: string;
 }
 
-const RESTIC: Software = {
+export const RESTIC: Software = {
   name: 'restic',
   supports: (version) => /^\d+\.\d+\.\d+$/.test(version) && compareVersions(version, OLDEST) >= 0,
   verify: async (directory, version) => {
@@ -40,8 +41,17 @@ async function inspect(root: string): Promise<ResticBuild> {
   return { executable, version: /^restic (\S+)/.exec(stdout)?.[1] ?? 'unknown' };
 }
 
-const versionOf = (file: string): string | undefined =>
-  /^restic_(\d+\.\d+\.\d+)_linux_(?:amd64|arm64)\.(?:tgz|tar|tar\.gz)$/.exec(file)?.[1];
+const FILE_NAME = new RegExp(
+  `^restic_([\\d.]+)_linux_${process.arch === 'arm64' ? 'arm64' : 'amd64'}\\.bz2$`,
+);
+const versionOf = (file: string): string | undefined => FILE_NAME.exec(file)?.[1];
+
+/** A release has the layout of a mirror. */
+export const resticVendorSource = (site = 'https://github.com/restic/restic/releases/download'): Source => ({
+  ...mirrorSource(`${site}/v${PINNED}`, versionOf),
+  name: 'vendor',
+  maxAge: 6 * HOUR,
+});
 
 /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
 export function resticInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
@@ -52,6 +62,7 @@ export function resticInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dat
   const directory = directories.find(isWritable) ?? cache;
   const sources = chooseSources(flags, env, versionOf, {
     conda: [condaSource('restic', env, join(directory, '.conda'))],
+    vendor: [resticVendorSource()],
     go: [goSource(PINNED, [`github.com/restic/restic/cmd/restic@v${PINNED}`], env, join(directory, '.go'))],
   });
   return new Installer(RESTIC, directories, sources);
