@@ -13,6 +13,7 @@ import { lostHostCommand } from './definitions/lostHost.ts';
 import { maintenanceVerbs } from './definitions/maintenance.ts';
 import { mcpCommand } from './definitions/mcp.ts';
 import { withNetworkFlags } from './definitions/networkFlags.ts';
+import { notificationCommands } from './definitions/notifications.ts';
 import { operationVerbs } from './definitions/operations.ts';
 import { operatorCommand } from './definitions/operator.ts';
 import {
@@ -27,6 +28,7 @@ import {
   text,
   timeOption,
 } from './definitions/options.ts';
+import { passwordCommand } from './definitions/password.ts';
 import { setupCommands } from './definitions/setup.ts';
 import { withZeropsFlags } from './definitions/zeropsFlags.ts';
 import { type Io, realIo } from './io.ts';
@@ -95,6 +97,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   changeVerbs(program, verb);
   program.commandsGroup('Operate:');
   operationVerbs(program, verb);
+  notificationCommands(program, verb);
   program.commandsGroup('Backups:');
   backupCommands(program, verb);
   restoreCommands(program, verb);
@@ -103,6 +106,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   program.commandsGroup('Access control:');
   accessVerbs(program, verb, io);
   apiKeyCommands(program, verb);
+  passwordCommand(program, verb);
   program.commandsGroup('Local commands:');
   localVerbs(program, verb, io);
   program.commandsGroup('Run:');

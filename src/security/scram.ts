@@ -34,7 +34,7 @@ export async function scramCredentials(
   return derive(randomBytes(saltBytes), iterations);
 }
 
-function normalize(password: string): string {
+export function normalize(password: string): string {
   try {
     const normalized = saslprep(password);
     if (normalized !== '') return normalized;

@@ -32,6 +32,8 @@ import { systemClock } from './clock.ts';
 import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
+import { DESTINATION_KIND } from './notifications/destinations.ts';
+import { Notifier } from './notifications/notifier.ts';
 import { PROJECT_KIND } from './opsmanager/projects.ts';
 import { Pods } from './pods/pods.ts';
 import { trackReachability } from './reachability.ts';
@@ -116,7 +118,9 @@ async function compose(
   const folder = await claimFolder(options.dataDir, store, log);
   undo.push(() => folder.release());
 
-  const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill', PROJECT_KIND])];
+  const kinds = [
+    ...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill', PROJECT_KIND, DESTINATION_KIND]),
+  ];
   const { holder } = folder;
   const engine: Engine = new Engine({
     store,
@@ -229,6 +233,7 @@ async function compose(
   const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
   undo.push(stopResolving);
   engine.add(drillReconciler(common));
+  engine.add(new Notifier(common));
   const stopDrills = scheduleDrills(common);
   undo.push(stopDrills);
   await maintenance.open();

@@ -60,7 +60,7 @@ function expand(file: string): readonly string[] {
 }
 
 /** Stops just past the size limit, which the parser then reports. A pipe has no size to check beforehand. */
-async function read(file: string, stdin: Io['stdin']): Promise<Uint8Array> {
+export async function read(file: string, stdin: Io['stdin']): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let size = 0;
   try {

@@ -220,7 +220,8 @@ export class UserSecrets {
       ['connectionString.standard', standard],
     ];
     for (const [key, value] of rows) {
-      if (value === null) continue;
+      // Writing a password back to its own row could undo a concurrent reset.
+      if (value === null || `${prefix}${key}` === reference) continue;
       const stored = await this.#secrets.get(`${prefix}${key}`);
       if (stored?.reveal() !== value.reveal()) await this.#secrets.put(`${prefix}${key}`, value);
     }

@@ -13,6 +13,7 @@ import type { ApiDeps } from '../deps.ts';
 import { fleetRoutes } from '../fleet/routes.ts';
 import { mcpRoutes } from '../mcp/routes.ts';
 import { McpSessions } from '../mcp/sessions.ts';
+import { notificationRoutes } from '../notifications/routes.ts';
 import { addOpsManagerApi, normalizeUrl } from '../opsmanager/api.ts';
 import { apiKeyRoutes } from '../opsmanager/keyRoutes.ts';
 import { registerRoute } from '../pods/registerRoute.ts';
@@ -23,6 +24,7 @@ import { maintenanceRoutes } from './maintenanceRoutes.ts';
 import { monitorRoutes } from './monitorRoutes.ts';
 import { objectRoutes } from './objectRoutes.ts';
 import { openApiDocument } from './openapi.ts';
+import { passwordRoute } from './passwordRoute.ts';
 import { sendProblem } from './problem.ts';
 import { addRoute, query, type Route } from './routes.ts';
 import { securityHeaders } from './securityHeaders.ts';
@@ -47,6 +49,8 @@ export function apiRoutes(
     ...monitorRoutes(deps),
     ...mcpRoutes(deps, mcp),
     ...fleetRoutes(deps),
+    ...notificationRoutes(deps),
+    passwordRoute(deps),
     ...objectRoutes(deps),
   ];
   routes.unshift(...openRoutes(deps, () => openApiDocument(routes, deps.version)));

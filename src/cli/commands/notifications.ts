@@ -1,0 +1,81 @@
+/** `belay notifications`. */
+import { belay } from '../../base/commandLine.ts';
+import { BelayError } from '../../base/error.ts';
+import { formatCount } from '../../base/units.ts';
+import type { Destination, TestResult } from '../../protocol/notifications.ts';
+import { type Context, structured } from '../context.ts';
+import { age, asText, table } from '../display/output.ts';
+import { readSecretLine } from '../input/secretInput.ts';
+
+const PATH = '/api/v1/notification-destinations';
+
+function pathOf(name: string): string {
+  if (!name.includes('/')) return `${PATH}/${encodeURIComponent(name)}`;
+  throw new BelayError('Usage', 'expected the name of a destination, such as oncall', {
+    retry: 'never',
+    fix: 'the URL is a secret; pass it with --url-file',
+  });
+}
+
+async function report(context: Context, name: string, result: unknown, text: string): Promise<void> {
+  const format = structured(context);
+  context.terminal.out(
+    format !== null ? await asText(result, format) : context.output === 'name' ? name : text,
+  );
+}
+
+export async function setDestination(
+  context: Context,
+  name: string,
+  urlFile: string,
+  settings: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  const path = pathOf(name);
+  const url = (await readSecretLine(urlFile, context.io, 'URL')).trim();
+  const destination = await context.client.request<Destination>('PUT', path, { body: { ...settings, url } });
+  const scope = destination.namespaces?.join(', ') ?? 'all namespaces';
+  await report(context, name, destination, `destination ${name} set: ${destination.format}, ${scope}`);
+  if (!context.quiet) context.terminal.err(`test it: ${belay(null, 'notifications', 'test', name)}`);
+}
+
+export async function listDestinations(context: Context): Promise<void> {
+  const { terminal } = context;
+  const { items } = await context.client.get<{ items: readonly Destination[] }>(PATH);
+  const format = structured(context);
+  if (format !== null) return terminal.out(await asText(items, format));
+  if (items.length === 0) return terminal.err('no destinations; create one with belay notifications set');
+  if (context.output === 'name') return terminal.out(items.map(({ name }) => name).join('\n'));
+  const rows = items.map(({ name, format, domain, namespaces, status }) => {
+    const [last] = status.delivered;
+    const { failure } = status;
+    const delivery = failure
+      ? `failed ${formatCount(failure.attempts, 'time')}: ${failure.message}; next attempt at ${failure.retryAt}`
+      : last
+        ? `${age(last.at, context.now())} ago: ${last.summary}`
+        : 'none yet';
+    return [
+      name,
+      format,
+      domain,
+      namespaces?.join(',') ?? 'all',
+      `${status.firing}`,
+      `${status.queued}`,
+      delivery,
+    ];
+  });
+  terminal.out(table(['NAME', 'FORMAT', 'DOMAIN', 'NAMESPACES', 'FIRING', 'QUEUED', 'LAST DELIVERY'], rows));
+}
+
+export async function testDestination(context: Context, name: string): Promise<void> {
+  const result = await context.client.request<TestResult>('POST', `${pathOf(name)}/test`);
+  if (result.delivered) return report(context, name, result, result.message);
+  throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
+    retry: 'never',
+    fix: 'check the receiver, or set the URL again with belay notifications set',
+  });
+}
+
+export async function removeDestination(context: Context, name: string): Promise<void> {
+  await context.client.request('DELETE', pathOf(name));
+  await report(context, name, { name }, `destination ${name} removed`);
+}

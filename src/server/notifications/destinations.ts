@@ -1,0 +1,107 @@
+/** Destinations are objects of an internal kind, which the generic routes do not serve. Their URLs are sealed. */
+import { randomUUID } from 'node:crypto';
+import { isIP } from 'node:net';
+import { BelayError } from '../../base/error.ts';
+import type { Secret } from '../../base/secret.ts';
+import { formatMoment } from '../../base/units.ts';
+import { keyOf } from '../../engine/informer.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import type { DeliveryStatus, Destination, TestResult } from '../../protocol/notifications.ts';
+import type { ApiDeps } from '../deps.ts';
+import { listObjects, recordKey } from '../opsmanager/records.ts';
+import { MAX_DESTINATIONS } from './limits.ts';
+import { EMPTY_OUTBOX, statusOf } from './outbox.ts';
+import { type Send, type SendFailure, sendWebhook } from './webhook.ts';
+
+export const DESTINATION_KIND = 'NotificationDestination';
+
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
+
+export interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
+  /** A new name for each URL, so that the object and its URL change together. */
+  readonly urlSecret: string;
+}
+
+export const specOf = ({ spec }: StoredObject): DestinationSpec => spec as DestinationSpec;
+
+function present(object: StoredObject): Destination {
+  const { urlSecret: _, ...spec } = specOf(object);
+  const status = (object.status as DeliveryStatus | null) ?? statusOf(EMPTY_OUTBOX);
+  return { name: object.metadata.name, ...spec, status };
+}
+
+export const listDestinations = async ({ store }: Deps): Promise<readonly Destination[]> =>
+  (await listObjects(store, { kind: DESTINATION_KIND })).map(present);
+
+async function find({ store }: Deps, name: string): Promise<StoredObject> {
+  const object = await store.get(recordKey(DESTINATION_KIND, name));
+  if (object !== null) return object;
+  throw new BelayError('NotFound', `destination ${name} does not exist`, {
+    retry: 'never',
+    fix: 'see: belay notifications list',
+  });
+}
+
+/** Replacing a destination keeps its undelivered notifications. */
+export async function setDestination(
+  deps: Deps,
+  name: string,
+  url: Secret<string>,
+  settings: Pick<Destination, 'format' | 'namespaces'>,
+): Promise<Destination> {
+  const { store, secrets } = deps;
+  const all = await listObjects(store, { kind: DESTINATION_KIND });
+  const old = all.find(({ metadata }) => metadata.name === name);
+  if (old === undefined && all.length >= MAX_DESTINATIONS)
+    throw new BelayError('Refused', `an installation can have at most ${MAX_DESTINATIONS} destinations`, {
+      retry: 'never',
+      fix: 'remove one, or let one cover several namespaces',
+    });
+  const { hostname } = new URL(url.reveal());
+  const domain = isIP(hostname) ? hostname : hostname.split('.').slice(-2).join('.');
+  const spec: DestinationSpec = { ...settings, domain, urlSecret: `notifications/${randomUUID()}` };
+  const key = recordKey(DESTINATION_KIND, name);
+  await secrets.put(spec.urlSecret, url);
+  if (old === undefined) return present(await store.create({ ...key, spec }));
+  await store.update(key, { spec });
+  await secrets.delete(specOf(old).urlSecret);
+  return present({ ...old, spec });
+}
+
+export async function removeDestination(deps: Deps, name: string): Promise<void> {
+  const object = await find(deps, name);
+  await deps.store.update(keyOf(object), { delete: true });
+  await deps.secrets.delete(specOf(object).urlSecret);
+}
+
+export async function deliver(
+  { secrets, send = sendWebhook }: Pick<Deps, 'secrets'> & { readonly send?: Send },
+  destination: StoredObject,
+  notification: Parameters<Send>[2],
+): Promise<SendFailure | null> {
+  const { urlSecret, format } = specOf(destination);
+  const url = await secrets.get(urlSecret);
+  return url === null ? { message: 'its URL is missing; set it again' } : send(url, format, notification);
+}
+
+/** One attempt from this control plane, which bypasses the queue. */
+export async function testDestination(deps: Deps, name: string): Promise<TestResult> {
+  const failure = await deliver(deps, await find(deps, name), {
+    id: randomUUID(),
+    alerts: [
+      {
+        key: 'Test/ControlPlane//belay',
+        state: 'firing',
+        type: 'Test',
+        severity: 'warning',
+        kind: 'ControlPlane',
+        namespace: '',
+        name: 'belay',
+        message: `this is a test of the destination ${name}; no action is needed`,
+        remedies: [],
+        startedAt: formatMoment(deps.clock.now()),
+      },
+    ],
+  });
+  return { delivered: failure === null, message: failure?.message ?? 'the receiver accepted the test' };
+}

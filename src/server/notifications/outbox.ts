@@ -1,0 +1,108 @@
+/** A destination's persisted state, and its pure updates. */
+import { backoff } from '../../base/backoff.ts';
+import { formatMoment, type Millis } from '../../base/units.ts';
+import type { Alert, DeliveryStatus, Notification } from '../../protocol/notifications.ts';
+import {
+  ALERTS_PER_NOTIFICATION,
+  DELIVERIES_KEPT,
+  FIRST_RETRY,
+  GROUP_WAIT,
+  MAX_RETRY,
+  MAX_RETRY_AFTER,
+  PACE,
+} from './limits.ts';
+import type { OpenAlerts, Transitions } from './tracker.ts';
+import { type SendFailure, summaryOf } from './webhook.ts';
+
+export interface Outbox {
+  readonly open: OpenAlerts;
+  readonly queue: readonly Alert[];
+  /** Stored before its first attempt, so that every attempt, from any control plane, has the same id and body. */
+  readonly sending: Notification | null;
+  readonly sendAt: Millis;
+  readonly failure: {
+    readonly message: string;
+    readonly attempts: number;
+    readonly since: Millis;
+    /** Of the destination. A change to it ends the backoff. */
+    readonly generation: number;
+  } | null;
+  readonly delivered: DeliveryStatus['delivered'];
+}
+
+export const EMPTY_OUTBOX: Outbox = {
+  open: {},
+  queue: [],
+  sending: null,
+  sendAt: 0,
+  failure: null,
+  delivered: [],
+};
+
+export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (sending?.alerts.length ?? 0);
+
+/** A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. */
+export function withTransitions(outbox: Outbox, { open, alerts }: Transitions, now: Millis): Outbox {
+  if (alerts.length === 0) return outbox;
+  const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
+  return {
+    ...outbox,
+    open,
+    queue: [...outbox.queue.filter(({ key }) => !firing.has(key)), ...alerts],
+    sendAt: queuedIn(outbox) === 0 ? now + GROUP_WAIT : outbox.sendAt,
+  };
+}
+
+/** Infinite if there is nothing to send. */
+export function sendTime(outbox: Outbox, generation: number): Millis {
+  if (queuedIn(outbox) === 0) return Number.POSITIVE_INFINITY;
+  return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
+}
+
+export const withNotification = (outbox: Outbox, id: string): Outbox =>
+  outbox.sending !== null
+    ? outbox
+    : {
+        ...outbox,
+        sending: { id, alerts: outbox.queue.slice(0, ALERTS_PER_NOTIFICATION) },
+        queue: outbox.queue.slice(ALERTS_PER_NOTIFICATION),
+      };
+
+export const withDelivery = (outbox: Outbox, { id, alerts }: Notification, now: Millis): Outbox => ({
+  ...outbox,
+  sending: null,
+  sendAt: now + PACE,
+  failure: null,
+  delivered: [{ id, at: formatMoment(now), summary: summaryOf(alerts) }, ...outbox.delivered].slice(
+    0,
+    DELIVERIES_KEPT,
+  ),
+});
+
+export function withFailure(outbox: Outbox, failure: SendFailure, generation: number, now: Millis): Outbox {
+  const before = outbox.failure?.generation === generation ? outbox.failure : null;
+  const attempts = (before?.attempts ?? 0) + 1;
+  const asked = Math.min(failure.retryAfter ?? 0, MAX_RETRY_AFTER);
+  return {
+    ...outbox,
+    sendAt: now + Math.max(asked, backoff(attempts, FIRST_RETRY, MAX_RETRY)),
+    failure: { message: failure.message, attempts, since: before?.since ?? now, generation },
+  };
+}
+
+export function statusOf(outbox: Outbox): DeliveryStatus {
+  const { open, failure, sendAt, delivered } = outbox;
+  return {
+    firing: Object.keys(open).length,
+    queued: queuedIn(outbox),
+    ...(failure && {
+      failure: {
+        message: failure.message,
+        attempts: failure.attempts,
+        since: formatMoment(failure.since),
+        retryAt: formatMoment(sendAt),
+      },
+    }),
+    delivered,
+  };
+}

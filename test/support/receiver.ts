@@ -1,0 +1,40 @@
+/** A webhook receiver on loopback. */
+import { once } from 'node:events';
+import { createServer, type IncomingHttpHeaders } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import type { Notification } from '../../src/protocol/notifications.ts';
+
+export const URL_SECRET = 'canary-4711';
+
+export interface Receiver {
+  readonly url: string;
+  readonly requests: {
+    readonly status: number;
+    readonly headers: IncomingHttpHeaders;
+    readonly body: Notification & { readonly text?: string };
+  }[];
+  /** The status and headers of the next responses. Their body repeats the path. */
+  answer: { readonly status: number; readonly headers?: Readonly<Record<string, string>> };
+  close(): Promise<void>;
+}
+
+export async function startReceiver(): Promise<Receiver> {
+  const server = createServer(async (request, response) => {
+    const { status, headers } = receiver.answer;
+    receiver.requests.push({ status, headers: request.headers, body: (await json(request)) as Notification });
+    response.writeHead(status, headers).end(request.url);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const receiver: Receiver = {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${URL_SECRET}`,
+    requests: [],
+    answer: { status: 200 },
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
+  return receiver;
+}
