@@ -6,8 +6,8 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { API_VERSION } from '../../model/meta.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
-import { type Candidate, cloneShape, selectBackup } from '../../mongodb/plan/backup/selection.ts';
-import { withFileLayout } from '../../mongodb/plan/restore/fileLayout.ts';
+import { type Candidate, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { specForBackup } from '../../mongodb/plan/restore/cloneSpec.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
 import { showPlans } from '../commands/plan.ts';
@@ -176,18 +176,18 @@ async function clone(
   [source = '', name = '']: readonly string[],
 ): Promise<void> {
   const backup = await chooseBackup(context, source, options);
-  const spec = {
-    ...cloneShape(backup.status, options['members'] as number),
-    dataSource: { backup: backup.name, pointInTime: options['time'] },
-  };
-  const physical = textAt((await read(context, 'backups', backup.name)).spec, 'type') === 'physical';
+  const type = textAt((await read(context, 'backups', backup.name)).spec, 'type');
+  const spec = specForBackup(
+    { type, status: backup.status },
+    options['members'] as number,
+    (await findDatabase(context, source))?.spec,
+    { dataSource: { backup: backup.name, pointInTime: options['time'] } },
+  );
   const database = await create(context, {
     apiVersion: API_VERSION,
     kind: 'MongoDB',
     metadata: { name },
-    spec: physical
-      ? withFileLayout(spec, (await findDatabase(context, source))?.spec, backup.status.source)
-      : spec,
+    spec,
   });
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));

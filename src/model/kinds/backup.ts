@@ -310,6 +310,13 @@ const restoreStatus = z.strictObject({
     .optional()
     .describe('Backup that holds the previous data, unless its directories were set aside.'),
   stage: z.string().optional().describe('The current stage while it is running, as listed by belay plan.'),
+  progress: z
+    .strictObject({
+      doneBytes: z.number().describe('Bytes that have been processed.'),
+      totalBytes: z.number().describe('Bytes that the current step processes in all.'),
+    })
+    .optional()
+    .describe('Progress of the slowest member while a snapshot is being read.'),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),

@@ -1,9 +1,10 @@
 /** Refuses backups and restores that the database's running PBM could not restore. Agents check again before each job. */
 import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
+import type { MongoDBSpec, Restore } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
+import { backupKeyOf } from '../../mongodb/effects/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
 import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/pbmVersions.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -24,6 +25,9 @@ export async function pbmProblems(
   if (current !== null) return kind === 'MongoDB' ? policyProblems(deps, spec as MongoDBSpec, current) : [];
   const toTime = kind === 'Restore' && textAt(spec, 'pointInTime') !== undefined;
   if (kind !== 'Backup' && !toTime) return [];
+  // mongod itself replays the oplog after a snapshot.
+  const backup = toTime ? await deps.store.get(backupKeyOf(namespace, spec as Restore['spec'])) : null;
+  if (textAt(backup, 'spec', 'type') === 'snapshot') return [];
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const database = await deps.store.get({ kind: 'MongoDB', namespace, name });
   if (database === null) return [];

@@ -3,11 +3,14 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
+import { Storages } from '../../mongodb/effects/backup/storages.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
+import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
-import { restoreProblems } from '../../mongodb/plan/restore/checks.ts';
+import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/restore/checks.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/restore/planner.ts';
+import { PREPARING } from '../../mongodb/plan/restore/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
@@ -47,11 +50,10 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const { desired, state } = scene;
   if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
-  const accepted = acceptRestore(
-    { ...scene, all: views(state, scene.observed) },
-    await requestOf(deps, key, spec),
-  );
-  return accepted.ok ? [] : accepted.error.map(({ field, message }) => ({ path: `spec.${field}`, message }));
+  const request = await requestOf(deps, key, spec);
+  const accepted = acceptRestore({ ...scene, all: views(state, scene.observed) }, request);
+  const problems = accepted.ok ? await passwordProblems(deps, request) : accepted.error;
+  return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
 async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {
@@ -61,15 +63,31 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
     spec,
   });
   const request = await requestOf(deps, key, cloneSpec(key.name, spec.dataSource));
-  return restoreProblems(request, desired, initialState(desired)).map(({ field, message }) => ({
-    path: `spec.dataSource.${field}`,
-    message,
-  }));
+  return [
+    ...restoreProblems(request, desired, initialState(desired)),
+    ...(await passwordProblems(deps, request)),
+  ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
 
-/** PBM cannot cancel a restore, and the object protects its backup from deletion. */
+async function passwordProblems(
+  { store, secrets, agents }: ApiDeps,
+  { source }: RestoreRequest,
+): Promise<readonly RestoreProblem[]> {
+  if (source === null || 'unavailable' in source || source.snapshot === undefined) return [];
+  const storages = new Storages(store, new UserSecrets(secrets), agents);
+  try {
+    await storages.resolveRepository(source.namespace, source.storage, source.prefix);
+    return [];
+  } catch (failure) {
+    if (!(failure instanceof BelayError)) throw failure;
+    return [{ field: 'backup', message: `snapshot ${source.name} cannot be opened: ${failure.message}` }];
+  }
+}
+
+/** Only a preparation can be cancelled. After it, the object protects its backup from deletion. */
 export function refuseRunningRestore({ kind, metadata, status }: StoredObject): void {
-  if (kind !== 'Restore' || (status as Restore['status'])?.state !== 'Running') return;
+  const { state, stage } = (status as Restore['status']) ?? {};
+  if (kind !== 'Restore' || state !== 'Running' || stage === PREPARING) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
     retry: 'later',
     fix: 'wait until it has ended, or delete its database',

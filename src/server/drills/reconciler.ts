@@ -93,7 +93,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     backups: objectsOf(deps, 'Backup', key).map((backup) => ({
       name: backup.metadata.name,
       status: backupStatusOf(backup),
-      physical: backupSpecOf(backup).type === 'physical',
+      type: backupSpecOf(backup).type,
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>

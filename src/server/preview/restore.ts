@@ -7,7 +7,7 @@ import { backupKeyOf, restoreRequest } from '../../mongodb/effects/restore/objec
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
 import { describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
-import { restoreObstacle } from '../../mongodb/plan/restore/queue.ts';
+import { externalObstacle } from '../../mongodb/plan/restore/queue.ts';
 import type { PlannedSteps } from '../../protocol/responses.ts';
 import { getObject } from '../admission/objects.ts';
 import { sceneOf } from '../admission/operationDocuments.ts';
@@ -27,7 +27,7 @@ export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<
       retry: 'never',
     });
   const request = accepted.value;
-  const obstacle = restoreObstacle(scene, request);
+  const obstacle = externalObstacle(scene, request);
   const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);
   return {
     destroys: describeLoss(scene, request),

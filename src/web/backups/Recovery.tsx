@@ -5,14 +5,15 @@ import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { Backup } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import { cloneShape, rangeNote, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { rangeNote, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { specForBackup } from '../../mongodb/plan/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
 import { Card } from '../ui/parts.tsx';
 
-/** A snapshot by name, or a point in time as the value of a datetime-local input. Neither means the newest snapshot. */
+/** A backup by name, or a point in time as the value of a datetime-local input. Neither means the newest backup. */
 interface Choice {
   readonly backup?: string;
   readonly time?: string;
@@ -30,41 +31,40 @@ export function Recovery({
   const [choice, choose] = useState<Choice>({});
   const [previousData, setPreviousData] = useState('Keep');
   const [job, setJob] = useState<Job>();
-  const snapshots = backups.flatMap(({ metadata, status }) =>
+  const points = backups.flatMap(({ metadata, spec, status }) =>
     status?.state === 'Succeeded' && status.restoreTo && metadata.namespace === namespace
-      ? { name: metadata.name, status, at: Date.parse(status.restoreTo) }
+      ? { name: metadata.name, type: spec.type, status, at: Date.parse(status.restoreTo) }
       : [],
   );
-  if (snapshots.length === 0) return null;
+  if (points.length === 0) return null;
   const ranges = database.status?.backup?.restorable ?? [];
   const time = choice.time === undefined ? undefined : Date.parse(`${choice.time}Z`);
   const found = Number.isNaN(time)
     ? ({ ok: false, error: 'Enter a date and time.' } as const)
-    : selectBackup(snapshots, { database: name, uid, backup: choice.backup, time });
-  const chosen = snapshots.find((snapshot) => found.ok && snapshot.name === found.value.name);
+    : selectBackup(points, { database: name, uid, backup: choice.backup, time });
+  const chosen = points.find((each) => found.ok && each.name === found.value.name);
   const source = chosen && {
     backup: chosen.name,
     ...(time !== undefined && { pointInTime: formatMoment(time) }),
   };
   const clone = (): void => {
-    const spec = { ...cloneShape(chosen!.status, 3), storage: database.spec.storage, dataSource: source };
+    const spec = specForBackup(chosen!, 3, database.spec, {
+      storage: database.spec.storage,
+      dataSource: source,
+    });
     navigate('/new', { state: { clone: documentOf('MongoDB', { name: `${name}-clone`, namespace }, spec) } });
   };
 
-  const end = Math.max(
-    Date.now(),
-    ...snapshots.map(({ at }) => at),
-    ...ranges.map(({ to }) => Date.parse(to)),
-  );
-  const span = Math.max(MINUTE, end - Math.min(...snapshots.map(({ at }) => at))) * 1.05;
+  const end = Math.max(Date.now(), ...points.map(({ at }) => at), ...ranges.map(({ to }) => Date.parse(to)));
+  const span = Math.max(MINUTE, end - Math.min(...points.map(({ at }) => at))) * 1.05;
   const percent = (at: number | string): number =>
     Math.min(100, Math.max(0, 100 - (100 * (end - new Date(at).getTime())) / span));
   return (
     <Card title="Recovery timeline">
       <div className="timeline small">
-        <span>Snapshots</span>
+        <span>Backups</span>
         <div className="lane">
-          {snapshots.map((each) => (
+          {points.map((each) => (
             <button
               key={each.name}
               type="button"
@@ -126,7 +126,10 @@ export function Recovery({
           value={choice.time === undefined ? (chosen?.name ?? '') : ''}
           data={[
             { value: '', label: 'A point in time', disabled: ranges.length === 0 },
-            ...snapshots.map((each) => ({ value: each.name, label: `Snapshot of ${utc(each.at)}` })),
+            ...points.map((each) => ({
+              value: each.name,
+              label: `${each.type === 'snapshot' ? 'Snapshot' : 'Backup'} of ${utc(each.at)}`,
+            })),
           ]}
           onChange={({ target }) =>
             choose(target.value ? { backup: target.value } : atTime(ranges.at(-1)!.to))
@@ -178,7 +181,7 @@ export function Recovery({
         {!found.ok
           ? found.error
           : ranges.length === 0
-            ? 'No oplog has been saved, so only snapshots can be restored.'
+            ? 'No oplog has been saved, so only backups can be restored.'
             : `Restorable to any second from ${ranges.map((range) => `${utc(range.from)} to ${utc(range.to)} UTC${rangeNote(range)}`).join(', and from ')}.`}
       </div>
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}

@@ -15,8 +15,10 @@ import { command } from '../steps/commands.ts';
 import { type MemberSettings, publish } from '../steps/memberConfigs.ts';
 import { done, type EffectTable, member, type Work } from '../steps/work.ts';
 import { managedRoles, systemUser } from '../users.ts';
+import { PREPARATION_EFFECTS } from './preparationEffects.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
+  ...PREPARATION_EFFECTS,
   startMember: async (work, { member: name, configVersion }) => {
     const target = member(work, name);
     const settings = currentSettings(work.state, target);

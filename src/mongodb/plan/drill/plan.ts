@@ -22,12 +22,14 @@ import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
-import { withFileLayout } from '../restore/fileLayout.ts';
+import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
 /** The scratch database may share a disk with production members, so a drill never takes the last of it. */
 const DISK_RESERVE: Bytes = 2 * GIB;
 /** Restored data, indexes and oplog, relative to the compressed backup. */
 const DISK_FACTOR = 3;
+/** Beside a snapshot's files: the replayed oplog, and the empty database that they replace. */
+const SNAPSHOT_MARGIN: Bytes = GIB;
 
 interface Database {
   readonly uid: string;
@@ -49,7 +51,7 @@ export interface DrillInput {
   readonly scratch: Database | null;
   /** The status of the Restore that fills it. */
   readonly restore: Partial<NonNullable<Restore['status']>>;
-  readonly backups: readonly (Candidate & { readonly physical?: boolean })[];
+  readonly backups: readonly (Candidate & { readonly type?: string })[];
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
   /** Connected hosts that can restore. */
@@ -164,7 +166,9 @@ function create(input: DrillInput, name: string): DrillAction {
   }
   if (status.scratchSpec !== undefined) return fail(input, 'the database was deleted');
   const allowed = spec.hosts ?? hostsOf(source);
-  const needed = DISK_FACTOR * (chosen.value.status.sizeBytes ?? 0) + DISK_RESERVE;
+  const { snapshot, sizeBytes = 0 } = chosen.value.status;
+  const needed =
+    (snapshot ? snapshot.restoredBytes + SNAPSHOT_MARGIN : DISK_FACTOR * sizeBytes) + DISK_RESERVE;
   const hosts = input.hosts
     .filter((host) => (allowed.length === 0 || allowed.includes(host.name)) && host.diskFreeBytes >= needed)
     .map((host) => host.name);
@@ -180,22 +184,19 @@ function scratchSpec(
   backup: Candidate,
   hosts: readonly string[] | null,
 ): Readonly<Record<string, unknown>> {
-  const shape = cloneShape(backup.status, 1);
+  const held = { type: backups.find(({ name }) => name === backup.name)?.type, status: backup.status };
+  const sharded = cloneShape(backup.status, 1)['type'] === 'ShardedCluster';
   const version = source?.spec.version ?? '';
   const resources = { memory: spec.memory };
   const shardStorage =
     source?.spec.type === 'ShardedCluster' ? { storage: largestShardStorage(source.spec) } : {};
-  const scratch = {
-    ...shape,
-    ...(seriesOf(version) === shape['version'] ? { version } : {}),
+  return specForBackup(held, 1, source?.spec, {
+    ...(seriesOf(version) === cloneSeries(held) ? { version } : {}),
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
-    ...(shape['type'] === 'ShardedCluster' ? { shard: { resources, ...shardStorage } } : { resources }),
+    ...(sharded ? { shard: { resources, ...shardStorage } } : { resources }),
     ...(hosts && { placement: { hosts } }),
     dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
-  };
-  return backups.some(({ name, physical }) => physical && name === backup.name)
-    ? withFileLayout(scratch, source?.spec, backup.status.source)
-    : scratch;
+  });
 }
 
 function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shard']['storage'] {

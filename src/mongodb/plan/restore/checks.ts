@@ -2,6 +2,7 @@
 
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../model/index.ts';
+import { compareSeries, upgradeStep } from '../../../model/series.ts';
 import { groupsOf } from '../topology.ts';
 import type { Desired, State } from '../types.ts';
 import { fileLayoutOf, layoutChanges } from './fileLayout.ts';
@@ -53,14 +54,23 @@ function layoutProblem(source: RestoreSource, desired: Desired): string | null {
     if (role === 'router' || recorded === undefined) continue;
     const changes = layoutChanges(recorded, fileLayoutOf(component.mongodConfig));
     if (changes.length > 0)
-      return `physical backup ${source.name} needs ${changes.join(' and ')} on ${name}; clone it into a new database with that additionalMongodConfig`;
+      return `${source.snapshot ? 'snapshot' : 'physical backup'} ${source.name} needs ${changes.join(' and ')} on ${name}; clone it into a new database with that additionalMongodConfig`;
   }
   return null;
 }
 
 function versionProblem(source: RestoreSource, { name, version }: Desired, state: State): string | null {
+  const versions = state.members.map((member) => member.deployedVersion ?? version);
+  if (source.snapshot) {
+    // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
+    const other = versions.find(
+      (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),
+    );
+    return other === undefined
+      ? null
+      : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; clone it into a database with version "${seriesOf(source.version)}"`;
+  }
   if (source.physical) {
-    const versions = state.members.map((member) => member.deployedVersion ?? version);
     const other = versions.find(
       (v) => distributionOf(v) !== 'percona' || seriesOf(v) !== seriesOf(source.version),
     );
@@ -99,6 +109,7 @@ function selectionProblem(
   desired: Desired,
 ): string | null {
   if (namespaces.length === 0) return null;
+  if (source.snapshot) return 'a snapshot replaces all data; omit namespaces';
   if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
   // PBM does not replay the chunk metadata of selected collections.
   if (time !== null && desired.sharded !== null)

@@ -21,6 +21,7 @@ import {
 import { isRouter } from '../topology.ts';
 import type { State } from '../types.ts';
 import { unwantedDirectories } from './kept.ts';
+import { PREPARATION_STEPS, preparationSteps } from './preparationSteps.ts';
 import { withRestore } from './state.ts';
 import type { DataStep } from './types.ts';
 
@@ -33,7 +34,7 @@ export const planDataDirectories: Planner = (input) => {
       : 'start the members on their data directories';
   if (starts.length > 0) return verdict([act('Restoring', starts, detail)], true);
   const reopens = reopenSteps(input);
-  if (reopens.length > 0) return verdict([act('Restoring', reopens, 'reopen the previous data')], true);
+  if (reopens.length > 0) return verdict([act('Restoring', reopens, 'open the data')], true);
   return null;
 };
 
@@ -86,11 +87,19 @@ function reopenSteps(input: PlannerInput): readonly Step[] {
   });
 }
 
-/** Deletions of directories. They run beside other work, and leave the database Ready. */
+/** Preparations and deletions of directories. They run beside other work, and leave the database Ready. */
 export function planExpiry(input: PlannerInput, plan: Plan): Plan {
-  const steps = input.desired.paused || input.desired.deleting !== null ? [] : expirySteps(input);
+  const steps =
+    input.desired.paused || input.desired.deleting !== null
+      ? []
+      : [...preparationSteps(input), ...expirySteps(input)];
   if (steps.length === 0) return plan;
-  const action = plan.act ?? { kind: 'act', because: 'Restoring', detail: 'delete expired data', steps: [] };
+  const action = plan.act ?? {
+    kind: 'act',
+    because: 'Restoring',
+    detail: 'prepare or delete data directories',
+    steps: [],
+  };
   const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
   return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
 }
@@ -121,6 +130,7 @@ const COMMON = {
 };
 
 export const DATA_STEPS: StepTable<DataStep> = {
+  ...PREPARATION_STEPS,
   // The restore holds the member's lock, or the member runs on data that is no longer the database's.
   startMember: {
     ...COMMON,

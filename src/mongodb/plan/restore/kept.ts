@@ -4,6 +4,7 @@ import { isHealthy, type MemberView } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
 import { hasPrimaries, keptMember } from './members.ts';
+import { preparedDirectory } from './preparation.ts';
 import { sourceOf } from './source.ts';
 import { damageOf, withRestore } from './state.ts';
 import type { ActiveRestore, KeptData } from './types.ts';
@@ -61,9 +62,10 @@ const remains = (input: PlannerInput, { backup, directories }: KeptData): boolea
 /** The member's expired directories and, once it is healthy without them, those that no restore keeps. */
 export function unwantedDirectories(input: PlannerInput, view: MemberView): readonly number[] {
   const { member, facts } = view;
-  const { kept = [], active, keepAllUntil = 0 } = input.state.restore ?? {};
+  const { kept = [], active, preparation, keepAllUntil = 0 } = input.state.restore ?? {};
   if (facts?.data === undefined || facts.data.epoch !== member.data?.epoch || active !== undefined) return [];
   return facts.data.setAside.filter((directory) => {
+    if (preparation !== undefined && directory === preparedDirectory(preparation)) return false;
     const keepers = kept.filter(
       ({ directories }) => keptMember(directories, member)?.directory === directory,
     );

@@ -11,15 +11,25 @@ const EPOCH_ORIGIN: Millis = 1_735_689_600_000;
  * Higher than every earlier epoch, election term and config version of the database. The clock covers those that no
  * member can report, because it advances faster than elections happen.
  */
-export function nextEpoch({ all, now, state }: PlannerInput): number {
+export function nextEpoch(input: PlannerInput): number {
+  const { all, now, state } = input;
+  const setAside = all.flatMap(({ facts }) => facts?.data?.setAside ?? []);
+  const highest = Math.max(highestInUse(input), state.restore?.reserved ?? 0, ...setAside);
+  return Math.max(Math.floor((now - EPOCH_ORIGIN) / SECOND), highest + EPOCH_STEP);
+}
+
+/** An epoch that was reserved earlier, unless a repair or a forced reconfiguration has come too close to it. */
+export const usableEpoch = (input: PlannerInput, reserved: number): number =>
+  highestInUse(input) + EPOCH_STEP * 0.75 <= reserved ? reserved : nextEpoch(input);
+
+function highestInUse({ all, state }: PlannerInput): number {
   const known = all.flatMap(({ member, facts, database }) => [
     member.data?.epoch ?? 0,
     facts?.data?.epoch ?? 0,
     database?.term ?? 0,
     database?.config?.version ?? 0,
   ]);
-  const highest = Math.max(state.restore?.epoch ?? 0, ...known);
-  return Math.max(Math.floor((now - EPOCH_ORIGIN) / SECOND), highest + EPOCH_STEP);
+  return Math.max(state.restore?.epoch ?? 0, ...known);
 }
 
 export const directoryOf = ({ data }: MemberState): number => data?.directory ?? 0;

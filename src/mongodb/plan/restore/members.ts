@@ -6,8 +6,8 @@ import { type MemberView, primaryOf, runsAssignedConfig } from '../interpret.ts'
 import type { PlannerInput } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { configRow, isRouter, memberHost, wantedMember } from '../topology.ts';
-import type { MemberState } from '../types.ts';
-import { keptBy, keptFor } from './state.ts';
+import type { MemberState, State } from '../types.ts';
+import { keptBy, keptFor, withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories } from './types.ts';
 
 /** After this long, a restore continues without the members that have not started. */
@@ -105,6 +105,29 @@ export function reopeningPending(input: PlannerInput, restore: ActiveRestore): s
     : null;
 }
 
+/** The prepared data of a snapshot must get a primary. */
+export function openingPending(input: PlannerInput, restore: ActiveRestore): string | null {
+  const late = stillStarting(input, restore);
+  if (late !== undefined) return notStarted(input, late);
+  const [set] = input.state.restore?.reopening ?? [];
+  if (set === undefined) return null;
+  const failed = participants(input, restore).find((view) => !hasStarted(input, view));
+  const retry = input.state.retries.find(({ action }) => action === 'reopenSet');
+  return retry?.message ?? (failed ? notStarted(input, failed) : `waiting for a primary of ${set.name}`);
+}
+
+/** Takes the members that do not start out of the prepared config, whose majority they may be. Null if there are none. */
+export function withoutLateMembers(input: PlannerInput, restore: ActiveRestore): State | null {
+  const [set] = input.state.restore?.reopening ?? [];
+  if (set === undefined || stillStarting(input, restore) !== undefined) return null;
+  const members = participants(input, restore);
+  const late = members.filter((view) => !hasStarted(input, view)).map(({ member }) => member);
+  if (late.length === 0 || late.length === members.length) return null;
+  const leftOut = [...(restore.leftOut ?? []), ...late.map(({ name }) => name)];
+  const gone = [...set.gone, ...late.flatMap((member) => memberHost(member) ?? [])];
+  return withRestore(withActive(input.state, { leftOut }), { reopening: [{ ...set, gone }] });
+}
+
 /** The member that initiates a replica set. */
 export function founderOf(input: PlannerInput, restore: ActiveRestore, set: string): MemberView | null {
   const members = participants(input, restore).filter(({ member }) => member.replicaSet === set);
@@ -117,31 +140,51 @@ export function founderOf(input: PlannerInput, restore: ActiveRestore, set: stri
 
 const ELECTABLE = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;
 
+type Settings = Readonly<Record<string, unknown>>;
+
+/** By replica set, the `settings` of its config. */
+export const configSettings = ({ all }: PlannerInput): Readonly<Record<string, Settings>> =>
+  Object.fromEntries(
+    all.flatMap(({ member, database }) =>
+      database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
+    ),
+  );
+
+/** A priority takeover would fail PBM's restore, so the electable members are equal. */
+export const foundingConfig = (input: PlannerInput, restore: ActiveRestore, set: string): ReplSetConfig =>
+  newConfig(
+    input,
+    participants(input, restore).flatMap(({ member }) => (member.replicaSet === set ? member : [])),
+    restore.settings?.[set],
+    { priorities: false },
+  );
+
 /** The membership planner adds the other members and corrects the settings after the restore. */
-export function foundingConfig(input: PlannerInput, restore: ActiveRestore, set: string): ReplSetConfig {
-  const founder = founderOf(input, restore, set)?.member;
-  const members = participants(input, restore)
-    .filter(({ member }) => member.replicaSet === set)
-    .map(({ member }) => {
-      const wanted = wantedMember(input.state, input.desired, member) ?? {
-        ...ELECTABLE,
-        votes: 0,
-        priority: 0,
-      };
-      const settings = member === founder && wanted.priority === 0 ? ELECTABLE : wanted;
-      // A priority takeover would fail PBM's restore, and a delay would hold up its majority writes.
-      const priority = Math.sign(settings.priority);
-      return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');
-    });
-  const { replicaSetId: _, getLastErrorModes, ...common } = restore.settings?.[set] ?? {};
-  // The server rejects a write concern that the members' tags cannot satisfy.
-  const settings =
-    getLastErrorModes === undefined || restore.leftOut?.length ? common : { ...common, getLastErrorModes };
+export function newConfig(
+  { state, desired }: PlannerInput,
+  members: readonly MemberState[],
+  previous: Settings | undefined,
+  { priorities }: { readonly priorities: boolean },
+): ReplSetConfig {
+  const founder = members.find((member) => wantedMember(state, desired, member)?.priority) ?? members[0];
+  const rows = members.map((member) => {
+    const wanted = wantedMember(state, desired, member) ?? { ...ELECTABLE, votes: 0, priority: 0 };
+    const settings = member === founder && wanted.priority === 0 ? ELECTABLE : wanted;
+    const priority = priorities ? settings.priority : Math.sign(settings.priority);
+    // A delay would hold up the restore's majority writes.
+    return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');
+  });
+  const set = founder?.replicaSet ?? '';
+  const complete = state.members.every(
+    (member) => member.replicaSet !== set || member.stage === 'removing' || members.includes(member),
+  );
+  const { replicaSetId: _, getLastErrorModes, ...common } = previous ?? {};
   return {
     _id: set,
     version: 1,
-    settings,
+    // The server rejects a write concern that the members' tags cannot satisfy.
+    settings: getLastErrorModes === undefined || !complete ? common : { ...common, getLastErrorModes },
     ...(founder?.role === 'configServer' ? { configsvr: true } : {}),
-    members,
+    members: rows,
   };
 }

@@ -9,6 +9,7 @@ import { isRouter } from '../topology.ts';
 import { type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource } from './kept.ts';
 import { hasPrimaries, keptMember } from './members.ts';
+import { snapshotMethod } from './snapshotMethod.ts';
 import { awaitsClone, damageOf, keptFor } from './state.ts';
 import type {
   AcceptedRestore,
@@ -35,6 +36,10 @@ export function acceptRestore(
       request.undo === undefined ? problems : problems.map(({ message }) => ({ field: 'undo', message })),
     );
   if (source === null) return ok({ ...resolved, source, switches: true, keeps: 'directories' });
+  if (source.snapshot !== undefined) {
+    const method = snapshotMethod(input, resolved, source, whyNoBackup(input, true));
+    return method.ok ? ok({ ...resolved, source, ...method.value }) : err([method.error]);
+  }
   const unsupported = pbmRestoreRefusal(input, resolved);
   if (unsupported !== null) return err([{ field: 'backup', message: unsupported }]);
   const method = chooseMethod(input, resolved, source);

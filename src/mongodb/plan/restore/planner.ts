@@ -18,6 +18,7 @@ import { planOwnership } from '../provisioning/ownership.ts';
 import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
+import { preparationOf, preparationProgress } from './preparation.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { isAfter, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { restoreOwnsPbm } from './state.ts';
@@ -40,7 +41,10 @@ export const planActiveRestore: Planner = (input) => {
   const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
   const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
   const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
-  const preparing = restore.source === null || !isAfter(restore.stage, 'initiateSets');
+  const preparing =
+    restore.source === null ||
+    restore.source.snapshot !== undefined ||
+    !isAfter(restore.stage, 'initiateSets');
   return verdict(
     [block, own, ...(preparing ? [] : pbmGoals(input)), ...runtimes(input, restore)],
     restore.exclusive,
@@ -74,7 +78,9 @@ function runtimes(input: PlannerInput, restore: ActiveRestore): readonly Decisio
 }
 
 export function describeProgress(input: PlannerInput, restore: ActiveRestore): string {
-  const detail = reportedJob(input, restore)?.message ?? stageObstacle(input, restore);
+  const preparation = restore.stage === 'loadSnapshot' ? preparationOf(input.state, restore.uid) : undefined;
+  const progress = preparation && preparationProgress(input, preparation);
+  const detail = (reportedJob(input, restore) ?? progress)?.message ?? stageObstacle(input, restore);
   return `${restore.failure === undefined ? '' : 'rolling back: '}${STAGES[restore.stage].description}${detail ? ` (${detail})` : ''}`;
 }
 

@@ -6,13 +6,16 @@ import type { PlannerInput } from '../planner.ts';
 import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
 import { describeSource, formatTime } from './checks.ts';
+import { describePreparation, PREPARING } from './preparation.ts';
 import { isAfter, isNeeded, STAGE_ORDER, STAGES, unsavedOplogWarning } from './stages.ts';
 import { keptFor, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 import { reportedConcerns } from './switch.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from './types.ts';
 
-type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & { readonly verb: RestoreStage };
+type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & {
+  readonly verb: RestoreStage | typeof PREPARING;
+};
 
 export function previewRestore(
   input: PlannerInput,
@@ -28,17 +31,27 @@ export function previewRestore(
     blocked: isNeeded('blockWrites', restore, input),
     defaultConcerns: reportedConcerns(input),
   };
-  return STAGE_ORDER.filter((stage) =>
+  const stages = STAGE_ORDER.filter((stage) =>
     isAfter(stage, 'restoreData') ? isNeeded(stage, done, after) : isNeeded(stage, restore, input),
-  ).map((stage, index) => ({
+  );
+  const { source, time, before = 'nothing' } = request;
+  const data = source && describeSource(source, time);
+  const preparation = {
+    verb: PREPARING,
+    detail: `${describePreparation(before === 'check')}: ${data}`,
+    impact: NO_IMPACT,
+  } as const;
+  return [
+    ...(before === 'nothing' ? [] : [preparation]),
+    ...stages.map((stage) => ({
+      verb: stage,
+      detail: ((stage === 'restoreData' || stage === 'loadSnapshot') && data) || STAGES[stage].description,
+      impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,
+    })),
+  ].map((step, index) => ({
+    ...step,
     number: index + 1,
-    verb: stage,
     targets: [input.desired.name],
-    detail:
-      stage === 'restoreData' && request.source !== null
-        ? describeSource(request.source, request.time)
-        : STAGES[stage].description,
-    impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,
     reason: 'Restoring',
   }));
 }
@@ -56,7 +69,10 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
       ? 'it cannot be undone'
       : `it can be undone for ${formatDuration(keepForMillis)}${keeps === 'backup' ? ', from a safety backup' : ''}`;
   const reset =
-    request.switches && source?.physical === false && all.every(({ database }) => database === null)
+    request.switches &&
+    source?.physical === false &&
+    !source.snapshot &&
+    all.every(({ database }) => database === null)
       ? '; no member reports the default read and write concerns, so they are reset'
       : '';
   const unsaved = unsavedOplogWarning(input, newRestore(request, now));

@@ -6,7 +6,7 @@ import { type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { expireKeptData, safetySource, withKeptData } from './kept.ts';
-import { awaitsLostHosts, hasStarted, participants, unopenedSet } from './members.ts';
+import { awaitsLostHosts, hasStarted, participants, unopenedSet, withoutLateMembers } from './members.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -16,7 +16,14 @@ import {
   withHoldUpdated,
   withRoutersStarted,
 } from './outcome.ts';
-import { abandonBackup, DELETED, queuedRestores, rejectRequests } from './queue.ts';
+import {
+  preparationFailure,
+  preparationOf,
+  preparationPending,
+  preparationWarnings,
+  startPreparation,
+} from './preparation.ts';
+import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import {
   isAfter,
   isNeeded,
@@ -43,7 +50,8 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
   let next = adoptNewerData(inputOf(before));
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
-  for (const update of [expireKeptData, rejectRequests, abandonBackup]) next = update(inputOf(next));
+  for (const update of [expireKeptData, trackPreparation, rejectRequests, abandonBackup])
+    next = update(inputOf(next));
   while (next.restore?.active !== undefined) {
     const moved = proceed(inputOf(next), next.restore.active);
     if (moved === next) break;
@@ -75,9 +83,13 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
-  if (restore.stage === 'verifyBackup' && restore.source === null)
+  if (restore.stage === 'verifyBackup' && !isNeeded(restore.stage, restore, input))
     return nextStage(input, restore, restore.stage);
+  const preparation = preparationOf(state, restore.uid);
+  const failure = restore.stage === 'loadSnapshot' && preparation ? preparationFailure(preparation) : null;
+  if (failure !== null) return fail(input, restore, failure, false);
   const moved =
+    (restore.stage === 'openSnapshot' ? withoutLateMembers(input, restore) : null) ??
     (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
     adoptStartedJob(input, restore) ??
     (STAGES[restore.stage].job ? followJob(input, restore) : null);
@@ -213,6 +225,10 @@ function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreSt
   }
   if (stage === undefined)
     return outcome === undefined ? before : finish(endExclusion(before), restore, { ...outcome, at: now });
+  // The prepared members may have become unreachable since the restore began.
+  const unprepared =
+    stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
+  if (unprepared) return fail(input, { ...restore, stage }, unprepared, false);
   const reachesSave = isAfter('saveOplog', after) && !isAfter('saveOplog', stage);
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);
@@ -230,6 +246,16 @@ function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage)
     case 'switchData':
     case 'switchBack':
       return switchData(input, restore);
+    case 'loadSnapshot': {
+      const started = participants(input, restore).filter((view) => hasStarted(input, view));
+      return startPreparation(input, restore, started);
+    }
+    case 'openSnapshot': {
+      const preparation = preparationOf(state, restore.uid);
+      const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
+      const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
+      return withActive(switchData(input, restore, preparation), { warnings });
+    }
     case 'initiateSets': {
       const late = participants(input, restore).filter((view) => !hasStarted(input, view));
       return withActive(state, { leftOut: late.map(({ member }) => member.name) });

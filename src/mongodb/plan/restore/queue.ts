@@ -15,6 +15,16 @@ import type { State } from '../types.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
 import { withEnded, withHold } from './outcome.ts';
+import {
+  canPrepare,
+  endPreparation,
+  followPreparation,
+  preparationFailure,
+  preparationOf,
+  preparationPending,
+  startPreparation,
+} from './preparation.ts';
+import { membersWithRoom } from './snapshotMethod.ts';
 import { awaitsClone } from './state.ts';
 import type { AcceptedRestore, RestoreRequest } from './types.ts';
 
@@ -32,6 +42,31 @@ export const queuedRestores = ({
     ({ uid }) => uid !== restore?.active?.uid && !restore?.ended?.some((e) => e.uid === uid),
   );
 
+/** Starts the preparation for the first restore in the queue, follows it, and ends one that is no longer needed. */
+export function trackPreparation(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { active, preparation } = state.restore ?? {};
+  const queue = queuedRestores(input);
+  if (preparation !== undefined) {
+    const { uid } = preparation.request;
+    const running = active?.uid === uid && (active.outcome ?? active.failure) === undefined;
+    if (!running && !queue.some((request) => request.uid === uid)) return endPreparation(state);
+    return desired.paused ? state : followPreparation(input, preparation);
+  }
+  const accepted = queue[0] && acceptRestore(input, queue[0]);
+  if (!accepted?.ok || desired.deleting !== null || databaseObstacle(input) !== null) return state;
+  const { source, before = 'nothing' } = accepted.value;
+  if (source === null || before === 'nothing') return state;
+  const members = before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, source);
+  return startPreparation(input, accepted.value, members, before === 'check');
+}
+
+/** The time that a preparation takes does not count as waiting. */
+function waitingSince({ state, now }: PlannerInput, { uid, createdAt = now }: RestoreRequest): Millis {
+  const preparation = preparationOf(state, uid);
+  return preparation === undefined ? createdAt : (preparation.readyAt ?? now);
+}
+
 export function rejectRequests(input: PlannerInput): State {
   return queuedRestores(input).reduce((state, request) => {
     const problem = rejection(input, request);
@@ -46,9 +81,13 @@ export function rejectRequests(input: PlannerInput): State {
 function rejection(input: PlannerInput, request: RestoreRequest): string | null {
   const { desired, state, now } = input;
   if (desired.deleting !== null) return DELETED;
-  const { createdAt = now, startWithinMillis = Number.POSITIVE_INFINITY } = request;
+  const preparation = preparationOf(state, request.uid);
+  const failure = preparation && preparationFailure(preparation);
+  if (failure)
+    return `could not ${preparation.checkOnly ? 'read the snapshot' : 'prepare the data'} on ${failure}`;
+  const { startWithinMillis = Number.POSITIVE_INFINITY } = request;
   // A clone has no data that a late restore could replace.
-  if (now - createdAt > startWithinMillis && !awaitsClone(state)) {
+  if (now - waitingSince(input, request) > startWithinMillis && !awaitsClone(state)) {
     const reason = waitReason(input, request);
     return `expired: it could not start within ${formatDuration(startWithinMillis)}${reason === null ? '' : ` (${reason})`}`;
   }
@@ -75,17 +114,34 @@ export function abandonBackup(input: PlannerInput): State {
   return withResult(idle, job.task.uid, { ...startedStatus(job, job.task), state: 'Failed', message }, now);
 }
 
-/** Why the restore cannot begin now, apart from maintenance locks. */
-export function restoreObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
-  const { state, desired, now } = input;
+function databaseObstacle({ state, desired }: PlannerInput): string | null {
   if (desired.paused) return 'the database is paused';
   if (desired.suspend) return `the database is suspended; run ${resumeText(desired)}`;
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';
+  return null;
+}
+
+/** Why the restore cannot begin now, apart from maintenance locks. */
+export function restoreObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
+  const prepares = request.before === 'prepare' || request.before === 'check';
+  return (
+    databaseObstacle(input) ??
+    (prepares ? preparationPending(input, preparationOf(input.state, request.uid)) : null) ??
+    otherObstacle(input, request)
+  );
+}
+
+/** The same, apart from the restore's own preparation. */
+export const externalObstacle = (input: PlannerInput, request: AcceptedRestore): string | null =>
+  databaseObstacle(input) ?? otherObstacle(input, request);
+
+function otherObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
+  const { state, now } = input;
   const backup = runningBackup(state);
   if (backup !== null) return `backup ${backup} is running`;
-  const yields = now - (request.createdAt ?? now) < YIELD_LIMIT && hasPrimaries(input);
+  const yields = now - waitingSince(input, request) < YIELD_LIMIT && hasPrimaries(input);
   return (
     (yields ? workInProgress(input) : null) ??
     (request.switches ? switchObstacle(input) : inPlaceObstacle(input, request))

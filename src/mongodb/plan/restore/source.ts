@@ -16,14 +16,22 @@ export function sourceOf(
     return {
       unavailable: `${title} is ${status.state ?? 'Waiting'}; only a backup in state Succeeded can be restored`,
     };
-  const { source, storage, prefix, pbmName, restoreTo, restorableUntil } = status;
-  if (!source || !storage || prefix === undefined || !pbmName || !restoreTo)
+  const { source, storage, prefix, pbmName, restoreTo, restorableUntil, snapshot } = status;
+  if (
+    !source ||
+    !storage ||
+    prefix === undefined ||
+    !pbmName ||
+    !restoreTo ||
+    (backup.spec.type === 'snapshot' && !snapshot)
+  )
     return { unavailable: `the status of ${title} does not say where its files are` };
   return {
     namespace,
     name,
     pbmName,
     physical: backup.spec.type === 'physical',
+    ...(snapshot && { snapshot: { id: snapshot.id, filesBytes: snapshot.restoredBytes } }),
     storage,
     prefix,
     database: source.name,

@@ -18,7 +18,15 @@ import type { PlannerInput } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { isRouter, memberHost } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
-import { founderOf, hasPrimaries, participants, reopeningPending, switchPending } from './members.ts';
+import {
+  founderOf,
+  hasPrimaries,
+  openingPending,
+  participants,
+  reopeningPending,
+  switchPending,
+} from './members.ts';
+import { preparationOf, preparationPending } from './preparation.ts';
 import { damageOf, leavesMongodToPbm, safetyBackupOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
@@ -43,6 +51,8 @@ interface Stage {
   readonly optional?: true;
   /** It also applies to a return to kept directories, which needs no backup. */
   readonly withoutSource?: true;
+  /** It also applies to a snapshot, which needs no PBM. */
+  readonly withSnapshot?: true;
   /** The stage is a PBM job. */
   readonly job?: true;
   /** Its effect on clients, if it has one. */
@@ -134,6 +144,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   freezeWrites: {
     description: 'block user writes',
+    withSnapshot: true,
     needed: takesSafetyBackup,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
@@ -141,6 +152,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   takeSafetyBackup: {
     description: 'take a safety backup',
+    withSnapshot: true,
     needed: takesSafetyBackup,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
@@ -154,6 +166,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   verifySafetyBackup: {
     description: 'check the safety backup',
+    withSnapshot: true,
     needed: takesSafetyBackup,
     limit: MINUTE,
     tasks: onEndpoint,
@@ -163,6 +176,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // PBM uploads the last writes when it stops.
   saveOplog: {
     description: 'save the rest of the oplog',
+    withSnapshot: true,
     needed: (restore, input) =>
       switches(restore) &&
       restore.failure === undefined &&
@@ -176,12 +190,33 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   switchData: {
     description: 'restart the members on empty data directories',
-    needed: switches,
+    withSnapshot: true,
+    needed: (restore) => switches(restore) && !(restore.source?.snapshot && restore.before === 'prepare'),
     // A binary may have to be installed first.
     limit: 15 * MINUTE,
     awaits: switchPending,
     impact: ({ keeps }) =>
       `all members go down; their data is ${keeps === 'directories' ? 'set aside' : 'deleted'}; applications lose access`,
+  },
+  loadSnapshot: {
+    description: 'load the snapshot',
+    withSnapshot: true,
+    needed: ({ source, before }) => source?.snapshot !== undefined && before !== 'prepare',
+    limit: 5 * MINUTE,
+    awaits: (input, { uid }) => preparationPending(input, preparationOf(input.state, uid)),
+    busy: ({ state }) => state.restore?.preparation?.members.some((m) => m.state === 'working') === true,
+    impact: () => 'the database stays unavailable',
+  },
+  openSnapshot: {
+    description: 'restart the members on the prepared data',
+    withSnapshot: true,
+    needed: ({ source }) => source?.snapshot !== undefined,
+    limit: 5 * MINUTE,
+    awaits: openingPending,
+    impact: ({ keeps, before }) =>
+      before === 'prepare'
+        ? `all members restart; their data is ${keeps === 'directories' ? 'set aside' : 'deleted'}`
+        : 'all members restart',
   },
   switchBack: {
     description: 'restart the members on their previous data',
@@ -335,6 +370,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   unblockWrites: {
     description: 'allow user writes',
+    withSnapshot: true,
     needed: (restore, input) =>
       (restore.blocked ?? (restore.touched && blocksWrites(restore, input))) &&
       damageOf(input.state) === undefined,
@@ -369,6 +405,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   reapplyUsers: {
     description: 'apply the declared users',
+    withSnapshot: true,
     needed: (restore, input) => hasCompleteData(restore) && input.state.restore?.reopening === undefined,
     withoutSource: true,
     limit: MINUTE,
@@ -394,8 +431,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
 
 export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
 
-export const isNeeded = (stage: RestoreStage, restore: ActiveRestore, input: PlannerInput): boolean =>
-  (restore.source !== null || STAGES[stage].withoutSource === true) && STAGES[stage].needed(restore, input);
+export function isNeeded(stage: RestoreStage, restore: ActiveRestore, input: PlannerInput): boolean {
+  const { withoutSource = false, withSnapshot = false, needed } = STAGES[stage];
+  const applies = restore.source === null ? withoutSource : !restore.source.snapshot || withSnapshot;
+  return applies && needed(restore, input);
+}
 
 /** For 30 seconds after a member dies, PBM still counts its agent, which may be the one that held the oplog lock. */
 function isSlicing(input: PlannerInput): boolean {

@@ -6,6 +6,7 @@ import type { PlannerInput } from '../planner.ts';
 import { formatTime } from './checks.ts';
 import { CLEANUP_LIMIT } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
+import { describePreparation, PREPARING, preparationOf, preparationProgress } from './preparation.ts';
 import { queuedRestores, waitReason } from './queue.ts';
 import { awaitsClone, keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore } from './types.ts';
@@ -48,7 +49,18 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
   const earlier =
     first === undefined || first.uid === uid ? undefined : `restore ${first.name} is ahead in the queue`;
   const lock = plan.waits.find(({ on }) => on === 'MaintenanceGrant')?.detail;
-  return statusOf('Waiting', earlier ?? lock ?? (first && waitReason(input, first)) ?? 'about to begin', {});
+  const reason = earlier ?? lock ?? (first && waitReason(input, first)) ?? 'about to begin';
+  const preparation = preparationOf(input.state, uid);
+  if (preparation === undefined) return statusOf('Waiting', reason, {});
+  const progress = input.desired.paused ? null : preparationProgress(input, preparation);
+  const message = `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`;
+  return { ...statusOf('Running', message, preparation), stage: PREPARING, ...progressStatus(input, uid) };
+}
+
+function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
+  const preparation = preparationOf(input.state, uid);
+  const { doneBytes = 0, totalBytes = 0 } = (preparation && preparationProgress(input, preparation)) ?? {};
+  return totalBytes === 0 ? {} : { progress: { doneBytes, totalBytes } };
 }
 
 function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
@@ -69,6 +81,7 @@ function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {
   return {
     ...statusOf('Running', message, restore),
     stage: restore.stage,
+    ...progressStatus(input, restore.uid),
     ...(safetyBackup && { safetyBackup }),
   };
 }

@@ -14,19 +14,22 @@ import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } fr
 import { isRouter, memberHost } from '../topology.ts';
 import type { EndedOperation, MemberStage, MemberState, State } from '../types.ts';
 import { withKeptData } from './kept.ts';
-import { directoryOf, emptyDirectory, nextEpoch } from './memberData.ts';
-import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
+import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
+import { configSettings, hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
+import { endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
 import { withActive, withRestore } from './state.ts';
-import type { ActiveRestore, KeptDirectories } from './types.ts';
+import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
 
 const JOINED: readonly MemberStage[] = ['active', 'reloading', 'upgrading'];
 
-export function switchData(input: PlannerInput, restore: ActiveRestore): State {
-  const { failure, keeps, source } = restore;
-  const target = returnTarget(input, restore);
-  const epoch = nextEpoch(input);
-  const setsAside = failure === undefined && keeps === 'directories';
+/** The members switch to the prepared directories, to kept ones if the restore has no source, or else to empty ones. */
+export function switchData(input: PlannerInput, restore: ActiveRestore, prepared?: Preparation): State {
+  const { failure, keeps, source, touched } = restore;
+  const epoch = prepared === undefined ? nextEpoch(input) : usableEpoch(input, prepared.epoch);
+  const target =
+    prepared === undefined ? returnTarget(input, restore) : describePrepared(input, prepared, epoch);
+  const setsAside = failure === undefined && keeps === 'directories' && !touched;
   // A failed undo leaves the directories that it tried to open.
   const discard =
     !setsAside &&
@@ -36,13 +39,13 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
   let state = setsAside ? withKeptData(input, restore, { directories: describeData(input) }) : input.state;
   state = cancelOperations(settleMembers({ ...input, state }, target === undefined), restore, input);
   const hold = state.restore?.hold;
-  const hosts = state.members.map(memberHost);
-  const gone =
-    target?.members.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host)) ?? [];
+  const hosts = state.members.filter((member) => !prepared || keptMember(target, member)).map(memberHost);
+  const listed = (prepared?.config ?? target)?.members ?? [];
+  const gone = listed.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host));
   const settings = restore.settings ?? configSettings(input);
   const defaultConcerns = restore.defaultConcerns ?? reportedConcerns(input);
   state = withRestore(
-    withActive(state, {
+    withActive(endPreparation(state), {
       touched: true,
       blocked: false,
       routersStopped: false,
@@ -66,7 +69,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
       ...emptyDirectory(state, member, epoch),
       discard,
       ...(known && { directory: known.directory, existing: known.hasData }),
-      ...(source && /^\d+\.\d+$/.test(source.fcv) && { fcv: source.fcv }),
+      ...(source && !source.snapshot && /^\d+\.\d+$/.test(source.fcv) && { fcv: source.fcv }),
     };
   };
   // Users that were deleted since are listed again, so that the user planner drops them.
@@ -81,13 +84,6 @@ export function switchData(input: PlannerInput, restore: ActiveRestore): State {
     retries: [],
   };
 }
-
-const configSettings = ({ all }: PlannerInput): NonNullable<ActiveRestore['settings']> =>
-  Object.fromEntries(
-    all.flatMap(({ member, database }) =>
-      database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
-    ),
-  );
 
 /** A primary's report is preferred, because a secondary may lag. */
 export function reportedConcerns({ all }: PlannerInput): ActiveRestore['defaultConcerns'] {
@@ -110,6 +106,20 @@ const describeData = (input: PlannerInput): KeptDirectories => ({
     hasData:
       !isRouter(member) &&
       (JOINED.includes(member.stage) || (member.activated === null && member.newestRun !== undefined)),
+  })),
+});
+
+const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: number): KeptDirectories => ({
+  generation: epoch,
+  available: true,
+  replicaSets: input.state.replicaSets.map((set) => switchedSet(set, undefined)),
+  users: [],
+  members: preparedMembers(input, preparation).map(({ member }) => ({
+    name: member.name,
+    index: member.index,
+    host: memberHost(member),
+    directory: preparedDirectory(preparation),
+    hasData: true,
   })),
 });
 

@@ -1,5 +1,6 @@
 /** What the planner observes and persists about restores. */
 import type { Bytes, Millis } from '../../../base/units.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { AppliedUser } from '../users/types.ts';
 
@@ -9,6 +10,8 @@ export interface RestoreSource {
   readonly name: string;
   readonly pbmName: string;
   readonly physical: boolean;
+  /** restic's id of a snapshot, and the size of its files. */
+  readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
   /** The BackupStorage, and the source database's directory on it. */
   readonly storage: string;
   readonly prefix: string;
@@ -45,16 +48,49 @@ export interface RestoreRequest {
   readonly startWithinMillis?: Millis;
 }
 
-/** Both are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
+/** All are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
 export interface RestoreMethod {
   /** The members switch to other data directories. */
   readonly switches?: boolean;
   readonly keeps?: 'directories' | 'backup' | 'nothing';
+  /**
+   * What the members do with a snapshot before the restore begins. Unless they `prepare` the data, they load it after
+   * a switch to empty directories: with too little room they can only `check` it, and new members can do `nothing`.
+   */
+  readonly before?: 'prepare' | 'check' | 'nothing';
 }
 
 /** A request that can begin. Without a source, it returns to directories that were set aside. */
 export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
   readonly source: RestoreSource | null;
+}
+
+export interface PreparingMember {
+  readonly name: string;
+  readonly index: number;
+  readonly state: 'working' | 'ready' | 'leftOut';
+  /** Why it is left out. */
+  readonly reason?: string;
+  /** As in `RecoveryReport`. */
+  readonly position?: string;
+  readonly attempts: number;
+  readonly sentAt?: Millis;
+  readonly silentSince?: Millis;
+}
+
+/** The members' work on a snapshot, beside their current data. */
+export interface Preparation {
+  readonly request: AcceptedRestore;
+  /** Reserved for the switch. It is the first term and config version of the prepared replica set. */
+  readonly epoch: number;
+  readonly config: ReplSetConfig;
+  /** The snapshot is only read. */
+  readonly checkOnly: boolean;
+  readonly members: readonly PreparingMember[];
+  readonly startedAt: Millis;
+  readonly firstReadyAt?: Millis;
+  /** Since when a member is ready and none is still working. */
+  readonly readyAt?: Millis;
 }
 
 /** The part of the state that describes the data in a set of directories. */
@@ -93,6 +129,8 @@ export type RestoreStage =
   | 'verifySafetyBackup'
   | 'saveOplog'
   | 'switchData'
+  | 'loadSnapshot'
+  | 'openSnapshot'
   | 'switchBack'
   | 'initiateSets'
   | 'stopPbmAgents'
@@ -194,9 +232,12 @@ export interface RestoreState {
   readonly generation?: number;
   /** The last switch of all members. */
   readonly epoch?: number;
+  readonly preparation?: Preparation | undefined;
+  /** The directory of the last preparation. No other data may get its number. */
+  readonly reserved?: number;
   /** Oldest first. */
   readonly kept?: readonly KeptData[];
-  /** Replica sets that are back on kept directories, which have old passwords and PBM settings, and list the `gone` hosts. */
+  /** Replica sets on kept or prepared directories, which have old passwords and PBM settings, and list the `gone` hosts. */
   readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
   /** After the store went back in time, no kept data is deleted until then. */
   readonly keepAllUntil?: Millis;
@@ -215,7 +256,14 @@ export interface RestoreState {
 /** The other stages only wait. */
 export type StageStepKind = Exclude<
   RestoreStage,
-  'switchData' | 'switchBack' | 'stopPbmAgents' | 'startPbmAgents' | 'releaseRecoveryUser' | 'reapplyUsers'
+  | 'switchData'
+  | 'loadSnapshot'
+  | 'openSnapshot'
+  | 'switchBack'
+  | 'stopPbmAgents'
+  | 'startPbmAgents'
+  | 'releaseRecoveryUser'
+  | 'reapplyUsers'
 >;
 
 /** One stage's work on `target`, a replica set or a router. `restore` is the uid of the Restore. */
@@ -228,8 +276,13 @@ export type StageStep = {
   };
 }[StageStepKind];
 
+export type PreparationStep =
+  | { readonly kind: 'prepareData'; readonly member: string; readonly requestId: string }
+  | { readonly kind: 'cancelPreparation'; readonly member: string; readonly requestId: string };
+
 /** Steps that can outlast a restore, because their member or primary is unavailable. */
 export type DataStep =
+  | PreparationStep
   | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
   | {
       readonly kind: 'reopenSet';

@@ -1,0 +1,86 @@
+/** Starts the jobs that prepare a snapshot's data, and removes those that no restore needs. */
+import type { RecoveryReport } from '../../../protocol/recovery.ts';
+import { refuse } from '../guard.ts';
+import { type MemberView, views } from '../interpret.ts';
+import { backingOff, type PlannerInput } from '../planner.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
+import { keptMember } from './members.ts';
+import { entryOf, membersToStart, PREPARATION_ID, requestIdOf } from './preparation.ts';
+import { withRestore } from './state.ts';
+import type { PreparationStep } from './types.ts';
+
+/** Cancelling a job deletes its directory, which the member may be about to switch to, or keep for an undo. */
+function isUnwanted({ state, now }: PlannerInput, { member }: MemberView, job: RecoveryReport): boolean {
+  const { preparation, kept = [], keepAllUntil = 0 } = state.restore ?? {};
+  if (!job.requestId.startsWith(PREPARATION_ID)) return false;
+  if (preparation !== undefined && job.requestId === requestIdOf(preparation))
+    return entryOf(preparation, member)?.state === 'leftOut';
+  if (job.state !== 'succeeded' || job.directory === undefined) return true;
+  return (
+    keepAllUntil <= now &&
+    job.directory !== member.data?.directory &&
+    !kept.some(({ directories }) => keptMember(directories, member)?.directory === job.directory)
+  );
+}
+
+export function preparationSteps(input: PlannerInput): readonly PreparationStep[] {
+  const { preparation } = input.state.restore ?? {};
+  const cancels = input.all.flatMap((view): readonly PreparationStep[] => {
+    const job = view.facts?.recoveries?.find((each) => isUnwanted(input, view, each));
+    return job ? [{ kind: 'cancelPreparation', member: view.member.name, requestId: job.requestId }] : [];
+  });
+  const starts =
+    preparation === undefined
+      ? []
+      : membersToStart(input, preparation).map(
+          (member): PreparationStep => ({ kind: 'prepareData', member, requestId: requestIdOf(preparation) }),
+        );
+  return [...cancels, ...starts].filter(({ kind, member }) => backingOff(input, kind, member) === null);
+}
+
+const COMMON = {
+  target: memberTarget,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged,
+  describe: noImpact,
+  neverResumed: true,
+} as const;
+
+export const PREPARATION_STEPS: StepTable<PreparationStep> = {
+  prepareData: {
+    ...COMMON,
+    guard: ({ requestId }, { state: { restore } }) =>
+      restore?.preparation !== undefined && requestIdOf(restore.preparation) === requestId
+        ? null
+        : refuse('Stale', 'the restore no longer needs this data'),
+    onIntent: (state, { member }, { now }) => {
+      const preparation = state.restore?.preparation;
+      if (preparation === undefined) return state;
+      const members = preparation.members.map((entry) =>
+        entry.name === member ? { ...entry, attempts: entry.attempts + 1, sentAt: now } : entry,
+      );
+      return withRestore(state, { preparation: { ...preparation, members } });
+    },
+  },
+  cancelPreparation: {
+    ...COMMON,
+    guard: ({ member, requestId }, cluster) => {
+      const input = { ...cluster, all: views(cluster.state, cluster.observed) };
+      const view = input.all.find((each) => each.member.name === member);
+      const job = view?.facts?.recoveries?.find((each) => each.requestId === requestId);
+      return view && job && isUnwanted(input, view, job)
+        ? null
+        : refuse('Stale', 'the job is gone or needed');
+    },
+  },
+};
