@@ -35,6 +35,7 @@ import { productionWarnings } from './host/productionNotes.ts';
 import { keepReserve } from './host/reserve.ts';
 import { type Installer, UNUSABLE_FIX } from './install/installer.ts';
 import { obtainPbm, type PbmBuild } from './install/pbm.ts';
+import { obtainRestic, type ResticBuild } from './install/restic.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { Member } from './member.ts';
@@ -318,6 +319,7 @@ class Agent implements LocalAgent {
         find: (product, version) => this.#findOrRestore(product, version),
       },
       installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
+      restic: () => this.#restic(),
       bindIp: this.#options.bindIp ?? null,
       beforeStart: () => this.#routes.filterMemberPorts(),
       warningsChanged: () => this.#refreshHost(),
@@ -369,6 +371,13 @@ class Agent implements LocalAgent {
     if (!pbmInstaller)
       throw new BelayError('Unsupported', 'backups need real MongoDB, and this host runs the simulator');
     return obtainPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter), mongodVersion, progress);
+  }
+
+  async #restic(): Promise<ResticBuild> {
+    const { resticInstaller, binDir } = this.#options;
+    if (!resticInstaller)
+      throw new BelayError('Unsupported', 'snapshots need real MongoDB, and this host runs the simulator');
+    return obtainRestic(resticInstaller, [binDir, process.env['PATH']].join(delimiter));
   }
 
   /** If the cache was deleted, this start fails and a later one finds the binary installed again. */

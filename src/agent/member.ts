@@ -34,6 +34,7 @@ import { atomicWrite, PRIVATE, readJson, readText } from './files.ts';
 import type { Executables } from './host/executables.ts';
 import type { Inventory, ServiceRecord } from './host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from './host/space.ts';
+import type { ResticBuild } from './install/restic.ts';
 import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
 import { MemberData } from './memberData.ts';
@@ -47,6 +48,7 @@ import { localProcess } from './process/localProcess.ts';
 import { rotateLog } from './process/logRotation.ts';
 import { isSuspended, listenerFor, portHolder } from './process/procfs.ts';
 import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
+import { Recoveries } from './recovery/jobs.ts';
 
 export interface MemberOptions {
   readonly serviceId: string;
@@ -54,6 +56,7 @@ export interface MemberOptions {
   readonly inventory: Inventory;
   readonly executables: Executables;
   readonly installPbm: PbmProcessOptions['install'];
+  readonly restic: () => Promise<ResticBuild>;
   /** What "all addresses" means on this host; null: all. */
   readonly bindIp: readonly string[] | null;
   readonly clock: Clock;
@@ -75,6 +78,7 @@ export class Member {
   readonly #firstElection: FirstElection;
   readonly #pbm: MemberPbm;
   readonly #data: MemberData;
+  readonly #recoveries: Recoveries;
   readonly #commands = new CommandQueue();
   #snapshot: MemberGoalConfig | null = null;
   /** The last config before a switch of data directories, whose keyfile the process accepts. */
@@ -125,6 +129,14 @@ export class Member {
       released: () => this.reload(true),
       log,
     });
+    this.#recoveries = new Recoveries({
+      ...options,
+      directory: `${paths.folder}/recovery`,
+      data: this.#data,
+      config: () => this.#snapshot,
+      mongod: (version) => options.executables.find('mongod', version),
+      changed: () => this.#report(),
+    });
     this.sampler = new Sampler({
       serviceId,
       clock,
@@ -161,6 +173,7 @@ export class Member {
     this.#newestRun = this.#options.inventory.volume(volumeId)?.newestRun ?? null;
     this.#data.refresh();
     this.#pbm.open();
+    this.#recoveries.open();
     this.#supervisor.adopt();
     this.#processChanged();
     this.reload(false);
@@ -188,6 +201,7 @@ export class Member {
       ...this.#pbm.facts,
       ...this.#supervisor.killed,
       data: this.#data.facts,
+      recoveries: this.#recoveries.reports,
       ...(this.#enforced === undefined ? {} : { enforced: this.#enforced }),
     };
   }
@@ -317,6 +331,7 @@ export class Member {
   async #prepareData(snapshot: MemberGoalConfig): Promise<void> {
     if (!this.#data.mustSwitch(snapshot)) return this.#data.prepare(snapshot);
     this.#outgoing = null;
+    this.#recoveries.switching(snapshot.data?.directory);
     await this.#pbm.reset();
     await this.#data.prepare(snapshot);
     this.#identified = null;
@@ -470,8 +485,7 @@ export class Member {
     options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
   ): Promise<CommandOutcome> {
     if (isPbmCommand(command)) return Promise.resolve(this.#pbm.run(command));
-    if (isRecoveryCommand(command))
-      return Promise.resolve(refusedHere('Unsupported', 'this agent cannot restore snapshots', 'permanent'));
+    if (isRecoveryCommand(command)) return this.#recoveries.run(command);
     if (command.kind === 'discardData')
       return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
     if (isRepairCommand(command))
@@ -577,7 +591,7 @@ export class Member {
 
   /** Stops the process for good. */
   async stop(): Promise<void> {
-    await Promise.all([this.#pbm.stop(), this.#supervisor.stop()]);
+    await Promise.all([this.#pbm.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
     this.close();
   }
 
@@ -585,6 +599,7 @@ export class Member {
   close(): void {
     this.sampler.close();
     this.#pbm.close();
+    void this.#recoveries.close();
     this.#supervisor.close();
     this.#observer.stop();
     this.#clients.clear();

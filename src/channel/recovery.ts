@@ -24,7 +24,7 @@ export const recoveryJob = union<RecoveryJob>('kind', {
       config: object({ _id: text, version: number, members: list(opaque<ConfigMember>(), 50) }),
       term: z.int(),
       at: number,
-    }).exactOptional(),
+    }),
   }),
   check: recovery,
   collection: recovery.extend({ from: text, to: text }),

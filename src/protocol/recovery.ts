@@ -10,7 +10,7 @@ export interface RecoverySource {
   readonly password: Secret<string>;
   /** restic's id. */
   readonly snapshot: string;
-  /** The name under which the oplog is saved; empty for a standalone. */
+  /** The name under which the oplog is saved. */
   readonly replicaSet: string;
   /** The time of the snapshot's last write. */
   readonly restoreTo: Millis;
@@ -38,8 +38,7 @@ export type RecoveryJob =
   | (Recovery & {
       readonly kind: 'directory';
       readonly directory: number;
-      /** Absent for a standalone. */
-      readonly seed?: ReplicaSetSeed;
+      readonly seed: ReplicaSetSeed;
     })
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   | (Recovery & { readonly kind: 'check' })

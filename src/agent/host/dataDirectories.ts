@@ -60,6 +60,12 @@ export function finishSwitch(paths: Paths, directory: number): void {
   move(paths, keptPath(paths, directory), paths.data);
 }
 
+/** Adds a directory that was prepared elsewhere on the volume. */
+export function setAsideDirectory(paths: Paths, prepared: string, directory: number): void {
+  makeFolder(keptPath(paths));
+  move(paths, prepared, keptPath(paths, directory));
+}
+
 function move(paths: Paths, from: string, to: string): void {
   renameSync(from, to);
   syncFolder(keptPath(paths));

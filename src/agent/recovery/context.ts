@@ -1,0 +1,32 @@
+/** What the stages of a recovery job share. */
+import { isDiskFull } from '../../base/error.ts';
+import type { Bytes } from '../../base/units.ts';
+import type { RecoveryFault, RecoveryStage } from '../../protocol/recovery.ts';
+import type { ResticBuild } from '../install/restic.ts';
+
+export interface RecoveryContext {
+  /** A private directory on the member's volume. The data is restored into its `data`. */
+  readonly directory: string;
+  readonly restic: ResticBuild;
+  readonly mongod: string;
+  readonly environment: Readonly<Record<string, string>>;
+  /** The member's mongod options by dotted name, with the source's file layout. */
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly signal: AbortSignal;
+  readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes) => void;
+  readonly warn: (message: string) => void;
+}
+
+export class RecoveryFailure extends Error {
+  readonly fault: RecoveryFault;
+
+  constructor(fault: RecoveryFault, message: string) {
+    super(message);
+    this.fault = fault;
+  }
+}
+
+export function faultOf(error: unknown): RecoveryFault {
+  if (error instanceof RecoveryFailure) return error.fault;
+  return isDiskFull(error) ? 'member' : 'transient';
+}

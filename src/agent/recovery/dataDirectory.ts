@@ -1,0 +1,93 @@
+/** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
+import { open, opendir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
+import { type Bytes, GIB, MIB, SECOND } from '../../base/units.ts';
+import { OPLOG_SIZE } from '../../model/serverOptions.ts';
+import type { RecoveryJob, ReplicaSetSeed } from '../../protocol/recovery.ts';
+import { readSpace } from '../host/space.ts';
+import type { Cursor } from '../oplog/cursor.ts';
+import { liveCollections } from '../pbm/liveCatalog.ts';
+import type { RecoveryContext } from './context.ts';
+import { withRecoveredData } from './replay.ts';
+import { dataPathOf, withMongod } from './scratchMongod.ts';
+
+/** These refer to oplog entries and index builds that no longer exist. A primary creates them again. */
+const STALE_CONFIG = ['transactions', 'image_collection', 'system.indexBuilds'];
+
+/** Without the option, mongod's own default. */
+function oplogSize({ options, directory }: RecoveryContext): Bytes {
+  const share = Math.floor((readSpace(directory)?.freeBytes ?? 0) / 20);
+  return Number(options[OPLOG_SIZE]) * MIB || Math.min(Math.max(share, 990 * MIB), 50 * GIB);
+}
+
+/** Recovery does not update the counts and sizes that `count` and capped collections rely on. `validate` corrects them. */
+async function correctCounts(client: MongoClient, written: ReadonlySet<string>): Promise<void> {
+  if (written.size === 0) return;
+  for await (const { db, name, uuid } of liveCollections(client)) {
+    if (!written.has(uuid)) continue;
+    const collection = client.db(db).collection(name);
+    const counted = await collection.countDocuments();
+    if (counted !== (await collection.estimatedDocumentCount()) || (await collection.isCapped()))
+      await client.db(db).command({ validate: name });
+  }
+}
+
+async function dropSourceState(client: MongoClient): Promise<void> {
+  const admin = client.db('admin');
+  // They would have PBM save this database's oplog among the source's.
+  for (const { name } of await admin.listCollections({ name: /^pbm/ }, { nameOnly: true }).toArray())
+    await admin.dropCollection(name);
+  for (const name of STALE_CONFIG) await client.db('config').dropCollection(name);
+  await client.db('local').dropDatabase();
+}
+
+async function seedReplicaSet(
+  context: RecoveryContext,
+  client: MongoClient,
+  { config, term, at }: ReplicaSetSeed,
+  last: Cursor,
+): Promise<void> {
+  const local = client.db('local');
+  const seconds = Math.max(Math.floor(at / SECOND), Number(last.ts >> 32n) + 1);
+  await local.createCollection('oplog.rs', { capped: true, size: oplogSize(context) });
+  const entry = {
+    op: 'n',
+    ns: '',
+    o: { msg: 'restored from a snapshot' },
+    ts: new Timestamp({ t: seconds, i: 1 }),
+    t: Long.fromNumber(term),
+    v: Long.fromNumber(2),
+    wall: new Date(seconds * SECOND),
+  };
+  await local.collection('oplog.rs').insertOne(entry, { forceServerObjectId: true });
+  await local
+    .collection('system.replset')
+    .insertOne({ protocolVersion: 1, ...BSON.EJSON.deserialize(config), term });
+}
+
+/** Neither restic nor mongod flushes the files that mongod has not changed. */
+async function syncTree(path: string, isDirectory: boolean, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  if (isDirectory)
+    for await (const entry of await opendir(path))
+      await syncTree(join(path, entry.name), entry.isDirectory(), signal);
+  const file = await open(path);
+  await file.sync().finally(() => file.close());
+}
+
+/** Returns the position of the data in the source's oplog. */
+export async function prepareDirectory(
+  context: RecoveryContext,
+  job: Extract<RecoveryJob, { kind: 'directory' }>,
+): Promise<string> {
+  const last = await withRecoveredData(context, job, async (client, { last, written }) => {
+    await correctCounts(client, written);
+    await dropSourceState(client);
+    return last;
+  });
+  // This start also deletes the file of the old oplog, which would otherwise delay the member's.
+  await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
+  await syncTree(dataPathOf(context), true, context.signal);
+  return `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
+}

@@ -1,0 +1,17 @@
+import { type Bytes, DAY, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+
+export const JOB_LIMIT: Millis = 2 * DAY;
+/** How often a job reports progress and checks the free space. */
+export const WATCH_INTERVAL: Millis = SECOND;
+/** A job gives up before it leaves the running member less space than this. */
+export const SPACE_RESERVE: Bytes = 128 * MIB;
+/** For the journal files of a temporary mongod. */
+export const WORKING_SPACE: Bytes = 200 * MIB;
+export const BATCH_BYTES: Bytes = 4 * MIB;
+export const BATCH_DOCUMENTS = 10_000;
+export const WRITE_TIMEOUT: Millis = 5 * MINUTE;
+export const CLEANUP_TIMEOUT: Millis = 10 * SECOND;
+/** A copy starts again after an election, without restoring the snapshot again. */
+export const COPY_ATTEMPTS = 10;
+export const COPY_RETRY: Millis = 3 * SECOND;
+export const MAX_WARNINGS = 20;

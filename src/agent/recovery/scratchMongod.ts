@@ -1,0 +1,154 @@
+/** A standalone mongod on the restored files. It listens only on a Unix socket in the job's private directory. */
+import { spawn } from 'node:child_process';
+import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MongoClient } from 'mongodb';
+import { MIB, type Millis } from '../../base/units.ts';
+import { nestConfig } from '../../model/managedKeys.ts';
+import { ENGINE_CONFIG, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import { PRIVATE, readTail } from '../files.ts';
+import { processEnvironment, signal as sendSignal } from '../process/launch.ts';
+import { findByConfig } from '../process/procfs.ts';
+import { type RecoveryContext, RecoveryFailure } from './context.ts';
+
+const SETPRIV = '/usr/bin/setpriv';
+const SOCKET = 'mongod.sock';
+const MAX_SOCKET_PATH = 100;
+const POLL: Millis = 25;
+
+/** The options that determine how files are read and written. */
+const FILE_OPTIONS = [
+  ...Object.keys(LAYOUT_OPTIONS),
+  'security.encryptionKeyFile',
+  'security.vault',
+  'security.kmip',
+  'storage.wiredTiger.collectionConfig',
+  'storage.wiredTiger.indexConfig',
+  `${ENGINE_CONFIG}.journalCompressor`,
+  `${ENGINE_CONFIG}.zstdCompressionLevel`,
+];
+
+const PARAMETERS = {
+  ttlMonitorEnabled: false,
+  disableLogicalSessionCacheRefresh: true,
+  diagnosticDataCollectionEnabled: false,
+  // An oplog entry is larger and deeper than the document in it.
+  maxBSONDepth: 220,
+  maxIndexBuildMemoryUsageMegabytes: 100,
+  replBatchLimitBytes: 16 * MIB,
+};
+
+type Parameters = Readonly<Record<string, boolean>>;
+
+export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
+  join(directory, 'data');
+const configPathOf = (directory: string): string => join(directory, 'mongod.conf');
+
+function configOf({ options }: RecoveryContext, parameters: Parameters): unknown {
+  const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
+  return {
+    ...nestConfig({ ...Object.fromEntries(kept), [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25 }),
+    net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
+    setParameter: { ...PARAMETERS, ...parameters },
+  };
+}
+
+/** For hosts on which a process cannot be tied to the life of the agent. */
+export function killOrphans(directories: readonly string[]): void {
+  for (const { pid } of findByConfig(new Set(directories.map(configPathOf))).values())
+    sendSignal(pid, 'SIGKILL');
+}
+
+const accepts = (path: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect(path, () => {
+      socket.destroy();
+      resolve(true);
+    }).once('error', () => resolve(false));
+  });
+
+/** Other attributes can hold documents. */
+function describeLogLine(line: string): string {
+  try {
+    const { msg, attr: { error = '', message = '' } = {} } = JSON.parse(line);
+    return [msg, error.errmsg ?? error, message]
+      .filter((part) => part && typeof part === 'string')
+      .join(': ');
+  } catch {
+    return line;
+  }
+}
+
+function exitFailure(log: string, status: number | string | null): RecoveryFailure {
+  const text = readTail(log, MIB);
+  const lines = text.split('\n').filter((line) => /^[^{]|"s":"[EF]"/.test(line));
+  if (text.includes('No space left on device')) return new RecoveryFailure('member', 'the disk is full');
+  const cause = lines.slice(0, 2).map(describeLogLine).join('; ');
+  return new RecoveryFailure(
+    cause === '' ? 'transient' : 'member',
+    `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
+  );
+}
+
+/** Runs `work` once startup has finished, and shuts down cleanly. The process has ended when this returns or throws. */
+export async function withMongod<T>(
+  context: RecoveryContext,
+  parameters: Parameters,
+  work: (client: MongoClient) => Promise<T>,
+): Promise<T> {
+  const { directory, signal } = context;
+  signal.throwIfAborted();
+  const log = join(directory, 'mongod.log');
+  writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, parameters)), { mode: PRIVATE });
+  const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=KILL', '--'] : [];
+  const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
+  const output = openSync(log, 'w', PRIVATE);
+  const child = spawn(program, [...args, '--dbpath', dataPathOf(context)], {
+    cwd: directory,
+    stdio: ['ignore', output, output],
+    env: processEnvironment(context.environment),
+  });
+  closeSync(output);
+  let running = true;
+  const exited = new Promise<number | string | null>((resolve) => {
+    child.once('error', (error) => resolve(error.message));
+    child.once('exit', (code, killedBy) => resolve(code ?? killedBy));
+  }).finally(() => {
+    running = false;
+  });
+  const kill = (): void => void child.kill('SIGKILL');
+  signal.addEventListener('abort', kill);
+  const direct = join(directory, SOCKET);
+  const socket = Buffer.byteLength(direct) > MAX_SOCKET_PATH ? `/proc/${child.pid}/cwd/${SOCKET}` : direct;
+  const client = new MongoClient(`mongodb://${encodeURIComponent(socket)}`, {
+    directConnection: true,
+    serverMonitoringMode: 'poll',
+    retryReads: false,
+  });
+  try {
+    // Under memory pressure, the kernel should kill this process and not the member.
+    await writeFile(`/proc/${child.pid}/oom_score_adj`, '1000').catch(() => {});
+    while (running && !(await accepts(socket))) await sleep(POLL);
+    if (!running) throw new Error('mongod has exited');
+    await client.db('admin').command({ ping: 1 });
+    const result = await work(client);
+    await client.close();
+    child.kill('SIGTERM');
+    if ((await exited) !== 0) throw new Error('mongod did not shut down cleanly');
+    return result;
+  } catch (error) {
+    signal.throwIfAborted();
+    // A crash closes the connections before the process has ended.
+    if (running && /^Mongo(Network|ServerSelection)/.test((error as Error).name))
+      await Promise.race([exited, sleep(100 * POLL)]);
+    throw running ? error : exitFailure(log, await exited);
+  } finally {
+    signal.removeEventListener('abort', kill);
+    kill();
+    await exited;
+    await client.close();
+  }
+}
