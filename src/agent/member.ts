@@ -49,6 +49,7 @@ import { rotateLog } from './process/logRotation.ts';
 import { isSuspended, listenerFor, portHolder } from './process/procfs.ts';
 import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
 import { Recoveries } from './recovery/jobs.ts';
+import { MemberSettings } from './settings/memberSettings.ts';
 
 export interface MemberOptions {
   readonly serviceId: string;
@@ -78,6 +79,7 @@ export class Member {
   readonly #firstElection: FirstElection;
   readonly #pbm: MemberPbm;
   readonly #data: MemberData;
+  readonly #settings: MemberSettings;
   readonly #recoveries: Recoveries;
   readonly #commands = new CommandQueue();
   #snapshot: MemberGoalConfig | null = null;
@@ -117,6 +119,17 @@ export class Member {
         this.#outgoing !== null && this.#ownsPort(this.#outgoing)
           ? this.#data.shutDown(this.#outgoing)
           : this.redirectSecondaries(),
+    });
+    this.#settings = new MemberSettings({
+      paths,
+      clock,
+      clients: this.#clients,
+      supervisor: this.#supervisor,
+      config: () => {
+        const config = this.configIfRunning;
+        return config && !this.#data.mustSwitch(config) && this.#ownsPort(config) ? config : null;
+      },
+      publish: (config) => this.publish(config),
     });
     this.#pbm = new MemberPbm({
       directory: `${paths.folder}/pbm`,
@@ -197,6 +210,7 @@ export class Member {
       certificate: this.#certificate,
       volume: this.#volume,
       newestRun: this.#newestRun,
+      commands: ['applySettings', 'switchover'],
       ...this.#assigned,
       ...this.#pbm.facts,
       ...this.#supervisor.killed,
@@ -488,6 +502,10 @@ export class Member {
     if (isRecoveryCommand(command)) return this.#recoveries.run(command);
     if (command.kind === 'discardData')
       return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
+    if (command.kind === 'applySettings')
+      return this.#commands.run(options.stepId, command.kind, () =>
+        this.#settings.apply(command, options.signal),
+      );
     if (isRepairCommand(command))
       return runRepair(
         {
@@ -573,6 +591,7 @@ export class Member {
       this.#volume = volume;
       this.#report();
     }
+    if (this.#observer.facts?.kind === 'reachable') void this.#settings.profileNewDatabases();
     const { pid } = this.#supervisor;
     if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
   }

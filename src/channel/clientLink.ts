@@ -207,14 +207,18 @@ export class ControlPlaneLink {
     switch (ask.method) {
       case 'publish':
         return fences.pass(ask.fence, () => handlers.publish(ask.serviceId, ask.snapshot, ask.proviso ?? {}));
-      case 'run':
-        return fences.pass(ask.fence, (signal) =>
+      case 'run': {
+        const outcome = await fences.pass(ask.fence, (signal) =>
           handlers.run(ask.serviceId, ask.command, {
             timeoutMillis: ask.timeoutMillis,
             stepId: ask.stepId,
             signal,
           }),
         );
+        // Until its new config version is reported, the member would count as about to restart.
+        if (ask.command.kind === 'applySettings') this.#flushMember(ask.serviceId);
+        return outcome;
+      }
       case 'startOperation':
         return fences.pass(ask.fence, () => handlers.startOperation(ask.operation));
       case 'operation':
@@ -231,10 +235,7 @@ export class ControlPlaneLink {
       case 'observe': {
         const facts = await handlers.observe(ask.serviceId);
         // The report goes first, so that a guard that runs after the reply sees what was observed.
-        if (this.#dirty.has(ask.serviceId)) {
-          this.#cancelFlush();
-          this.#flush();
-        }
+        this.#flushMember(ask.serviceId);
         return facts;
       }
       case 'monitor':
@@ -248,6 +249,12 @@ export class ControlPlaneLink {
       case 'renewIdentity':
         return handlers.renewIdentity();
     }
+  }
+
+  #flushMember(serviceId: string): void {
+    if (!this.#dirty.has(serviceId)) return;
+    this.#cancelFlush();
+    this.#flush();
   }
 
   #flushSoon(delay: Millis): void {

@@ -109,6 +109,7 @@ const member = object({
     cacheGb: number,
     restartToken: text.nullable(),
   }).exactOptional(),
+  commands: list(text).exactOptional(),
   killed: object({ at: number.min(0).max(8e15), timeoutMillis: number, responsive: flag }).exactOptional(),
   pbm: pbmFacts.exactOptional(),
   recoveries: list(recoveryReport).exactOptional(),

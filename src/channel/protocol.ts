@@ -234,6 +234,8 @@ const command = union<MemberCommand>('kind', {
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),
   startRecovery: object({ requestId: text, job: recoveryJob }),
   cancelRecovery: object({ requestId: text }),
+  applySettings: object({ configVersion: number, userConfig: opaque(), hash: text }),
+  switchover: object({ primary: text, freeze: list(text, 50) }),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),
   stepDown: object({ as: login, forSeconds: number, catchUpSeconds: number }),

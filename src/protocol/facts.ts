@@ -220,6 +220,8 @@ export interface MemberFacts {
     readonly cacheGb: number;
     readonly restartToken: string | null;
   };
+  /** The commands that the agent knows, of those that older agents lack. */
+  readonly commands?: readonly string[];
   /** How the previous process ended, if it was killed. */
   readonly killed?: KillFacts;
   readonly pbm?: PbmFacts;

@@ -11,6 +11,7 @@ import type { DataGoal, DiscardDataCommand } from './dataDirectory.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { PbmCommand } from './pbm.ts';
 import type { RecoveryCommand } from './recovery.ts';
+import type { ApplySettingsCommand } from './settings.ts';
 
 export interface Login {
   readonly user: string;
@@ -129,6 +130,8 @@ export type DatabaseCommand =
       readonly since: number;
     }
   | { readonly kind: 'resizeOplog'; readonly as: Login; readonly sizeMB: number }
+  /** Makes this member primary. The `freeze` hosts do not stand in the election. */
+  | { readonly kind: 'switchover'; readonly primary: string; readonly freeze: readonly string[] }
   | { readonly kind: 'verifyLogin'; readonly as: Login }
   /** Loads this config's certificates. Succeeds when the process presents them. */
   | { readonly kind: 'rotateCertificates'; readonly as: Login; readonly configVersion: number }
@@ -184,6 +187,7 @@ export type MemberCommand =
   | DatabaseCommand
   | RepairCommand
   | PbmCommand
+  | ApplySettingsCommand
   | DiscardDataCommand
   | RecoveryCommand;
 

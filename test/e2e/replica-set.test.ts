@@ -56,7 +56,7 @@ test('A9.1 A8.2 S1 S3 a configuration change restarts each member once, the prim
   db.underWrites(async () => {
     const before = stack.mongods();
     const { plan } = await changeAsPlanned(db, {
-      additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 250 } },
+      additionalMongodConfig: { net: { maxIncomingConnections: 5000 } },
     });
     expect(plan.steps.map((step) => step.verb)).toEqual(['reload', 'reload', 'stepDown', 'reload']);
     expect(plan.steps[0]?.votes).toMatchObject({
@@ -65,7 +65,7 @@ test('A9.1 A8.2 S1 S3 a configuration change restarts each member once, the prim
     });
     expect(stack.mongods().filter((pid) => before.includes(pid))).toEqual([]);
     const options = await db.commandOnEach({ getCmdLineOpts: 1 });
-    expect(options.map((o) => o['parsed'].operationProfiling.slowOpThresholdMs)).toEqual([250, 250, 250]);
+    expect(options.map((o) => o['parsed'].net.maxIncomingConnections)).toEqual([5000, 5000, 5000]);
   }));
 
 test.each(['SECONDARY', 'PRIMARY'])('L1 S6 a killed %s rejoins the same replica set', (state) =>

@@ -69,7 +69,7 @@ test('C2.5 a default write concern set a moment ago refuses locks and restarts',
   await expect.poll(warnings).toContain('w:3 of orders stalls writes');
   const change = orders.document({
     paused: false,
-    additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 7 } },
+    additionalMongodConfig: { net: { maxIncomingConnections: 5000 } },
   });
   const { out, err } = await stack.belay(['plan', '-f', '-'], JSON.stringify(change));
   expect(out + err).toContain('w:3 needs 3 data-bearing members');

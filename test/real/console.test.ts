@@ -127,9 +127,12 @@ test('a change is checked inline, reviewed again after a concurrent edit, and wa
   await check('invalid');
   ignoreErrors(/status of 422.*dryRun=plan/);
 
-  await editYaml({ additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 250 } } });
+  await editYaml({ additionalMongodConfig: { net: { maxIncomingConnections: 5000 } } });
   await sees('2 of 3 voters up, majority 2', region('Plan'));
-  await sees(/^apply the new configuration to a secondary$/, region('Plan'));
+  await sees(
+    /^apply the new configuration to a secondary; net.maxIncomingConnections needs a restart$/,
+    region('Plan'),
+  );
   await check('plan');
   // The other edit arrives at the last moment, between the console's own check and its write.
   await page.route(`**${objectPath('mongodb', 'default', 'orders')}`, async (route) => {
@@ -153,7 +156,7 @@ test('a change is checked inline, reviewed again after a concurrent edit, and wa
   ignoreErrors(/status of 412/);
   expect(await page.locator('[data-state=done] strong').getByText('Restart').count()).toBe(3);
   for (const options of await orders.commandOnEach({ getCmdLineOpts: 1 }))
-    expect(options['parsed'].operationProfiling.slowOpThresholdMs).toBe(250);
+    expect(options['parsed'].net.maxIncomingConnections).toBe(5000);
 });
 
 test('the topology follows a failover', async () => {

@@ -97,7 +97,7 @@ async function startActivity(
 ): Promise<void> {
   if (during === 'idle') return;
   if (during === 'rollout') {
-    const change = { additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 200 } } };
+    const change = { additionalMongodConfig: { net: { maxIncomingConnections: 5000 } } };
     await db.apply(sharded ? { [component === 'shard' ? 'shard' : 'configSrv']: change } : change);
     await db.member({ stage: 'reloading' });
   }

@@ -87,7 +87,7 @@ test('an upgrade stops nothing until its binary is installed and accepts the con
   const restarts = (await database.journal())
     .map(({ step }) => step)
     .filter((step) => /reload|upgrade/.test(step));
-  expect(restarts).toEqual(['reload', 'reload', 'upgrade']);
+  expect(restarts).toEqual(['reload', 'upgrade']);
   const agentLog = globSync(path.join(stack.dir, 'agent-*.log'))
     .map((file) => readFileSync(file, 'utf8'))
     .join('');

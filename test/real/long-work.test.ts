@@ -4,9 +4,9 @@ import { LONG, Stack } from '../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
-const config = (slowOpThresholdMs: number) => ({
+const config = (maxIncomingConnections: number) => ({
   additionalMongodConfig: {
-    operationProfiling: { slowOpThresholdMs },
+    net: { maxIncomingConnections },
   },
 });
 const restartedSince = (pids: readonly number[]) => stack.mongods().filter((pid) => !pids.includes(pid));
@@ -14,7 +14,7 @@ const restartedSince = (pids: readonly number[]) => stack.mongods().filter((pid)
 beforeAll(async () => {
   // Members take at least this long to shut down.
   stack = await Stack.start({ env: { BELAY_QUIESCE_MILLIS: '3000' } });
-  db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, ...config(101) });
+  db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, ...config(5001) });
 }, LONG);
 afterAll(() => stack?.stop());
 
@@ -35,12 +35,12 @@ test(
       build.catch(() => {});
       await stack.until(() => items.indexExists('a_1'), 'the start of the build');
       await db.apply({
-        ...config(102),
+        ...config(5002),
         timing: { maxReplicationLag: '10m', indexBuildTimeout: '2s', shutdownTimeout: '1s' },
       });
       expect(await db.blocked('Stalled')).toContain('the build of a_1 on shop.items');
       expect(
-        (await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document(config(103))))).out,
+        (await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document(config(5003))))).out,
       ).toContain('a_1 on shop.items');
       expect(restartedSince(pids)).toEqual([]);
       await db.commandOn(locked, { fsyncUnlock: 1 });

@@ -9,7 +9,7 @@ import { Stack } from '../support/stack.ts';
 
 const HOSTS = ['db1', 'db2', 'db3'];
 const VOTER = { votes: 1, priority: 1 };
-const PROFILING = { operationProfiling: { slowOpThresholdMs: 300 } };
+const NEEDS_RESTART = { net: { maxIncomingConnections: 5000 } };
 let stack: Stack;
 let db: Database;
 
@@ -134,13 +134,15 @@ test.each(['SECONDARY', 'PRIMARY'])('A13.3 S3 S5 a %s is replaced as planned', (
 test('A8.1 A8.4 A9.1 an upgrade to 8.0 with a configuration change stops each member once and keeps the FCV', () =>
   db.underWrites(async () => {
     expect((await stack.belay(['raise-fcv', 'live', '--to', '8.0'])).code).toBe(4);
-    const { plan } = await changeAsPlanned(db, { version: MONGODB_8, additionalMongodConfig: PROFILING });
+    const { plan } = await changeAsPlanned(db, { version: MONGODB_8, additionalMongodConfig: NEEDS_RESTART });
     const stops = plan.steps.filter(
       ({ votes }) => votes && votes.after.healthyVoters < votes.before.healthyVoters,
     );
     expect(stops.map((step) => step.verb)).toEqual(['upgrade', 'upgrade', 'upgrade']);
     expect(await db.commandOnEach({ buildInfo: 1 })).toMatchObject(Array(3).fill({ version: MONGODB_8 }));
-    expect(await db.commandOnEach({ getCmdLineOpts: 1 })).toMatchObject(Array(3).fill({ parsed: PROFILING }));
+    expect(await db.commandOnEach({ getCmdLineOpts: 1 })).toMatchObject(
+      Array(3).fill({ parsed: NEEDS_RESTART }),
+    );
     expect(await db.fcvs()).toEqual(['7.0']);
   }));
 

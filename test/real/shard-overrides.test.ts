@@ -39,7 +39,10 @@ test('B1.3 a shard has its own members and options, and changes without the othe
   const before = stack.mongods();
   const options = {
     shardIndexes: [0],
-    additionalMongodConfig: { 'operationProfiling.slowOpSampleRate': 0.5 },
+    additionalMongodConfig: {
+      'operationProfiling.slowOpSampleRate': 0.5,
+      'net.maxIncomingConnections': 5000,
+    },
   };
   await database.underWrites(() => database.change({ shardOverrides: [...shardOverrides, options] }));
   const restarted = (await database.members()).filter(

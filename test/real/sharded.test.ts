@@ -10,7 +10,7 @@ import { storedOn } from '../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';
 
-const PROFILING = { operationProfiling: { slowOpThresholdMs: 250 } };
+const NEEDS_RESTART = { net: { maxIncomingConnections: 5000 } };
 let stack: Stack;
 let db: Database;
 
@@ -149,13 +149,13 @@ test('A13.4 A13.5 certificates and passwords rotate on every process without a r
 test('A9.1 a change of spec.shard restarts only the shards, with the balancer stopped meanwhile', () =>
   db.underWrites(async () => {
     const before = stack.mongods();
-    await db.apply({ shard: { additionalMongodConfig: PROFILING } });
+    await db.apply({ shard: { additionalMongodConfig: NEEDS_RESTART } });
     await stack.until(() => survivorsOf(before).length < before.length, 'the first restart');
     expect(await balancerMode()).toBe('off');
     await db.ready();
     expect(await balancerMode()).toBe('full');
     expect(await db.commandOnEach({ getCmdLineOpts: 1 }, { role: 'shard' })).toMatchObject(
-      Array(6).fill({ parsed: PROFILING }),
+      Array(6).fill({ parsed: NEEDS_RESTART }),
     );
     expect(survivorsOf(before)).toHaveLength(5);
   }));
@@ -180,8 +180,8 @@ test('a router is removed, and a change of spec.mongos restarts only the remaini
     const before = stack.mongods();
     await db.change({ mongosCount: 1 });
     await expectRoutersPublished(1);
-    await db.change({ mongos: { additionalMongodConfig: PROFILING } });
-    expect(await db.command({ getCmdLineOpts: 1 })).toMatchObject({ parsed: PROFILING });
+    await db.change({ mongos: { additionalMongodConfig: NEEDS_RESTART } });
+    expect(await db.command({ getCmdLineOpts: 1 })).toMatchObject({ parsed: NEEDS_RESTART });
     expect(survivorsOf(before)).toHaveLength(9);
   }));
 

@@ -60,9 +60,9 @@ test.skipIf(postgresMissing() !== undefined)(
     await restart();
     await db.blocked('Paused');
     await db.change(slowOps(104));
-    expect((await db.command({ getCmdLineOpts: 1 }))['parsed'].operationProfiling.slowOpThresholdMs).toBe(
-      104,
-    );
+    expect(await db.withClient((client) => client.db('admin').command({ profile: -1 }))).toMatchObject({
+      slowms: 104,
+    });
   },
   2 * LONG,
 );

@@ -21,6 +21,7 @@ import {
   suspendUsers,
 } from './restore.ts';
 import { addShard, setBalancer } from './sharding.ts';
+import { switchover } from './switchover.ts';
 import { createFirstUser, reconcileUsers } from './users.ts';
 
 /**
@@ -110,6 +111,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return setFcv(context, command);
     case 'stepDown':
       return stepDown(context, command);
+    case 'switchover':
+      return switchover(context, command);
     case 'checkData':
       return checkData(context, command);
     case 'addShard':

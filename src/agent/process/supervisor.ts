@@ -326,6 +326,33 @@ export class Supervisor {
     this.#options.changed();
   }
 
+  /** The process runs its goal and responds. */
+  get isSettled(): boolean {
+    const [run, goal] = [this.#run, this.#goal];
+    if (!run || goal.kind !== 'run' || !this.#answering || this.#stopping) return false;
+    return run.inputs === goal.plan.inputs && hasCertificates(run, goal.plan);
+  }
+
+  /**
+   * Keeps the process for the config that `publish` stores. The version is recorded first, so that an agent that dies in
+   * between does not restart the process.
+   */
+  keepFor(configVersion: number, publish: () => void): void {
+    const run = this.#run;
+    if (!run) return;
+    this.#options.control.writeRecord({ ...run, configVersion });
+    this.#run = { ...run, configVersion };
+    try {
+      publish();
+    } catch (failure) {
+      this.#run = run;
+      this.#noteRunning(run);
+      throw failure;
+    }
+    this.#takenOver = configVersion;
+    this.#options.changed();
+  }
+
   /** The running process was seen to present the certificates of the newest goal. */
   tookCertificates(): void {
     const goal = this.#goal;

@@ -47,6 +47,18 @@ function memberVerbs(program: Command, operation: MakeOperation): void {
     'belay restart orders --plan',
   );
   examples(
+    operation(
+      program,
+      'switchover <name> <member>',
+      'make a member the primary of its replica set',
+      (_, [member = '']) => ({
+        type: 'Switchover',
+        member,
+      }),
+    ),
+    'belay switchover orders orders-1',
+  );
+  examples(
     operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
       type: 'Replace',
       member,

@@ -42,6 +42,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
       .optional()
       .describe("Delete the member's data before the initial sync instead of after it."),
   }),
+  z.strictObject({ type: z.literal('Switchover').describe(TYPE_TEXT), ...target, member }),
   z.strictObject({
     type: z.literal('RotateUsers').describe(TYPE_TEXT),
     ...target,
@@ -132,6 +133,7 @@ export type OperationType = OperationSpec['type'];
 export const KUBERNETES_OPERATIONS = [
   'Restart',
   'Resync',
+  'Switchover',
   'Replace',
   'ForceReconfig',
   'RaiseFCV',

@@ -49,6 +49,7 @@ export type Reason =
   | 'MemberConfigChanged'
   | 'ConfigurationChanged'
   | 'RestartRequested'
+  | 'SwitchoverRequested'
   | 'QuorumLost'
   | 'VolumeGrowth'
   | 'PasswordRotation'

@@ -17,6 +17,7 @@ import { planMembership, planRepairsDuringBootstrap } from './membership/members
 import { planForcedReconfig } from './membership/quorum.ts';
 import { planRetirement, planUnusedRuntimes } from './membership/retirement.ts';
 import { planSuspension } from './operations/suspension.ts';
+import { planSwitchover } from './operations/switchover.ts';
 import { blocked, type Planner, type PlannerInput } from './planner.ts';
 import {
   planCredentials,
@@ -38,6 +39,7 @@ import { planActiveRestore, planClone, planQueuedRestore } from './restore/plann
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
+import { planSettings } from './rollout/settings.ts';
 import { planStepDown } from './rollout/stepDown.ts';
 import { planBalancer, planShards } from './sharding/sharding.ts';
 import { planSuppliedCertificates } from './tls/suppliedPlanner.ts';
@@ -89,8 +91,10 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['horizons', planHorizons],
   ['retirement', planRetirement],
   ['hand-over for maintenance', planStepDown],
+  ['switchover', planSwitchover],
   ['fcv', planFcv],
   ['clone', planClone],
+  ['settings', planSettings],
   ['balancer', planBalancer],
   ['rollout', planRollout],
   ['health', planHealth],

@@ -2,13 +2,16 @@
  * A permanently rejected step blocks until the spec or the observation changes. Some fixes cannot be observed, such as
  * a password reset in the database, so the step is also retried after `RETRY_CAP`.
  */
+
 import { hash } from '../../base/rng.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import { stable } from './configInputs.ts';
+import { pruneSettingsRetries } from './rollout/settingsNeed.ts';
 import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
 
 /** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */
-export function updateRefusals(state: State, desired: Desired, observed: Observed): State {
+export function updateRefusals(given: State, desired: Desired, observed: Observed): State {
+  const state = pruneSettingsRetries(given);
   if (!state.retries.some((r) => r.refused !== undefined)) return state;
   const now = fingerprintOf(desired, observed);
   const retries = state.retries.map((retry) => bound(retry, now));

@@ -385,6 +385,8 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  /** `sentAt`: when the last attempt began. */
+  | { readonly kind: 'Switchover'; readonly sentAt: Millis | null; readonly attempts: number }
   | { readonly kind: 'RotateKeyfile' }
   /** A Replace in pods. */
   | { readonly kind: 'ReplaceVolume'; readonly hostname: string }

@@ -23,7 +23,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
   const item = (title: string, spec: object): ReactNode => (
     <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec })}>{title}…</Menu.Item>
   );
-  const menu = (member: string): ReactNode => (
+  const menu = ({ name: member, state }: MemberStatus): ReactNode => (
     <Menu position="bottom-end">
       <Menu.Target>
         <ActionIcon size="sm" variant="subtle" color="gray" aria-label={`Actions for ${member}`}>
@@ -35,6 +35,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
           Show the log
         </Menu.Item>
         {item(`Restart ${member}`, { type: 'Restart', members: [member] })}
+        {state === 'SECONDARY' && item(`Make ${member} primary`, { type: 'Switchover', member })}
         {edit && item(`Move ${member}`, { type: 'Move', member })}
         {edit && item(`Replace ${member}`, { type: 'Replace', member })}
         {edit && item(`Resync ${member}`, { type: 'Resync', member })}
@@ -44,7 +45,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
   const cards = (group: readonly MemberStatus[]): ReactNode => (
     <ul className="members">
       {group.map((member) => (
-        <Member key={member.name} member={member} menu={operate && menu(member.name)} />
+        <Member key={member.name} member={member} menu={operate && menu(member)} />
       ))}
     </ul>
   );

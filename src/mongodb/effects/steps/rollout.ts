@@ -1,11 +1,18 @@
+import type { Millis } from '../../../base/units.ts';
+import { configInputs } from '../../plan/configInputs.ts';
+import { rivalsOf } from '../../plan/operations/switchover.ts';
+import { settingsResult } from '../../plan/rollout/settings.ts';
 import type { RolloutStep } from '../../plan/rollout/types.ts';
-import { command, commandAs } from './commands.ts';
+import { memberHost } from '../../plan/topology.ts';
+import { command, commandAs, outcomeOf } from './commands.ts';
 import { deploy } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';
-import { type EffectTable, member, primaryPrecondition } from './work.ts';
+import { type EffectTable, member, primaryPrecondition, ref } from './work.ts';
 
 /** Never forced: the server refuses if no secondary catches up in time. */
 const STEP_DOWN = { forSeconds: 60, catchUpSeconds: 10 };
+/** Covers the catch-up and the election. */
+const SWITCHOVER_LIMIT: Millis = 25_000;
 
 export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
   reload: (work, step) =>
@@ -15,6 +22,30 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
   upgrade: (work, step) => deploy(work, step.member, step.version),
   stepDown: (work, step) =>
     commandAs(work, step.member, 'clusterAdmin', (as) => ({ kind: 'stepDown', as, ...STEP_DOWN })),
+  applySettings: (work, step) => {
+    const { member: name, configVersion } = step;
+    const { userConfig, hash } = configInputs(work.state, work.desired, member(work, name), configVersion);
+    return command(
+      work,
+      name,
+      { kind: 'applySettings', configVersion, userConfig, hash },
+      settingsResult(work.state, step),
+    );
+  },
+  switchover: async (work, step) => {
+    const { agents, desired, state, reading: observed, stepId, fence } = work;
+    const primary = memberHost(member(work, step.from)) ?? '';
+    const freeze = rivalsOf({ desired, state, observed }, step);
+    const options = { timeoutMillis: SWITCHOVER_LIMIT, stepId, fence };
+    const reply = await agents.run(
+      ref(member(work, step.member)),
+      { kind: 'switchover', primary, freeze },
+      options,
+    );
+    const outcome = outcomeOf(reply, {});
+    // The operation limits the attempts itself.
+    return { outcome: outcome.kind === 'failed' ? { ...outcome, retry: 'later' } : outcome };
+  },
   setFcv: async (work, { via, version }) => {
     const as = await work.credentials.login(work.state.uid, 'clusterAdmin');
     return command(work, via, { kind: 'setFcv', as, version });

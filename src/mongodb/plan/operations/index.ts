@@ -39,6 +39,7 @@ import { ROTATE_USERS } from './rotateUsers.ts';
 import type { OperationRule } from './rule.ts';
 import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
 import { RESUME, SUSPEND } from './suspension.ts';
+import { SWITCHOVER } from './switchover.ts';
 
 const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   Restart: RESTART,
@@ -48,6 +49,7 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   Replace: REPLACE,
   Move: MOVE,
   Resync: RESYNC,
+  Switchover: SWITCHOVER,
   RaiseFCV: RAISE_FCV,
   ForceReconfig: FORCE_RECONFIG,
   Suspend: SUSPEND,

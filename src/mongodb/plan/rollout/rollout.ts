@@ -63,6 +63,7 @@ import { clusterFcv } from './fcv.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
 import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
+import { needsSettings, restartCause } from './settingsNeed.ts';
 
 /**
  * Applies a new config, TLS mode or binary to one member at a time, in this order:
@@ -72,7 +73,8 @@ import { needsConfigFirst, preflightHold } from './preflight.ts';
  * 4. The primary, after it has stepped down.
  */
 
-type Need = 'upgrade' | 'reload' | 'certificate' | null;
+/** `settings` is left to `planSettings`. */
+type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
 
 export const planRollout: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
@@ -112,7 +114,7 @@ function repairBeside(input: PlannerInput): Decision | null {
 const needsRepair = (input: PlannerInput, view: MemberView): boolean =>
   view.member.stage === 'active' &&
   (isDown(view) || (isUnresponsiveRouter(view) && hasOtherRouter(input, view))) &&
-  needOf(input, view.member) !== null &&
+  isOutdated(input, view) &&
   needsConfig(input.state, view.member);
 
 /** A member being replaced is not upgraded, so later groups wait until it is gone. */
@@ -146,9 +148,12 @@ export function needOf(input: PlannerInput, member: MemberState): Need {
     return needsConfigFirst(input.observed, member.name) && needsConfig(input.state, member)
       ? 'reload'
       : 'upgrade';
-  if (needsConfig(input.state, member)) return 'reload';
+  if (needsConfig(input.state, member)) return view && needsSettings(input, view) ? 'settings' : 'reload';
   return certificateNeed(input.state, input.observed, member, input.now) === null ? null : 'certificate';
 }
+
+const isOutdated = (input: PlannerInput, { member }: MemberView): boolean =>
+  (needOf(input, member) ?? 'settings') !== 'settings';
 
 /** The member's config is outdated or unknown, or a restart was requested. */
 export const needsConfig = (state: State, member: MemberState): boolean =>
@@ -163,7 +168,7 @@ function isStale(state: State, member: MemberState): boolean {
 
 function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
-  const outdated = members.filter((v) => needOf(input, v.member) !== null);
+  const outdated = members.filter((v) => isOutdated(input, v));
   const underWay = members.filter((v) => isUnderWay(input, v.member));
   if (underWay.length > 0) return continueWith(input, set, underWay[0] as MemberView, outdated, members);
   if (outdated.length === 0) return [];
@@ -437,7 +442,9 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
       : lacks === 'certificate'
         ? 'load the current certificates on'
         : reloadPurpose(input.state, member, reason);
-  return act(reason, [step], `${member.name}: ${what} ${role}`);
+  const cause =
+    reason === 'ConfigurationChanged' && lacks === 'reload' ? restartCause(input.state, view) : '';
+  return act(reason, [step], `${member.name}: ${what} ${role}${cause}`);
 }
 
 function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {

@@ -20,8 +20,9 @@ import {
 } from '../guard.ts';
 import { isHealthy, type MemberView, mayBePrimary, peerReportingDown, stateOf, views } from '../interpret.ts';
 import { isShrinkingToOneVoter } from '../membership/steps.ts';
+import { SWITCHOVER_STEP } from '../operations/switchover.ts';
+import { predictElection } from '../preview/election.ts';
 import {
-  databaseOf,
   type Model,
   membersOfSet,
   modelFacts,
@@ -49,7 +50,6 @@ import {
   unchanged,
   withWork,
 } from '../stepDefinition.ts';
-import { memberHost } from '../topology.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import {
   hasNoElectablePeer,
@@ -61,6 +61,7 @@ import {
 import { notOfSeries } from './fcv.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
 import { electableSecondary, isDown, isVoluntary, needsConfig } from './rollout.ts';
+import { APPLY_SETTINGS } from './settings.ts';
 import type { RolloutStep } from './types.ts';
 
 type Restart = StepOf<'reload' | 'upgrade'>;
@@ -119,6 +120,8 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
       impact: 'writes pause for an election',
     }),
   },
+  applySettings: APPLY_SETTINGS,
+  switchover: SWITCHOVER_STEP,
   setFcv: {
     target: replicaSetTarget,
     guard: (step, input) => guardFcv(step, input) ?? guardPrimaryOrRouter(step, input),
@@ -276,19 +279,5 @@ function predictStepDown(model: Model, { member: former, replicaSet }: StepOf<'s
   const elected =
     members.find((m) => m.name !== former && m.stage !== 'removing') ??
     members[(members.findIndex((m) => m.name === former) + 1) % members.length];
-  const primary = elected === undefined ? null : memberHost(elected);
-  // The former primary's view of its peers is the most recent one.
-  const latest = databaseOf(modelFacts(model, former))?.peers ?? [];
-  return updateDatabases(model, members, (database, member) => ({
-    state: member === elected ? 'PRIMARY' : member.name === former ? 'SECONDARY' : database.state,
-    writablePrimary: member === elected,
-    primary,
-    peers: (member === elected && latest.length > 0 ? latest : database.peers).map((peer) => ({
-      ...peer,
-      state: peer.host === primary ? 'PRIMARY' : 'SECONDARY',
-      lagMillis: 0,
-    })),
-    // The users have replicated by then.
-    authenticated: database.authenticated === null ? null : true,
-  }));
+  return predictElection(model, replicaSet, former, elected?.name);
 }

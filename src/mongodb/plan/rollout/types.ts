@@ -2,6 +2,15 @@ export type RolloutStep =
   | DisruptiveRolloutStep
   /** Raises the feature compatibility version, through the primary or a router. */
   | { readonly kind: 'setFcv'; readonly replicaSet: string; readonly via: string; readonly version: string }
+  /** Changes a member's options without a restart. */
+  | { readonly kind: 'applySettings'; readonly member: string; readonly configVersion: number }
+  /** Makes `member` the primary instead of `from`. */
+  | {
+      readonly kind: 'switchover';
+      readonly replicaSet: string;
+      readonly member: string;
+      readonly from: string;
+    }
   | { readonly kind: 'resizeOplog'; readonly member: string; readonly sizeMB: number };
 
 export type DisruptiveRolloutStep =

@@ -62,9 +62,9 @@ function updateNextAgent(input: PlannerInput): Decision | null {
     );
   }
   const lacking = running.filter((v) => !has(v));
-  // A member with a pending restart gets them through the rollout.
+  // A member with a pending change gets them with its restart, or after its new settings.
   const isFree = ({ member }: (typeof running)[number]): boolean =>
-    pendingOf(input.state, member.name) === null && !NEEDS_RESTART.has(needOf(input, member));
+    pendingOf(input.state, member.name) === null && !CHANGES_CONFIG.has(needOf(input, member));
   const next = lacking.find(isFree);
   if (next === undefined) {
     const who = lacking.map((v) => v.member.name).join(', ');
@@ -97,7 +97,7 @@ function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberSt
   const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${failureText(retry)}`;
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
-const NEEDS_RESTART: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload']);
+const CHANGES_CONFIG: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload', 'settings']);
 
 function change(input: PlannerInput, set: ReplicaSetState, users: readonly string[]): Decision {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
