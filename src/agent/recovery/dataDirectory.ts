@@ -12,8 +12,8 @@ import type { RecoveryContext } from './context.ts';
 import { withRecoveredData } from './replay.ts';
 import { dataPathOf, withMongod } from './scratchMongod.ts';
 
-/** These refer to oplog entries and index builds that no longer exist. A primary creates them again. */
-const STALE_CONFIG = ['transactions', 'image_collection', 'system.indexBuilds'];
+/** These refer to oplog entries that no longer exist. A primary creates them again. */
+const STALE_CONFIG = ['transactions', 'image_collection'];
 
 /** Without the option, mongod's own default. */
 function oplogSize({ options, directory }: RecoveryContext): Bytes {
@@ -39,6 +39,7 @@ async function dropSourceState(client: MongoClient): Promise<void> {
   for (const { name } of await admin.listCollections({ name: /^pbm/ }, { nameOnly: true }).toArray())
     await admin.dropCollection(name);
   for (const name of STALE_CONFIG) await client.db('config').dropCollection(name);
+  await client.db('config').collection('system.indexBuilds').deleteMany({});
   await client.db('local').dropDatabase();
 }
 

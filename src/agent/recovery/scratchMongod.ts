@@ -127,6 +127,7 @@ export async function withMongod<T>(
     directConnection: true,
     serverMonitoringMode: 'poll',
     retryReads: false,
+    retryWrites: false,
   });
   try {
     // Under memory pressure, the kernel should kill this process and not the member.
