@@ -90,7 +90,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'FreeDisk':
       return null;
     case 'AddHost':
-      return belay(null, 'host', 'token', 'NAME');
+      return belay(null, 'host', 'token');
     case 'InstallVersion':
       return belay(null, 'install', remedy.version);
     case 'ReadLogs':

@@ -9,7 +9,9 @@ import { Hosts } from './hosts/Hosts.tsx';
 import logo from './logo.svg';
 import { Audit } from './pages/Audit.tsx';
 import { Fleet } from './pages/Fleet.tsx';
+import { Notifications } from './pages/Notifications.tsx';
 import { SignIn } from './pages/SignIn.tsx';
+import { Tokens } from './pages/Tokens.tsx';
 import { utc } from './ui/format.ts';
 import { Empty, Failure, Loaded, Loading, Notice, SmallButton } from './ui/parts.tsx';
 
@@ -55,6 +57,12 @@ export function App({ signInError }: { signInError: Error | null }): ReactNode {
               <Route path="/hosts">
                 <Hosts />
               </Route>
+              <Route path="/notifications">
+                <Notifications />
+              </Route>
+              <Route path="/tokens">
+                <Tokens />
+              </Route>
               <Route path="/audit">
                 <Audit />
               </Route>
@@ -75,8 +83,9 @@ function Header(): ReactNode {
   const { setColorScheme } = useMantineColorScheme();
   const other = useComputedColorScheme() === 'dark' ? 'light' : 'dark';
   const seesHosts = useCan('viewer');
+  const administers = useCan('admin');
   const leave = useMutation({ mutationFn: signOut });
-  const section = ['/hosts', '/audit'].includes(location) ? location : '/';
+  const section = ['/hosts', '/notifications', '/tokens', '/audit'].includes(location) ? location : '/';
   const link = (href: string, text: string): ReactNode => (
     <Link href={href} aria-current={href === section ? 'page' : undefined}>
       {text}
@@ -91,6 +100,8 @@ function Header(): ReactNode {
       <nav className="tabs" aria-label="Main">
         {link('/', 'Databases')}
         {seesHosts && link('/hosts', 'Hosts')}
+        {administers && link('/notifications', 'Notifications')}
+        {administers && link('/tokens', 'Tokens')}
         {role === 'admin' && link('/audit', 'Audit')}
       </nav>
       <Failure error={leave.error} title="You are still signed in" />

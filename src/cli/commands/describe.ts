@@ -315,7 +315,10 @@ function adviceLines(
       `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
     );
   if (kind === 'MongoDB' && status.phase === 'Ready')
-    advice.push(`  connect:   ${belay(namespace, 'connect', name)}`, ...fcvAdvice(object, status));
+    advice.push(
+      `  connect:   ${belay(namespace, 'connect', name, '--user', 'databaseAdmin')}`,
+      ...fcvAdvice(object, status),
+    );
   if (kind === 'MongoDB' && status.phase === 'Suspended')
     advice.push(`  resume:   ${belay(namespace, 'resume', name)}`);
   const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);

@@ -1,3 +1,4 @@
+import { loopbackWarning } from '../../base/address.ts';
 import { formatGrants, type Grants } from '../../security/grants.ts';
 import { type Context, structured } from '../context.ts';
 import { age, asText, table } from '../display/output.ts';
@@ -28,6 +29,8 @@ export async function hostToken(
     ? 'sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent'
     : 'belay agent --data /var/lib/belay/agent';
   const name = host === undefined ? '' : ` --name ${host}`;
+  const warning = loopbackWarning(invitation.urls);
+  if (warning !== null) context.terminal.err(`warning: ${warning}`);
   context.terminal.err(`single-use token, valid until ${invitation.expiresAt}; on the host, run:`);
   context.terminal.out(
     `BELAY_JOIN_TOKEN=${invitation.token} ${command} --server ${invitation.urls.join(' ')} --ca-fingerprint ${invitation.caFingerprint}${name}`,

@@ -33,6 +33,7 @@ import {
   Table,
 } from '../ui/parts.tsx';
 import { Recovery } from './Recovery.tsx';
+import { Schedules } from './Schedules.tsx';
 import { Storages } from './Storages.tsx';
 
 export function Backups({ database }: DatabaseProps): ReactNode {
@@ -73,6 +74,7 @@ export function Backups({ database }: DatabaseProps): ReactNode {
           )
         }
       </Loaded>
+      <Schedules database={database} />
       <Storages namespace={metadata.namespace} mayEdit={edit} />
     </>
   );

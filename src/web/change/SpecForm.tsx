@@ -5,10 +5,11 @@ import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
 import type { Problem } from '../../base/error.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { type Loose, textAt, valueAt } from '../../model/paths.ts';
 import { SUPPORTED_SERIES } from '../../model/series.ts';
 import { collectionPath, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import { newSchedule, ScheduleFields } from '../backups/Schedules.tsx';
 import { TYPE_OPTIONS } from '../ui/format.ts';
 
 const COUNTS = [
@@ -18,9 +19,11 @@ const COUNTS = [
   { type: 'ShardedCluster', path: 'spec.configServerCount', label: 'Config servers', initial: 3 },
   { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
 ];
-const NIGHTLY = { name: 'nightly', cron: '0 2 * * *', keep: 7 };
 /** Point-in-time recovery also takes the first backup at once. */
-const NEW_POLICY = { 'spec.backup.schedules': [NIGHTLY], 'spec.backup.pitr.enabled': true };
+const newPolicy = (document: unknown): Loose => ({
+  'spec.backup.schedules': [newSchedule(document)],
+  'spec.backup.pitr.enabled': true,
+});
 
 interface Props {
   readonly document: unknown;
@@ -56,7 +59,6 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
     ...(storages.data ?? []).map(({ metadata }) => metadata.name),
     ...(storage ? [storage] : []),
   ]);
-  const schedules = listAt(document, 'spec', 'backup', 'schedules');
   return (
     <>
       <div className="fields">
@@ -110,20 +112,14 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
         }
         data={[{ value: '', label: 'No backups' }, ...storageNames]}
         {...bind('spec.backup.storage', (name) =>
-          name ? { 'spec.backup.storage': name, ...(!storage && NEW_POLICY) } : { 'spec.backup': undefined },
+          name
+            ? { 'spec.backup.storage': name, ...(!storage && newPolicy(document)) }
+            : { 'spec.backup': undefined },
         )}
       />
       {storage && (
         <>
-          <Checkbox
-            label="Scheduled snapshots"
-            description={
-              schedules.map((each) => `${textAt(each, 'name')}: ${textAt(each, 'cron')}`).join(', ') ||
-              'Nightly, keeping the last seven.'
-            }
-            checked={schedules.length > 0}
-            onChange={(event) => set({ 'spec.backup.schedules': event.target.checked ? [NIGHTLY] : [] })}
-          />
+          <ScheduleFields document={document} storages={[...storageNames]} problems={problems} set={set} />
           <Checkbox
             label="Point-in-time recovery"
             description="Save the oplog between snapshots."

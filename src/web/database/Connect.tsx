@@ -1,97 +1,71 @@
-import { NativeSelect, TextInput } from '@mantine/core';
 import { useMutation } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { belay } from '../../base/commandLine.ts';
 import type { MongoDBUser } from '../../model/index.ts';
-import {
-  collectionPath,
-  deleteObject,
-  documentOf,
-  get,
-  objectPath,
-  request,
-  useAction,
-  useRelated,
-} from '../api/client.ts';
+import { deleteObject, objectPath, request, useRelated } from '../api/client.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
-import { byUid, Card, Copyable, Empty, Failure, Loaded, SmallButton, State, Table } from '../ui/parts.tsx';
+import {
+  byUid,
+  Card,
+  Copyable,
+  Empty,
+  Failure,
+  Loaded,
+  Notice,
+  SmallButton,
+  State,
+  Table,
+} from '../ui/parts.tsx';
+import { type Connection, ConnectionStrings } from './ConnectionStrings.tsx';
 import { type DatabaseProps, managerOf, useRights } from './rights.ts';
+import { AddUser, EditUser, ResetPassword } from './UserForms.tsx';
 
-interface Connection {
-  readonly connectionString?: string;
-  readonly publicConnectionString?: string;
-}
-
-const Strings = ({ connectionString, publicConnectionString }: Connection): ReactNode => (
+const Shell = ({ database: { metadata }, user }: DatabaseProps & { user: string }): ReactNode => (
   <>
-    {connectionString ? (
-      <Copyable text={connectionString} />
-    ) : (
-      <Empty title="The database has no address yet" />
-    )}
-    {publicConnectionString && (
-      <>
-        <h3>From outside</h3>
-        <Copyable text={publicConnectionString} />
-      </>
-    )}
+    <h3>Open mongosh as {user}</h3>
+    <Copyable text={belay(metadata.namespace, 'connect', metadata.name, '--user', user)} />
   </>
 );
 
 export function Connect({ database }: DatabaseProps): ReactNode {
-  const { metadata, status } = database;
-  const download = useAction(async () => {
-    const { caPem } = await get<{ caPem: string }>(`${objectPath('mongodb', metadata)}/connection`);
-    const href = `data:application/x-pem-file,${encodeURIComponent(caPem)}`;
-    Object.assign(document.createElement('a'), { href, download: `${metadata.name}-ca.pem` }).click();
-  });
+  const { readPasswords } = useRights(database);
   return (
     <>
-      <Card
-        title="Connection string"
-        actions={
-          status?.connectionString?.includes('tls=true') && (
-            <SmallButton onClick={() => download.mutate()}>Download the CA certificate</SmallButton>
-          )
-        }
-      >
-        <Failure error={download.error} />
-        <Strings {...status} />
-        <h3>Open mongosh</h3>
-        <Copyable text={belay(metadata.namespace, 'connect', metadata.name)} />
+      <Card title="Connection string">
+        <div className="muted">
+          It has no credentials.{' '}
+          {readPasswords
+            ? 'For a complete one, choose Show credentials beside a user.'
+            : `Add a user's name and password. Only an admin of ${database.metadata.namespace} can read passwords.`}
+        </div>
+        <ConnectionStrings database={database} connection={database.status ?? {}} />
+        {readPasswords && <Shell database={database} user="databaseAdmin" />}
       </Card>
       <Users database={database} />
     </>
   );
 }
 
+const hasPassword = ({ spec }: MongoDBUser): boolean =>
+  spec.db !== '$external' && spec.scramSecretKeyRef === undefined;
+
 function Users({ database }: DatabaseProps): ReactNode {
-  const { name, namespace } = database.metadata;
+  const { namespace } = database.metadata;
   const { edit, readPasswords } = useRights(database);
   const users = useRelated<MongoDBUser>(database.metadata, 'MongoDBUser');
   const [adding, setAdding] = useState(false);
   const [deleting, setDeleting] = useState<MongoDBUser>();
+  const [editing, setEditing] = useState<MongoDBUser>();
+  const [resetting, setResetting] = useState<MongoDBUser>();
+  const [reset, setReset] = useState<{ username: string; applied: boolean }>();
   const reveal = useMutation({
     mutationFn: (user: string) =>
-      request<Connection>('POST', `${objectPath('mongodb', database.metadata)}/connection`, { user }),
+      request<Connection & { password?: string }>(
+        'POST',
+        `${objectPath('mongodb', database.metadata)}/connection`,
+        { user },
+      ),
   });
-  const add = ({ username = '', role, db }: Readonly<Record<string, string>>): Promise<unknown> => {
-    const metadata = {
-      namespace,
-      name: [name, ...(username.toLowerCase().match(/[a-z0-9]+/g) ?? [])].join('-'),
-    };
-    const spec = {
-      username,
-      mongodbResourceRef: { name },
-      roles: [{ name: role, db }],
-      connectionStringSecretName: `${metadata.name}-connection`,
-    };
-    return request(
-      'POST',
-      collectionPath('mongodbusers', namespace),
-      documentOf('MongoDBUser', metadata, spec),
-    );
-  };
   const empty = (
     <Empty title="No application users">
       {managerOf(database)
@@ -102,6 +76,14 @@ function Users({ database }: DatabaseProps): ReactNode {
   return (
     <Card title="Users" actions={edit && <SmallButton onClick={() => setAdding(true)}>Add user</SmallButton>}>
       <Failure error={reveal.error} />
+      {reset && (
+        <Notice
+          tone={reset.applied ? 'good' : 'warn'}
+          title={`The password of ${reset.username} is ${reset.applied ? 'replaced' : 'stored'}`}
+        >
+          {!reset.applied && 'The old one works until the user is Ready again.'}
+        </Notice>
+      )}
       <Loaded query={users}>
         {({ items }) => (
           <Table
@@ -133,6 +115,10 @@ function Users({ database }: DatabaseProps): ReactNode {
                           Show credentials
                         </SmallButton>
                       )}
+                      {edit && <SmallButton onClick={() => setEditing(user)}>Edit roles</SmallButton>}
+                      {edit && hasPassword(user) && (
+                        <SmallButton onClick={() => setResetting(user)}>Reset password</SmallButton>
+                      )}
                       {edit && <SmallButton onClick={() => setDeleting(user)}>Delete</SmallButton>}
                     </>
                   )),
@@ -142,24 +128,20 @@ function Users({ database }: DatabaseProps): ReactNode {
       </Loaded>
       {reveal.data && (
         <Dialog title={`Credentials of ${reveal.variables}`} onClose={reveal.reset}>
-          <Strings {...reveal.data} />
+          <ConnectionStrings database={database} connection={reveal.data} user={reveal.variables} />
+          {reveal.data.password !== undefined && <Shell database={database} user={reveal.variables} />}
           <div className="muted">This read is recorded in the audit log.</div>
         </Dialog>
       )}
-      {adding && (
-        <FormDialog title="Add user" submit="Create user" action={add} onClose={() => setAdding(false)}>
-          <TextInput
-            name="username"
-            label="Username"
-            description="Belay generates the password."
-            required
-            data-autofocus
-          />
-          <div className="fields">
-            <NativeSelect name="role" label="Role" data={['readWrite', 'read', 'dbAdmin', 'dbOwner']} />
-            <TextInput name="db" label="On database" required />
-          </div>
-        </FormDialog>
+      {adding && <AddUser database={database} onClose={() => setAdding(false)} />}
+      {editing && <EditUser database={database} user={editing} onClose={() => setEditing(undefined)} />}
+      {resetting && (
+        <ResetPassword
+          database={database}
+          user={resetting}
+          onDone={(applied) => setReset({ username: resetting.spec.username, applied })}
+          onClose={() => setResetting(undefined)}
+        />
       )}
       {deleting && (
         <FormDialog

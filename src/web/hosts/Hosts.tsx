@@ -1,12 +1,14 @@
 import { Button, Progress, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
+import { loopbackWarning } from '../../base/address.ts';
+import { commandLine } from '../../base/commandLine.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { Host } from '../../model/index.ts';
 import { request, useAction, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import { Dialog } from '../ui/FormDialog.tsx';
-import { utc } from '../ui/format.ts';
+import { capitalize, utc } from '../ui/format.ts';
 import {
   Ago,
   byUid,
@@ -15,6 +17,7 @@ import {
   Empty,
   Failure,
   Loaded,
+  Notice,
   PageHeader,
   Pill,
   SmallButton,
@@ -22,15 +25,16 @@ import {
 } from '../ui/parts.tsx';
 import { TakeDown, Tasks } from './Maintenance.tsx';
 
+interface Invitation {
+  readonly token: string;
+  readonly urls: readonly string[];
+  readonly caFingerprint: string;
+  readonly expiresAt: string;
+}
+
 export function Hosts(): ReactNode {
   const [mayRead, mayAdd] = [useCan('viewer'), useCan('admin')];
-  const invite = useAction(() =>
-    request<{ token: string; urls: string[]; caFingerprint: string; expiresAt: string }>(
-      'POST',
-      '/join-tokens',
-      {},
-    ),
-  );
+  const invite = useAction(() => request<Invitation>('POST', '/join-tokens', {}));
   return (
     <>
       <PageHeader
@@ -54,15 +58,38 @@ export function Hosts(): ReactNode {
       ) : (
         <Empty title="Hosts need a role for the whole installation" />
       )}
-      {invite.data && (
-        <Dialog title="Add host" onClose={invite.reset}>
-          Run this on the new host. The token works once, until {utc(invite.data.expiresAt)} UTC.
-          <Copyable
-            text={`BELAY_JOIN_TOKEN=${invite.data.token} belay agent --data /var/lib/belay/agent --server ${invite.data.urls.join(' ')} --ca-fingerprint ${invite.data.caFingerprint}`}
-          />
-        </Dialog>
-      )}
+      {invite.data && <AddHost {...invite.data} onClose={invite.reset} />}
     </>
+  );
+}
+
+function AddHost({
+  token,
+  urls,
+  caFingerprint,
+  expiresAt,
+  onClose,
+}: Invitation & { onClose: () => void }): ReactNode {
+  const options = commandLine('--server', ...urls, '--ca-fingerprint', caFingerprint);
+  const warning = loopbackWarning(urls);
+  return (
+    <Dialog title="Add host" onClose={onClose}>
+      {warning && (
+        <Notice tone="warn" title="Other machines cannot join">
+          {capitalize(warning)}.
+        </Notice>
+      )}
+      <div>
+        Install the same Belay package on the host, with <code>npm install -g</code>, and run one of these
+        there. The token works once, until {utc(expiresAt)} UTC.
+      </div>
+      <h3>As a systemd service</h3>
+      <Copyable
+        text={`BELAY_JOIN_TOKEN=${token} sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent ${options}`}
+      />
+      <h3>In the foreground, without root</h3>
+      <Copyable text={`BELAY_JOIN_TOKEN=${token} belay agent --data "$HOME/belay-agent" ${options}`} />
+    </Dialog>
   );
 }
 

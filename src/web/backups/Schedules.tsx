@@ -1,0 +1,153 @@
+/** The backup schedules of a database: their list, and their fields in the configuration form. */
+import { Button, NativeSelect, TextInput } from '@mantine/core';
+import type { ReactNode } from 'react';
+import { Link } from 'wouter';
+import type { Problem } from '../../base/error.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { type DatabaseProps, useRights } from '../database/rights.ts';
+import { databaseUrl } from '../ui/format.ts';
+import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';
+
+const PATH = 'spec.backup.schedules';
+const PRESETS = [
+  { name: 'nightly', cron: '0 2 * * *', keep: 7, text: 'Daily at 02:00 UTC' },
+  { name: 'weekly', cron: '0 3 * * 0', keep: 4, text: 'Sundays at 03:00 UTC' },
+  { name: 'hourly', cron: '0 * * * *', keep: 24, text: 'Every hour' },
+  { name: 'monthly', cron: '0 4 1 * *', keep: 12, text: 'Monthly on the 1st at 04:00 UTC' },
+] as const;
+const TYPES: Readonly<Record<string, string>> = {
+  snapshot: 'An incremental copy of the data files.',
+  logical: 'A dump of every document.',
+  physical: 'A full copy of the data files; Percona Server only.',
+};
+
+const recommendedType = (document: unknown): string =>
+  textAt(document, 'spec', 'type') === 'ReplicaSet' ? 'snapshot' : 'logical';
+
+const schedulesOf = (document: unknown): readonly Loose[] =>
+  listAt(document, ...PATH.split('.')).map((schedule) => mapAt(schedule));
+
+/** The first preset whose name is free. */
+export function newSchedule(document: unknown): Loose {
+  const taken = schedulesOf(document).map((schedule) => schedule['name']);
+  const { name, cron, keep } = PRESETS.find((preset) => !taken.includes(preset.name)) ?? {
+    ...PRESETS[0],
+    name: '',
+  };
+  return { name, cron, type: recommendedType(document), keep };
+}
+
+export function ScheduleFields({
+  document,
+  storages,
+  problems,
+  set,
+}: {
+  document: unknown;
+  storages: readonly string[];
+  problems: readonly Problem[];
+  set: (fields: Loose) => void;
+}): ReactNode {
+  const schedules = schedulesOf(document);
+  const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
+  const row = (schedule: Loose, index: number): ReactNode => {
+    const bind = (field: string, parse = (text: string): unknown => text) => ({
+      value: String(schedule[field] ?? ''),
+      error: problems.find(({ path }) => path === `${PATH}[${index}].${field}`)?.message,
+      onChange: ({ target }: { target: { value: string } }) => {
+        const changed = { ...schedule, [field]: target.value === '' ? undefined : parse(target.value) };
+        set({ [PATH]: schedules.map((old, i) => (i === index ? changed : old)) });
+      },
+    });
+    const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
+    const types = Object.keys(TYPES)
+      .filter((value) => value === type || value !== 'snapshot' || !sharded)
+      .map((value) => ({
+        value,
+        label: value === recommendedType(document) ? `${value} (recommended)` : value,
+      }));
+    return (
+      <fieldset className="fields schedule" key={index} aria-label={`Schedule ${index + 1}`}>
+        <TextInput label="Schedule" {...bind('name')} />
+        <NativeSelect
+          label="Stored in"
+          data={[
+            { value: '', label: 'The main storage' },
+            ...new Set([...storages, ...(storage ? [storage] : [])]),
+          ]}
+          {...bind('storage')}
+        />
+        <TextInput
+          label="Runs"
+          description={
+            PRESETS.find(({ cron }) => cron === schedule['cron'])?.text ?? 'A cron expression, in UTC'
+          }
+          list="crons"
+          {...bind('cron')}
+        />
+        <TextInput
+          label="Keep"
+          description="Older backups are deleted."
+          type="number"
+          min={1}
+          placeholder="7"
+          {...bind('keep', Number)}
+        />
+        <NativeSelect label="Method" description={TYPES[type]} data={types} {...bind('type')} value={type} />
+        <SmallButton onClick={() => set({ [PATH]: schedules.filter((_, i) => i !== index) })}>
+          Remove schedule
+        </SmallButton>
+      </fieldset>
+    );
+  };
+  return (
+    <>
+      {schedules.map(row)}
+      <datalist id="crons">
+        {PRESETS.map(({ cron, text }) => (
+          <option key={cron} value={cron} label={text} />
+        ))}
+      </datalist>
+      <div>
+        <SmallButton onClick={() => set({ [PATH]: [...schedules, newSchedule(document)] })}>
+          Add schedule
+        </SmallButton>
+      </div>
+    </>
+  );
+}
+
+export function Schedules({ database }: DatabaseProps): ReactNode {
+  const { metadata, spec, status } = database;
+  const { edit } = useRights(database);
+  if (spec.backup === undefined) return null;
+  const { schedules, storage: main } = spec.backup;
+  return (
+    <Card
+      title="Schedules"
+      actions={
+        edit && (
+          <Button size="xs" variant="default" component={Link} href={databaseUrl(metadata, 'configuration')}>
+            Edit schedules
+          </Button>
+        )
+      }
+    >
+      <Table
+        rows={schedules}
+        rowKey={({ name }) => name}
+        empty={<Empty title="No backup is scheduled" />}
+        columns={{
+          Name: ({ name }) => name,
+          Runs: ({ cron }) => PRESETS.find((preset) => preset.cron === cron)?.text ?? <code>{cron}</code>,
+          Method: ({ type }) => type,
+          Keep: ({ keep }) => keep,
+          Storage: ({ storage = main }) => storage,
+          'Next run': ({ name }) => (
+            <Ago time={status?.backup?.schedules.find((each) => each.name === name)?.next} />
+          ),
+        }}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,68 @@
+import type { ReactNode } from 'react';
+import { belay } from '../../base/commandLine.ts';
+import { get, objectPath, useAction } from '../api/client.ts';
+import { Copyable, Empty, Failure, SmallButton } from '../ui/parts.tsx';
+import type { DatabaseProps } from './rights.ts';
+
+export interface Connection {
+  readonly connectionString?: string;
+  readonly publicConnectionString?: string;
+}
+
+/** The strings name the files that a client needs, relative to its working directory. */
+export function ConnectionStrings({
+  database: { metadata },
+  connection: { connectionString, publicConnectionString },
+  user,
+}: DatabaseProps & { connection: Connection; user?: string }): ReactNode {
+  const caFile = `${metadata.name}-ca.pem`;
+  const download = useAction(async () => {
+    const { caPem } = await get<{ caPem: string }>(`${objectPath('mongodb', metadata)}/connection`);
+    const href = `data:application/x-pem-file,${encodeURIComponent(caPem)}`;
+    Object.assign(document.createElement('a'), { href, download: caFile }).click();
+  });
+  if (connectionString === undefined) return <Empty title="The database has no address yet" />;
+  const keyFile = connectionString.includes('authMechanism=MONGODB-X509') && `${user}.pem`;
+  const withFiles = (uri: string): string =>
+    uri.includes('tls=true')
+      ? `${uri}&tlsCAFile=${caFile}${keyFile ? `&tlsCertificateKeyFile=${keyFile}` : ''}`
+      : uri;
+  return (
+    <>
+      <Copyable text={withFiles(connectionString)} />
+      {publicConnectionString && (
+        <>
+          <h3>From outside</h3>
+          <Copyable text={withFiles(publicConnectionString)} />
+        </>
+      )}
+      {connectionString.includes('tls=true') && (
+        <div>
+          <SmallButton onClick={() => download.mutate()}>Download the CA certificate</SmallButton>{' '}
+          <span className="muted">
+            Save it as <code>{caFile}</code> where the client runs, or put its path into{' '}
+            <code>tlsCAFile</code>.
+          </span>
+        </div>
+      )}
+      <Failure error={download.error} />
+      {keyFile && user && (
+        <>
+          <h3>Issue the client certificate</h3>
+          <Copyable
+            text={belay(
+              metadata.namespace,
+              'certificate',
+              'issue',
+              metadata.name,
+              '--user',
+              user,
+              '--out',
+              keyFile,
+            )}
+          />
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,191 @@
+/** The dialogs that add a user, change its roles and reset its password. */
+import { NativeSelect, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { equalValues } from '../../base/equal.ts';
+import type { MongoDBUser } from '../../model/index.ts';
+import { ApiError, collectionPath, documentOf, get, hasStatus, objectPath, request } from '../api/client.ts';
+import type { ObjectName } from '../api/types.ts';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { SmallButton } from '../ui/parts.tsx';
+import { type DatabaseProps, useRights } from './rights.ts';
+
+type Roles = MongoDBUser['spec']['roles'];
+type Props = DatabaseProps & { readonly onClose: () => void };
+
+const DATABASE_ROLES = ['readWrite', 'read', 'dbAdmin', 'userAdmin', 'dbOwner'];
+/** These exist only in admin. */
+const ADMIN_ROLES = [
+  'readAnyDatabase',
+  'readWriteAnyDatabase',
+  'dbAdminAnyDatabase',
+  'userAdminAnyDatabase',
+  'clusterMonitor',
+  'clusterAdmin',
+  'backup',
+  'restore',
+  'root',
+];
+const NEW_ROLE = { name: 'readWrite', db: '' };
+
+function RoleFields({
+  database,
+  roles,
+  onChange,
+}: DatabaseProps & { roles: Roles; onChange: (roles: Roles) => void }): ReactNode {
+  const fixed = new Map([
+    ...ADMIN_ROLES.map((name) => [name, 'admin'] as const),
+    ...(database.spec.security.roles ?? []).map(({ role, db }) => [role, db] as const),
+  ]);
+  const names = [...new Set([...DATABASE_ROLES, ...fixed.keys(), ...roles.map(({ name }) => name)])];
+  const set = (index: number, role: Roles[number]): void =>
+    onChange(roles.map((old, i) => (i === index ? role : old)));
+  return (
+    <>
+      {roles.map(({ name, db }, index) => (
+        <div className="fields removable" key={index}>
+          <NativeSelect
+            label="Role"
+            data={names}
+            value={name}
+            onChange={({ target: { value } }) =>
+              set(index, { name: value, db: fixed.get(value) ?? (fixed.has(name) ? '' : db) })
+            }
+          />
+          <TextInput
+            label="On database"
+            required
+            value={db}
+            onChange={({ target }) => set(index, { name, db: target.value })}
+          />
+          <SmallButton onClick={() => onChange(roles.filter((_, i) => i !== index))}>Remove</SmallButton>
+        </div>
+      ))}
+      <div>
+        <SmallButton onClick={() => onChange([...roles, NEW_ROLE])}>Add role</SmallButton>
+      </div>
+    </>
+  );
+}
+
+const PasswordInput = ({ database }: DatabaseProps): ReactNode => (
+  <TextInput
+    name="password"
+    label="Password"
+    type="password"
+    autoComplete="new-password"
+    description={`Leave it empty to generate one. ${
+      useRights(database).readPasswords
+        ? 'Show credentials then displays it.'
+        : `Only an admin of ${database.metadata.namespace} can read a generated password.`
+    }`}
+  />
+);
+
+const setPassword = (user: ObjectName, password: string | undefined): Promise<{ applied: boolean }> =>
+  request('POST', `${objectPath('mongodbusers', user)}/password`, { password: password || undefined });
+
+export function AddUser({ database, onClose }: Props): ReactNode {
+  const { name, namespace } = database.metadata;
+  const [roles, setRoles] = useState<Roles>([NEW_ROLE]);
+  // If the password is refused, the next attempt must not create the user again.
+  const [created, setCreated] = useState<ObjectName>();
+  const add = async ({ username = '', password }: Readonly<Record<string, string>>): Promise<void> => {
+    const metadata = created ?? {
+      namespace,
+      name: [name, ...(username.toLowerCase().match(/[a-z0-9]+/g) ?? [])].join('-'),
+    };
+    const spec = {
+      username,
+      mongodbResourceRef: { name },
+      roles,
+      connectionStringSecretName: `${metadata.name}-connection`,
+    };
+    if (created === undefined)
+      await request(
+        'POST',
+        collectionPath('mongodbusers', namespace),
+        documentOf('MongoDBUser', metadata, spec),
+      );
+    setCreated(metadata);
+    if (password) await setPassword(metadata, password);
+  };
+  return (
+    <FormDialog
+      title="Add user"
+      submit={created ? 'Set password' : 'Create user'}
+      action={add}
+      onClose={onClose}
+    >
+      <TextInput name="username" label="Username" required readOnly={created !== undefined} data-autofocus />
+      <PasswordInput database={database} />
+      {created ? (
+        'The user is created. It has a generated password until this one is set.'
+      ) : (
+        <RoleFields database={database} roles={roles} onChange={setRoles} />
+      )}
+    </FormDialog>
+  );
+}
+
+/** The user as it is now, unless somebody has replaced or edited it since the dialog opened. */
+async function unchanged(seen: MongoDBUser): Promise<MongoDBUser> {
+  const current = await get<MongoDBUser>(objectPath('mongodbusers', seen.metadata));
+  if (current.metadata.uid === seen.metadata.uid && equalValues(current.spec, seen.spec)) return current;
+  throw new ApiError(409, {
+    detail: `${seen.metadata.name} has changed since this dialog opened, so nothing was saved`,
+    fix: 'close this dialog and open it again',
+  });
+}
+
+export function EditUser({ database, user, onClose }: Props & { user: MongoDBUser }): ReactNode {
+  const [roles, setRoles] = useState(user.spec.roles);
+  const save = async (attempts: number): Promise<unknown> => {
+    const { metadata } = await unchanged(user);
+    const headers = { 'content-type': 'application/merge-patch+json', 'if-match': metadata.resourceVersion! };
+    return request('PATCH', objectPath('mongodbusers', metadata), { spec: { roles } }, headers).catch(
+      (error) => {
+        // A status update also changes the version.
+        if (attempts === 1 || !hasStatus(error, 412)) throw error;
+        return save(attempts - 1);
+      },
+    );
+  };
+  return (
+    <FormDialog
+      title={`Roles of ${user.spec.username}`}
+      submit="Save roles"
+      action={() => save(5)}
+      onClose={onClose}
+    >
+      <RoleFields database={database} roles={roles} onChange={setRoles} />
+    </FormDialog>
+  );
+}
+
+export function ResetPassword({
+  database,
+  user,
+  onDone,
+  onClose,
+}: Props & { user: MongoDBUser; onDone: (applied: boolean) => void }): ReactNode {
+  const { namespace, name } = database.metadata;
+  const source = user.spec.passwordSecretKeyRef?.name;
+  return (
+    <FormDialog
+      title={`Reset the password of ${user.spec.username} on ${namespace}/${name}`}
+      submit="Reset password"
+      confirm={user.spec.username}
+      action={async ({ password }) =>
+        onDone((await setPassword((await unchanged(user)).metadata, password)).applied)
+      }
+      onClose={onClose}
+    >
+      <div>
+        Open connections stay authenticated; new ones need the new password.
+        {source &&
+          ` It replaces the value in the Secret ${source}, so update any file that defines that Secret.`}
+      </div>
+      <PasswordInput database={database} />
+    </FormDialog>
+  );
+}
