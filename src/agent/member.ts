@@ -39,6 +39,7 @@ import type { ServicePaths } from './layout.ts';
 import { COUNT_EVERY, USED_STEP } from './limits.ts';
 import { MemberData } from './memberData.ts';
 import { certificateOf, redactSecrets, volumeProblem, writeCertificates, writeFiles } from './memberFiles.ts';
+import { Diagnostics } from './monitor/diagnostics.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import type { PbmProcessOptions } from './pbm/process.ts';
@@ -69,6 +70,7 @@ export interface MemberOptions {
 
 export class Member {
   readonly sampler: Sampler;
+  readonly diagnostics: Diagnostics;
   /** From the latest config or deployment; undefined for the default. */
   shutdownTimeoutMillis: Millis | undefined;
   startupWarnings: readonly StartupWarning[] = [];
@@ -156,6 +158,13 @@ export class Member {
       client: () => this.#observer.client,
       database: () => this.#observer.facts,
       space: () => this.#record && readSpace(options.inventory.dataPath(this.#record.volumeId)),
+    });
+    this.diagnostics = new Diagnostics({
+      logPath: paths.log,
+      config: () => this.#snapshot,
+      pid: () => this.pid,
+      clock,
+      log,
     });
     this.#observer = new Observer({
       clock,
@@ -617,6 +626,7 @@ export class Member {
   /** Lets go; the process runs on. */
   close(): void {
     this.sampler.close();
+    this.diagnostics.close();
     this.#pbm.close();
     void this.#recoveries.close();
     this.#supervisor.close();

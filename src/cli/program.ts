@@ -29,6 +29,7 @@ import {
   timeOption,
 } from './definitions/options.ts';
 import { passwordCommand } from './definitions/password.ts';
+import { inspectCommands } from './definitions/queries.ts';
 import { setupCommands } from './definitions/setup.ts';
 import { withZeropsFlags } from './definitions/zeropsFlags.ts';
 import { type Io, realIo } from './io.ts';
@@ -135,6 +136,9 @@ const NAMELESS: ReadonlySet<string> = new Set([
   'version',
   'doctor',
   'connect',
+  'queries',
+  'current-ops',
+  'kill-op',
   'host token',
   'host drain',
   'host lost',
@@ -213,23 +217,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     .option('--limit <number>', 'maximum number of events', parseCount, 100)
     .option('-w, --watch', 'watch for new events')
     .option('-A, --all-namespaces', 'list events in all namespaces');
-  verb(
-    program,
-    'logs <name> [member]',
-    'print the log of a member (default: the primary or a router)',
-    async (c, o, words) =>
-      (await import('./commands/logs.ts')).logs(c, words, {
-        tail: o['tail'] as number,
-        follow: flag(o, 'follow'),
-      }),
-  )
-    .option(
-      '--tail <number>',
-      'number of recent lines',
-      (value) => (value === '0' ? 0 : parseCount(value)),
-      100,
-    )
-    .option('-f, --follow', 'keep printing new lines');
+  inspectCommands(program, verb);
   examples(
     verb(program, 'wait <kind> [names...]', 'wait for a condition, phase or deletion', async (c, o, words) =>
       (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),

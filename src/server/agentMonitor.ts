@@ -6,6 +6,19 @@ import { decode } from '../channel/wire.ts';
 
 const MAX_QUERIES_PER_HOST = 16;
 
+const FEATURES: Readonly<Record<MonitorQuery['kind'], string>> = {
+  latest: 'logs and samples',
+  samples: 'logs and samples',
+  log: 'logs and samples',
+  logRange: 'logs by time',
+  databases: 'database names',
+  slowQueries: 'slow queries',
+  indexes: 'index statistics',
+  shardKeys: 'index statistics',
+  currentOps: 'current operations',
+  killOp: 'current operations',
+};
+
 export class AgentMonitor {
   readonly #agents: Pick<Agents, 'monitor'>;
   readonly #open = new Map<string, number>();
@@ -36,7 +49,7 @@ export class AgentMonitor {
     if (result != null) return decode<MonitorResults[K]>(monitorResults[query.kind], result, 'result');
     throw new BelayError(
       'Unsupported',
-      `the agent of host ${host} is too old to serve ${query.kind === 'databases' ? 'database names' : 'logs and samples'}`,
+      `the agent of host ${host} is too old to serve ${FEATURES[query.kind]}`,
       {
         retry: 'never',
         fix: 'upgrade Belay on that host; its members keep running',

@@ -2,7 +2,7 @@ import type { MonitorQuery, MonitorResult } from '../../channel/monitor.ts';
 import type { Layout } from '../layout.ts';
 import type { Member } from '../member.ts';
 import { safeLogLine } from './logLine.ts';
-import { readLog } from './logReader.ts';
+import { readLog, readLogRange } from './logReader.ts';
 
 /** `find` throws for an unknown service. */
 export async function answerMonitor(
@@ -13,8 +13,27 @@ export async function answerMonitor(
 ): Promise<MonitorResult> {
   if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
   const member = find(query.serviceId);
-  if (query.kind === 'databases') return member.sampler.databaseNames();
-  if (query.kind === 'samples') return member.sampler.since(query.since);
-  const page = readLog(layout.service(query.serviceId).log, query.tail, query.cursor);
-  return { ...page, lines: page.lines.map((line) => safeLogLine(line, (text) => member.redact(text))) };
+  const { sampler, diagnostics } = member;
+  switch (query.kind) {
+    case 'databases':
+      return sampler.databaseNames();
+    case 'samples':
+      return sampler.since(query.since);
+    case 'slowQueries':
+      return diagnostics.slowLog.since(query.since);
+    case 'indexes':
+      return diagnostics.indexes(query.only, query.after);
+    case 'shardKeys':
+      return diagnostics.shardKeys();
+    case 'currentOps':
+      return diagnostics.currentOps(query.internal);
+    case 'killOp':
+      return diagnostics.killOp(query.id);
+    case 'log':
+    case 'logRange': {
+      const { log } = layout.service(query.serviceId);
+      const page = query.kind === 'log' ? readLog(log, query.tail, query.cursor) : readLogRange(log, query);
+      return { ...page, lines: page.lines.map((line) => safeLogLine(line, (text) => member.redact(text))) };
+    }
+  }
 }

@@ -1,4 +1,5 @@
 /** Makes a line of a server's log safe to send and display. */
+import { escapeControls } from '../../protocol/logEntry.ts';
 import { Redactor } from '../pbm/redact.ts';
 
 /** mongod itself truncates each attribute at 10 KiB. */
@@ -7,13 +8,12 @@ const MAX_LINE = 32_768;
 const BY_FIELD = new Redactor();
 /** Unquoted names in a truncated command, SASL messages, cluster time keys and PEM keys. */
 const SERVER_FIELD = /(?:access-key-id|\bpayload\\*"?:|\bpurpose[\\": ]+HMAC|PRIVATE KEY-).*/i;
-const CONTROL = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
 const ATTRIBUTES = ',"attr":';
 
 /** `redact` masks the secrets whose values are known. A structured entry remains valid JSON. */
 export function safeLogLine(raw: string, redact: (text: string) => string): string {
   // Escape first: the patterns would stop at a line separator.
-  const line = raw.replace(CONTROL, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  const line = escapeControls(raw);
   const masked = redact(BY_FIELD.text(line).replace(SERVER_FIELD, '***'));
   const shown = masked.length > MAX_LINE ? `${masked.slice(0, MAX_LINE)}…` : masked;
   const at = shown.indexOf(ATTRIBUTES);

@@ -4,16 +4,19 @@
  */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
-import { type Bytes, MIB } from '../../base/units.ts';
-import { LOG_CURSOR, type LogPage, MAX_LOG_LINES } from '../../channel/monitor.ts';
+import { type Bytes, KIB, MIB, type Millis } from '../../base/units.ts';
+import { LOG_CURSOR, type LogPage, type LogRange, MAX_LOG_LINES } from '../../channel/monitor.ts';
+import { logTime } from '../../protocol/logEntry.ts';
 import { LOGS_KEPT } from '../limits.ts';
 
 const PAGE: Bytes = MIB;
 /** Covers the timestamp. */
 const HEAD: Bytes = 64;
+/** Holds a whole entry. */
+const PROBE: Bytes = 64 * KIB;
 const NEWLINE = 0x0a;
-/** The cursor of a log that has no lines yet. */
-const START = '0-0';
+/** The cursor before the oldest line. */
+export const LOG_START = '0-0';
 
 interface LogFile {
   readonly path: string;
@@ -26,13 +29,42 @@ export function readLog(log: string, tail: number, cursor: string | null): LogPa
   const files = logFiles(log);
   if (cursor === null) return lastLines(files, tail);
   const [, id, offset] = LOG_CURSOR.exec(cursor) ?? [];
-  const age = cursor === START ? files.length - 1 : files.findIndex((file) => file.id === id);
+  const age = cursor === LOG_START ? files.length - 1 : files.findIndex((file) => file.id === id);
   const file = files[age];
   if (file === undefined || Number(offset) > file.size)
-    return { ...lastLines(files, tail), gap: cursor !== START };
+    return { ...lastLines(files, tail), gap: cursor !== LOG_START };
   const page = linesFrom(file, Number(offset));
   const newer = files[age - 1];
   return page.more || newer === undefined ? page : { ...page, cursor: `${newer.id}-0`, more: true };
+}
+
+/** The lines from `since` to `until`, oldest first. They are not redacted. */
+export function readLogRange(log: string, { since, until, cursor }: LogRange): LogPage {
+  const requested = readLog(log, 0, cursor ?? cursorAt(logFiles(log), since));
+  // The files that remain are all newer than the one that is gone.
+  const page = requested.gap ? { ...readLog(log, 0, LOG_START), gap: true } : requested;
+  const end = until === null ? -1 : page.lines.findIndex((line) => (logTime(line) ?? until) > until);
+  return end < 0 ? page : { ...page, lines: page.lines.slice(0, end), more: false };
+}
+
+/** The position of the first entry at or after `time`, found by bisection. */
+function cursorAt(files: readonly LogFile[], time: Millis): string {
+  const startsBefore = (file: LogFile, offset: Bytes): boolean => {
+    const { lines } = wholeLines(file, offset, Math.min(file.size, offset + PROBE), 20);
+    return (lines.map(logTime).find((at) => at !== null) ?? time) < time;
+  };
+  const file = files.find((each) => startsBefore(each, 0));
+  if (file === undefined) return LOG_START;
+  let [low, high] = [0, file.size];
+  while (high - low > PROBE) {
+    const middle = Math.floor((low + high) / 2);
+    if (startsBefore(file, middle)) low = middle;
+    else high = middle;
+  }
+  const end = Math.min(file.size, low + PAGE);
+  const { lines } = wholeLines(file, low, end, Number.POSITIVE_INFINITY);
+  const first = lines.findIndex((line) => (logTime(line) ?? 0) >= time);
+  return `${file.id}-${wholeLines(file, low, end, first < 0 ? lines.length : first).next}`;
 }
 
 /** Newest first: once a file has a line, the size of the previous one is final. */
@@ -77,7 +109,12 @@ function lastLines(files: readonly LogFile[], count: number): LogPage {
     budget -= file.size;
     if (budget <= 0 || lines.length >= count) break;
   }
-  return { lines: count === 0 ? [] : lines.slice(-count), cursor: cursor ?? START, more: false, gap: false };
+  return {
+    lines: count === 0 ? [] : lines.slice(-count),
+    cursor: cursor ?? LOG_START,
+    more: false,
+    gap: false,
+  };
 }
 
 /** Skips a line that begins before `start`: without its field names, it could not be redacted. */

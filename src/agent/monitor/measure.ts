@@ -1,9 +1,21 @@
 /** Reads a member's statistics as the clusterMonitor user. */
 import type { MongoClient, Timestamp } from 'mongodb';
-import type { MemberStatistics } from '../../channel/monitor.ts';
+import { MIB } from '../../base/units.ts';
+import type { MemberStatistics, Sample } from '../../channel/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../limits.ts';
 
-export interface Activity extends Pick<MemberStatistics, 'operations' | 'connections'> {
+/** Totals since the process started; NaN if the server does not report them. */
+interface Latency {
+  readonly micros: number;
+  readonly count: number;
+}
+
+export interface Activity
+  extends Pick<MemberStatistics, 'operations' | 'connections'>,
+    Pick<Sample, 'memoryBytes' | 'cacheBytes' | 'cacheLimitBytes'> {
+  readonly reads: Latency;
+  readonly writes: Latency;
+  readonly cpuMicros: number;
   readonly pid: number;
   readonly uptimeMillis: number;
   /** `host:port` in the replica set; null for a router. */
@@ -13,14 +25,26 @@ export interface Activity extends Pick<MemberStatistics, 'operations' | 'connect
 export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
 
 const OPERATIONS = ['insert', 'query', 'update', 'delete', 'getmore', 'command'];
-/** These sections are most of the reply. */
-const EXCLUDED = { wiredTiger: 0, metrics: 0, tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+/** Large sections that are not needed. */
+const EXCLUDED = { metrics: 0, tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
 
 const finite = (value: number): number | null => (Number.isFinite(value) ? value : null);
 
 export async function readActivity(client: MongoClient): Promise<Activity> {
   const status = await client.db('admin').command({ serverStatus: 1, ...EXCLUDED });
+  const latency = (kind: string): Latency => {
+    const { latency: micros, ops } = status['opLatencies']?.[kind] ?? {};
+    return { micros: Number(micros), count: Number(ops) };
+  };
+  const { user_time_us: user, system_time_us: system } = status['extra_info'] ?? {};
+  const cache = status['wiredTiger']?.cache;
   return {
+    reads: latency('reads'),
+    writes: latency('writes'),
+    cpuMicros: Number(user) + Number(system),
+    memoryBytes: finite(Number(status['mem']?.resident) * MIB),
+    cacheBytes: finite(Number(cache?.['bytes currently in the cache'])),
+    cacheLimitBytes: finite(Number(cache?.['maximum bytes configured'])),
     pid: Number(status['pid']),
     uptimeMillis: Number(status['uptimeMillis']),
     self: status['repl']?.me ?? null,

@@ -86,7 +86,10 @@ export class Sampler {
     const space = this.#options.space();
     this.#samples.push({
       at,
-      operationsPerSecond: rate(this.#activity, activity),
+      ...rates(this.#activity, activity),
+      memoryBytes: activity?.memoryBytes ?? null,
+      cacheBytes: activity?.cacheBytes ?? null,
+      cacheLimitBytes: activity?.cacheLimitBytes ?? null,
       connections: activity?.connections ?? null,
       lagSeconds: lagSeconds(this.#options.database(), activity),
       diskFreeBytes: space?.freeBytes ?? null,
@@ -111,12 +114,29 @@ export class Sampler {
   }
 }
 
+type Rates = Pick<Sample, 'operationsPerSecond' | 'readLatencyMillis' | 'writeLatencyMillis' | 'cpuPercent'>;
+
 /** Null across a restart, which resets the counters. */
-function rate(before: Activity | null, after: Activity | null): number | null {
-  if (before?.operations == null || after?.operations == null || before.pid !== after.pid) return null;
-  const count = after.operations - before.operations;
-  const seconds = (after.uptimeMillis - before.uptimeMillis) / SECOND;
-  return count >= 0 && seconds > 0 ? Math.round((10 * count) / seconds) / 10 : null;
+function rates(before: Activity | null, after: Activity | null): Rates {
+  type Counter = (activity: Activity) => number;
+  const ratio = (top: Counter, bottom: Counter, decimals: number): number | null => {
+    if (before === null || after === null || before.pid !== after.pid) return null;
+    const [rise, run] = [top(after) - top(before), bottom(after) - bottom(before)];
+    return rise >= 0 && run > 0 ? Number((rise / run).toFixed(decimals)) : null;
+  };
+  const latency = (kind: 'reads' | 'writes'): number | null =>
+    ratio(
+      (a) => a[kind].micros / 1000,
+      (a) => a[kind].count,
+      3,
+    );
+  const seconds: Counter = (a) => a.uptimeMillis / SECOND;
+  return {
+    operationsPerSecond: ratio((a) => a.operations ?? Number.NaN, seconds, 1),
+    readLatencyMillis: latency('reads'),
+    writeLatencyMillis: latency('writes'),
+    cpuPercent: ratio((a) => (100 * a.cpuMicros) / 1e6, seconds, 1),
+  };
 }
 
 function lagSeconds(database: DatabaseFacts | null, activity: Activity | null): number | null {

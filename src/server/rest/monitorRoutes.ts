@@ -1,8 +1,7 @@
 /** Per-database metrics, recent samples and member logs. */
 import { Readable } from 'node:stream';
 import { z } from 'zod';
-import { asBelayError, BelayError } from '../../base/error.ts';
-import type { MemberRef } from '../../channel/agents.ts';
+import { BelayError } from '../../base/error.ts';
 import {
   LOG_CURSOR,
   type LogPage,
@@ -10,14 +9,14 @@ import {
   monitorResults,
   SAMPLE_INTERVAL,
 } from '../../channel/monitor.ts';
-import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { namespacesWith } from '../../security/grants.ts';
-import { getObject } from '../admission/objects.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { ApiDeps } from '../deps.ts';
+import { askMembers, memberNamed, refOf } from '../queries/members.ts';
+import type { Topology } from '../queries/reports.ts';
+import { DATABASE, integerOf, queryRoutes, topologyOf } from './queryRoutes.ts';
 import { type Call, type Json, query, type Route } from './routes.ts';
 
-const DATABASE = '/api/v1/namespaces/{ns}/mongodb/{name}';
 const DEFAULT_TAIL = 100;
 
 const samplesSchema = z.object({
@@ -61,7 +60,7 @@ export function monitorRoutes(deps: ApiDeps): readonly Route[] {
       answers: {
         200: { description: 'Oldest first; null is unknown', schema: z.toJSONSchema(samplesSchema) as Json },
       },
-      handle: async (call) => readSamples(monitor, call, await membersOf(deps, call)),
+      handle: async (call) => readSamples(monitor, call, await topologyOf(deps, call)),
     },
     {
       ...base,
@@ -77,78 +76,48 @@ export function monitorRoutes(deps: ApiDeps): readonly Route[] {
           maximum: MAX_LOG_LINES,
           default: DEFAULT_TAIL,
         }),
+        query('since', 'Lines from this time on, in milliseconds since the epoch.', { type: 'integer' }),
+        query('until', 'Lines up to this time. Repeat it with the cursor while there are more.', {
+          type: 'integer',
+        }),
         query('cursor', 'Continue after the response that had this cursor.'),
       ],
       answers: { 200: { description: 'Redacted lines', schema: z.toJSONSchema(monitorResults.log) as Json } },
-      handle: async (call) => readLog(monitor, call, await membersOf(deps, call)),
+      handle: async (call) => readLog(monitor, call, await topologyOf(deps, call)),
     },
+    ...queryRoutes(deps, monitor),
   ];
 }
 
-async function membersOf(deps: ApiDeps, call: Call): Promise<readonly MemberStatus[]> {
-  const { status } = await getObject(deps, {
-    kind: 'MongoDB',
-    namespace: call.param('ns'),
-    name: call.param('name'),
-  });
-  return (status as MongoDBStatus | null)?.members ?? [];
-}
-
-function refOf({ name, hostName, serviceId, stage }: MemberStatus): MemberRef {
-  if (hostName !== undefined && serviceId !== undefined) return { host: hostName, serviceId };
-  throw new BelayError('NotReady', `member ${name} is ${stage === 'suspended' ? stage : 'not provisioned'}`);
-}
-
-function integerOf(call: Call, name: string, max: number): number | undefined {
-  const text = call.query[name];
-  if (text === undefined) return undefined;
-  if (/^\d+$/.test(text) && Number(text) <= max) return Number(text);
-  throw new BelayError('Malformed', `${name} must be an integer from 0 to ${max}`, { retry: 'never' });
-}
-
-/** Asks the hosts in parallel, and each for one member at a time. */
-async function readSamples(
-  monitor: AgentMonitor,
-  call: Call,
-  members: readonly MemberStatus[],
-): Promise<Samples> {
-  const since = integerOf(call, 'since', Number.MAX_SAFE_INTEGER) ?? 0;
-  const lastOnHost = new Map<string, Promise<unknown>>();
-  const read = async (member: MemberStatus): Promise<Samples['members'][number]> => {
-    try {
-      const { host, serviceId } = refOf(member);
-      const ask = () => monitor.ask<'samples'>(host, { kind: 'samples', serviceId, since });
-      // One timeout fails all remaining members of the host.
-      const samples =
-        lastOnHost
-          .get(host)
-          ?.then(ask, (failure) =>
-            asBelayError(failure).code === 'NoAnswer' ? Promise.reject(failure) : ask(),
-          ) ?? ask();
-      lastOnHost.set(host, samples);
-      return { name: member.name, samples: await samples };
-    } catch (failure) {
-      return { name: member.name, samples: [], error: asBelayError(failure).message };
-    }
+async function readSamples(monitor: AgentMonitor, call: Call, { members }: Topology): Promise<Samples> {
+  const since = integerOf(call, 'since', 0, Number.MAX_SAFE_INTEGER) ?? 0;
+  const { answers, missing } = await askMembers(members, ({ host, serviceId }) =>
+    monitor.ask<'samples'>(host, { kind: 'samples', serviceId, since }),
+  );
+  return {
+    intervalMillis: SAMPLE_INTERVAL,
+    members: members.map(({ name }) => {
+      const error = missing.find(({ member }) => member === name)?.reason;
+      const samples = answers.find(({ member }) => member.name === name)?.value ?? [];
+      return { name, samples, ...(error !== undefined && { error }) };
+    }),
   };
-  return { intervalMillis: SAMPLE_INTERVAL, members: await Promise.all(members.map(read)) };
 }
 
-function readLog(monitor: AgentMonitor, call: Call, members: readonly MemberStatus[]): Promise<LogPage> {
-  const tail = integerOf(call, 'tail', MAX_LOG_LINES) ?? DEFAULT_TAIL;
+const malformed = (message: string): BelayError => new BelayError('Malformed', message, { retry: 'never' });
+
+function readLog(monitor: AgentMonitor, call: Call, { members }: Topology): Promise<LogPage> {
+  const tail = integerOf(call, 'tail', 0, MAX_LOG_LINES) ?? DEFAULT_TAIL;
+  const since = integerOf(call, 'since', 0, Number.MAX_SAFE_INTEGER);
+  const until = integerOf(call, 'until', 0, Number.MAX_SAFE_INTEGER) ?? null;
   const cursor = call.query['cursor'] ?? null;
   if (cursor !== null && (!LOG_CURSOR.test(cursor) || 'tail' in call.query))
-    throw new BelayError(
-      'Malformed',
-      'cursor must come from an earlier response, and cannot be combined with tail',
-      { retry: 'never' },
-    );
-  const member = members.find(({ name }) => name === call.param('member'));
-  if (member === undefined)
-    throw new BelayError('NotFound', `database ${call.param('name')} has no member ${call.param('member')}`, {
-      retry: 'never',
-      fix: `members: ${members.map(({ name }) => name).join(', ') || 'none'}`,
-    });
-  const { host, serviceId } = refOf(member);
-  return monitor.ask<'log'>(host, { kind: 'log', serviceId, tail, cursor });
+    throw malformed('cursor must come from an earlier response, and cannot be combined with tail');
+  const isRange = since !== undefined || until !== null;
+  if (isRange && 'tail' in call.query) throw malformed('tail cannot be combined with since or until');
+  if (until !== null && until < (since ?? 0)) throw malformed('until must not be before since');
+  const { host, serviceId } = refOf(memberNamed(members, call.param('name'), call.param('member')));
+  return isRange
+    ? monitor.ask<'logRange'>(host, { kind: 'logRange', serviceId, since: since ?? 0, until, cursor })
+    : monitor.ask<'log'>(host, { kind: 'log', serviceId, tail, cursor });
 }

@@ -9,18 +9,40 @@ import { utc } from '../ui/format.ts';
 import { Card, Empty, Loaded } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
 
-const METRICS = [
-  { field: 'operationsPerSecond', title: 'Operations per second', unit: 1 },
-  { field: 'connections', title: 'Connections', unit: 1 },
-  { field: 'lagSeconds', title: 'Replication lag (s)', unit: 1 },
-  { field: 'diskFreeBytes', title: 'Free disk space (GiB)', unit: GIB },
-] as const;
-type Metric = (typeof METRICS)[number];
+type Sample = Readonly<Record<string, number | null>> & { readonly at: number };
+
+interface Metric {
+  readonly title: string;
+  readonly value: (sample: Sample) => number | null;
+}
+
+const scaled =
+  (field: string, unit = 1): Metric['value'] =>
+  (sample) => {
+    const value = sample[field];
+    return value == null ? null : value / unit;
+  };
+
+const METRICS: readonly Metric[] = [
+  { title: 'Operations per second', value: scaled('operationsPerSecond') },
+  { title: 'Connections', value: scaled('connections') },
+  { title: 'Read latency (ms)', value: scaled('readLatencyMillis') },
+  { title: 'Write latency (ms)', value: scaled('writeLatencyMillis') },
+  { title: 'CPU (% of one core)', value: scaled('cpuPercent') },
+  { title: 'Memory (GiB)', value: scaled('memoryBytes', GIB) },
+  {
+    title: 'WiredTiger cache used (%)',
+    value: ({ cacheBytes, cacheLimitBytes }) =>
+      cacheBytes && cacheLimitBytes ? (100 * cacheBytes) / cacheLimitBytes : null,
+  },
+  { title: 'Replication lag (s)', value: scaled('lagSeconds') },
+  { title: 'Free disk space (GiB)', value: scaled('diskFreeBytes', GIB) },
+];
 
 interface Series {
   readonly name: string;
   readonly error?: string;
-  readonly samples: readonly (Record<Metric['field'], number | null> & { readonly at: number })[];
+  readonly samples: readonly Sample[];
 }
 
 const COLORS = ['#5c7cfa', '#12b886', '#f08c00', '#cc5de8', '#15aabf', '#f06595', '#82c91e'];
@@ -66,7 +88,7 @@ export function Charts({ database }: DatabaseProps): ReactNode {
           series.some(({ samples }) => samples.length > 1) ? (
             <div className="charts">
               {METRICS.map((metric) => (
-                <Chart key={metric.field} metric={metric} series={series} interval={intervalMillis} />
+                <Chart key={metric.title} metric={metric} series={series} interval={intervalMillis} />
               ))}
             </div>
           ) : (
@@ -87,9 +109,9 @@ export function Charts({ database }: DatabaseProps): ReactNode {
 }
 
 /** Groups samples by interval. Null is drawn as a gap; undefined, an interval that a late sample skipped, is not. */
-function align(series: readonly Series[], { field, unit }: Metric, interval: number): uPlot.AlignedData {
+function align(series: readonly Series[], { value }: Metric, interval: number): uPlot.AlignedData {
   const values = series.map(
-    ({ samples }) => new Map(samples.map((sample) => [Math.floor(sample.at / interval), sample[field]])),
+    ({ samples }) => new Map(samples.map((sample) => [Math.floor(sample.at / interval), value(sample)])),
   );
   const known = values.flatMap((each) => [...each.keys()]);
   const last = Math.max(...known);
@@ -98,9 +120,7 @@ function align(series: readonly Series[], { field, unit }: Metric, interval: num
   return [
     slots.map((slot) => (slot * interval) / 1000),
     ...values.map((each) =>
-      slots
-        .map((slot) => (each.has(slot) || each.has(slot + 1) ? each.get(slot) : null))
-        .map((value) => value && value / unit),
+      slots.map((slot) => (each.has(slot) || each.has(slot + 1) ? each.get(slot) : null)),
     ),
   ];
 }
@@ -150,8 +170,8 @@ function Chart({
               width: 2,
               points: { size: 3 },
               value: (_plot, hovered, _series, index) => {
-                const latest = samples.at(-1)?.[metric.field];
-                const value = index === null ? latest && latest / metric.unit : hovered;
+                const latest = samples.at(-1);
+                const value = index === null ? latest && metric.value(latest) : hovered;
                 return value == null ? '–' : compact(value);
               },
             }),

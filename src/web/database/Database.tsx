@@ -17,6 +17,7 @@ import { Activity } from './Activity.tsx';
 import { Connect } from './Connect.tsx';
 import { Logs } from './Logs.tsx';
 import { Overview } from './Overview.tsx';
+import { Queries } from './Queries.tsx';
 import { type DatabaseProps, managerOf, useRights } from './rights.ts';
 
 const TABS = new Map([
@@ -25,6 +26,7 @@ const TABS = new Map([
   ['activity', Activity],
   ['backups', Backups],
   ['connect', Connect],
+  ['queries', Queries],
   ['logs', Logs],
 ]);
 

@@ -1,14 +1,42 @@
 import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
+import { useDebouncedValue } from '@mantine/hooks';
 import { useQuery } from '@tanstack/react-query';
 import { memo, type ReactNode, useState } from 'react';
 import { useSearchParams } from 'wouter';
+import { HOUR, MINUTE } from '../../base/units.ts';
+import { escapeControls, parseLogLine, readableEntry } from '../../protocol/logEntry.ts';
 import { get, objectPath, queries, withQuery } from '../api/client.ts';
 import { utc } from '../ui/format.ts';
-import { Empty, Loaded } from '../ui/parts.tsx';
+import { Empty, Loaded, Loading } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
+import './queries.css';
 
 const KEPT_LINES = 1000;
-const PROBLEM = /"s":\s*"[WEF]"/;
+const KINDS: Readonly<Record<string, RegExp>> = {
+  'All lines': /^/,
+  'Warnings and errors': /"s":\s*"[WEF]"/,
+  'Slow queries': /"msg":"Slow query"(?!.*"appName":"(belay-agent|pbm(-agent)?)")/,
+};
+/** How far back each starts. */
+const PERIODS: Readonly<Record<string, number>> = {
+  'Latest lines': 0,
+  'Last 15 minutes': 15 * MINUTE,
+  'Last hour': HOUR,
+  'Last 24 hours': 24 * HOUR,
+  'Time range': HOUR,
+};
+const TONES: Readonly<Record<string, string>> = { W: 'warn', E: 'bad', F: 'bad' };
+
+interface Selection {
+  readonly path: string;
+  /** Absent for the latest lines. */
+  readonly range?: {
+    readonly since: string;
+    readonly until: string | undefined;
+    readonly filter: string;
+    readonly kind: string;
+  };
+}
 
 interface Tail {
   readonly cursor: string;
@@ -16,18 +44,32 @@ interface Tail {
   readonly lines: readonly { readonly id: number; readonly text: string }[];
 }
 
-async function readMore(path: string): Promise<Tail> {
-  const { cursor, lines = [] } = queries.getQueryData<Tail>([path]) ?? {};
+const matches = (text: string, filter: string, kind: string): boolean =>
+  text.toLowerCase().includes(filter.toLowerCase()) && KINDS[kind]!.test(text);
+
+/** A time range is read page by page, and only its matching lines are kept. */
+async function readMore(selection: Selection): Promise<Tail> {
+  const { path, range } = selection;
+  const before = queries.getQueryData<Tail>([selection]);
+  if (before && range && (!before.more || before.lines.length >= KEPT_LINES)) return before;
+  const { cursor, lines = [] } = before ?? {};
+  const start = range ? { since: range.since } : { tail: '200' };
   const page = await get<{ lines: string[]; cursor: string; more: boolean; gap: boolean }>(
-    withQuery(path, cursor ? { cursor } : { tail: '200' }),
+    withQuery(path, { ...(cursor ? { cursor } : start), until: range?.until }),
   );
   const first = (lines.at(-1)?.id ?? 0) + 1;
-  const added = [...(page.gap ? ['Some lines are missing here.'] : []), ...page.lines].map((text, i) => ({
+  const wanted = page.lines.filter((text) => !range || matches(text, range.filter, range.kind));
+  const added = [...(page.gap ? ['Some lines are missing here.'] : []), ...wanted].map((text, i) => ({
     id: first + i,
     text,
   }));
-  return { ...page, lines: [...lines, ...added].slice(-KEPT_LINES) };
+  const all = [...lines, ...added];
+  return { ...page, lines: range ? all.slice(0, KEPT_LINES) : all.slice(-KEPT_LINES) };
 }
+
+const inputTime = (at: number): string => utc(at).replace(' ', 'T');
+const epoch = (input: string): string | undefined =>
+  Date.parse(`${input}Z`) >= 0 ? String(Date.parse(`${input}Z`)) : undefined;
 
 export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNode {
   const names =
@@ -35,21 +77,30 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
   const [params, setParams] = useSearchParams();
   const [primary] = useState(status?.primary);
   const member = names.find((name) => name === (params.get('member') ?? primary)) ?? names[0];
-  const [filter, setFilter] = useState('');
-  const [problemsOnly, setProblemsOnly] = useState(false);
+  const [typed, setTyped] = useState('');
+  const [filter] = useDebouncedValue(typed, 200);
+  const [kind, setKind] = useState('All lines');
+  const [period, setPeriod] = useState('Latest lines');
+  const [from, setFrom] = useState('');
+  const [to, setTo] = useState('');
   const [follow, setFollow] = useState(true);
+  const isLatest = PERIODS[period] === 0;
   const path = `${objectPath('mongodb', metadata)}/members/${member}/log`;
+  const selection: Selection = isLatest
+    ? { path }
+    : { path, range: { since: epoch(from) ?? '0', until: epoch(to), filter, kind } };
   const tail = useQuery({
-    queryKey: [path],
-    queryFn: () => readMore(path),
+    queryKey: [selection],
+    queryFn: () => readMore(selection),
     enabled: member !== undefined,
     structuralSharing: false,
-    refetchOnWindowFocus: follow,
-    refetchInterval: ({ state }) => follow && (state.data?.more && !state.error ? 100 : 1000),
+    refetchOnWindowFocus: isLatest && follow,
+    refetchInterval: ({ state: { data, error } }) =>
+      isLatest
+        ? follow && (data?.more && !error ? 100 : 1000)
+        : data?.more === true && data.lines.length < KEPT_LINES && (error ? 1000 : 10),
   });
   if (member === undefined) return <Empty title="No member has started yet" />;
-  const matches = ({ text }: { text: string }): boolean =>
-    text.toLowerCase().includes(filter.toLowerCase()) && (!problemsOnly || PROBLEM.test(text));
   return (
     <div className="card stack">
       <Group gap="sm">
@@ -59,54 +110,95 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
           value={member}
           onChange={(event) => setParams({ member: event.target.value }, { replace: true })}
         />
+        <NativeSelect
+          aria-label="Period"
+          data={Object.keys(PERIODS)}
+          value={period}
+          onChange={({ target: { value } }) => {
+            setPeriod(value);
+            setFrom(inputTime(Date.now() - PERIODS[value]!));
+            setTo('');
+          }}
+        />
+        <NativeSelect
+          aria-label="Kind of lines"
+          data={Object.keys(KINDS)}
+          value={kind}
+          onChange={(event) => setKind(event.target.value)}
+        />
         <TextInput
           type="search"
           flex="1 1 180px"
           aria-label="Filter"
-          placeholder="Filter recent lines"
-          value={filter}
-          onChange={(event) => setFilter(event.target.value)}
+          placeholder={isLatest ? 'Filter recent lines' : 'Search this period'}
+          value={typed}
+          onChange={(event) => setTyped(event.target.value)}
         />
-        <Checkbox
-          label="Warnings and errors"
-          checked={problemsOnly}
-          onChange={(event) => setProblemsOnly(event.target.checked)}
-        />
-        <Checkbox label="Follow" checked={follow} onChange={(event) => setFollow(event.target.checked)} />
+        {isLatest && (
+          <Checkbox label="Follow" checked={follow} onChange={(event) => setFollow(event.target.checked)} />
+        )}
       </Group>
+      {period === 'Time range' && (
+        <Group gap="sm">
+          <TextInput
+            type="datetime-local"
+            step={1}
+            label="From (UTC)"
+            value={from}
+            onChange={(event) => setFrom(event.target.value)}
+          />
+          <TextInput
+            type="datetime-local"
+            step={1}
+            label="To (UTC)"
+            value={to}
+            onChange={(event) => setTo(event.target.value)}
+          />
+        </Group>
+      )}
       <Loaded query={tail}>
-        {({ lines }) =>
-          lines.some(matches) ? (
-            // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
-            <div className="log" role="log" aria-live="off" aria-label={`Log of ${member}`} tabIndex={0}>
-              <div>
-                {lines.filter(matches).map(({ id, text }) => (
-                  <Line key={id} text={text} />
-                ))}
+        {({ lines, more }) => {
+          const shown = isLatest ? lines.filter(({ text }) => matches(text, filter, kind)) : lines;
+          if (shown.length === 0 && more && !isLatest) return <Loading />;
+          if (shown.length === 0)
+            return <Empty title={isLatest ? 'No recent line matches' : 'No line in this period matches'} />;
+          return (
+            <>
+              {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
+              <div className="log" role="log" aria-live="off" aria-label={`Log of ${member}`} tabIndex={0}>
+                <div>
+                  {shown.map(({ id, text }) => (
+                    <Line key={id} text={text} />
+                  ))}
+                </div>
               </div>
-            </div>
-          ) : (
-            <Empty title="No recent line matches" />
-          )
-        }
+              <div className="muted small">
+                Times are UTC. Select a line to see the whole entry.
+                {!isLatest &&
+                  lines.length >= KEPT_LINES &&
+                  ` These are the first ${KEPT_LINES} matching lines; narrow the period or search to see later ones.`}
+              </div>
+            </>
+          );
+        }}
       </Loaded>
     </div>
   );
 }
 
 const Line = memo(({ text }: { text: string }): ReactNode => {
-  try {
-    const { t, s, c, ctx, msg, attr } = JSON.parse(text);
-    // The attributes are cut from the text, because parsing rounds 64-bit integers.
-    const attributes = attr === undefined ? '' : text.slice(text.indexOf('"attr":') + '"attr":'.length, -1);
-    return (
-      <p data-tone={PROBLEM.test(text) ? (s === 'W' ? 'warn' : 'bad') : undefined}>
-        {`${utc(t.$date).slice(5)} ${s} ${String(c).padEnd(8)} `}
-        <b>{String(msg)}</b>
-        {` [${ctx}] ${attributes}`}
-      </p>
-    );
-  } catch {
-    return <p>{text}</p>;
-  }
+  const [open, setOpen] = useState(false);
+  const entry = readableEntry(text);
+  if (entry === null) return <p>{text}</p>;
+  const { time, severity, component, message, details } = entry;
+  return (
+    <details data-tone={TONES[severity]} onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        {time.slice(5)} {severity} <span className="component">{component}</span> <b>{message}</b> {details}
+      </summary>
+      {open && (
+        <pre>{JSON.stringify(parseLogLine(text), null, 2).split('\n').map(escapeControls).join('\n')}</pre>
+      )}
+    </details>
+  );
 });

@@ -1,0 +1,91 @@
+/** Picks the applications' slow operations from a mongod log. */
+import type { Millis } from '../../base/units.ts';
+import type { Execution, QueryShape } from '../../channel/queries.ts';
+import { type Loose, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { logTime } from '../../protocol/logEntry.ts';
+import { shapeOf } from './queryShape.ts';
+
+const SLOW_QUERY = 51803;
+const MAX_PLAN = 300;
+const MAX_CONNECTIONS = 1_000;
+/** Buckets are the documents of a time series. */
+const INTERNAL_NAMESPACE = /^(admin|config|local)\.|^[^.]*\.system\.(?!buckets\.)|^[^.]*$/;
+
+export const OWN_APP: RegExp = /^(belay-agent|pbm|pbm-agent|pbm-physical-restore)$/;
+
+export interface SlowEntry extends Execution {
+  readonly query: QueryShape;
+  readonly millis: Millis;
+  readonly examined: number;
+  readonly results: number;
+}
+
+/** Removes the repetitions of an `$or`'s plan. */
+export const planOf = (operation: Loose): string =>
+  [...new Set((textAt(operation, 'planSummary') ?? '').split(/(?<=\}), /))].join(', ').slice(0, MAX_PLAN);
+
+export class SlowEntries {
+  /** When each connection last logged a statement of a write command. */
+  readonly #statements = new Map<string, Millis>();
+
+  /** Null for any other line, and for one at or before `after`. */
+  parse(line: string, after: Millis): SlowEntry | null {
+    const at = line.includes('"Slow query"') ? logTime(line) : null;
+    if (at === null || at <= after) return null;
+    const entry = parsed(line);
+    const attr = mapAt(entry, 'attr');
+    const { type } = attr;
+    const millis = numberAt(attr, 'durationMillis');
+    const app = textAt(attr, 'appName') ?? '';
+    if (numberAt(entry, 'id') !== SLOW_QUERY || millis === undefined || type === 'none') return null;
+    // PBM restores under the name of the library that it uses.
+    if (OWN_APP.test(app) || app === 'mongorestore') return null;
+
+    const source = 'originatingCommand' in attr ? 'originatingCommand' : 'command';
+    const command = mapAt(attr, source);
+    const [first] = Object.values(command);
+    const logged = textAt(attr, 'ns') ?? '';
+    const namespace =
+      logged.endsWith('.$cmd') && ('update' in command || 'delete' in command) && typeof first === 'string'
+        ? `${logged.slice(0, -'$cmd'.length)}${first}`
+        : logged;
+    if (INTERNAL_NAMESPACE.test(namespace)) return null;
+    const query = shapeOf(namespace, type, command, source in mapAt(entry, 'truncated'));
+    if (query.operation.startsWith('_')) return null;
+    if (this.#repeatsStatement(textAt(entry, 'ctx') ?? '', query.operation, at, millis)) return null;
+
+    const isView = 'resolvedViews' in attr || namespace.includes('.system.buckets.');
+    const results = numberAt(attr, 'nreturned') ?? numberAt(attr, 'nMatched') ?? numberAt(attr, 'ndeleted');
+    return {
+      query: isView ? { ...query, patterns: [] } : query,
+      at,
+      millis,
+      plan: planOf(attr),
+      inMemorySort: attr['hasSortStage'] === true,
+      examined: numberAt(attr, 'docsExamined') ?? 0,
+      results: Math.max(1, results ?? 1),
+    };
+  }
+
+  /** The server logs a slow statement, and then its command. The command counts only if no statement of it was slow. */
+  #repeatsStatement(connection: string, operation: string, at: Millis, millis: Millis): boolean {
+    if (operation === 'update' || operation === 'delete') {
+      if (this.#statements.size >= MAX_CONNECTIONS) this.#statements.clear();
+      this.#statements.set(connection, at);
+    }
+    if (!operation.endsWith(' batch')) return false;
+    const statementAt = this.#statements.get(connection);
+    this.#statements.delete(connection);
+    // Both times are rounded to milliseconds.
+    return statementAt !== undefined && statementAt >= at - millis - 2;
+  }
+}
+
+/** A crash can leave half a line. */
+function parsed(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,68 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { examples, flag, type MakeVerb, parseCount, parseTimeout, text } from './options.ts';
+
+const HOUR = 3_600_000;
+
+function parseHours(value: string): number {
+  if (/^([1-9]|1\d|2[0-4])h$|^1d$/.test(value)) return parseTimeout(value) / HOUR;
+  throw new InvalidArgumentError('Expected whole hours from 1h to 24h.');
+}
+
+export function inspectCommands(program: Command, verb: MakeVerb): void {
+  examples(
+    verb(
+      program,
+      'logs <name> [member]',
+      'print the log of a member (default: the primary or a router)',
+      async (c, o, words) =>
+        (await import('../commands/logs.ts')).logs(c, words, {
+          tail: o['tail'] as number | undefined,
+          since: text(o, 'since'),
+          until: text(o, 'until'),
+          follow: flag(o, 'follow'),
+          pretty: flag(o, 'pretty'),
+        }),
+    )
+      .option('--tail <number>', 'number of recent lines (default: 100)', (value) =>
+        value === '0' ? 0 : parseCount(value),
+      )
+      .option(
+        '--since <time>',
+        'lines from a time such as 2026-01-31T12:00:00Z, or a duration ago such as 15m',
+      )
+      .option('--until <time>', 'lines up to a time, or a duration ago')
+      .option('--pretty', 'print readable lines instead of JSON')
+      .option('-f, --follow', 'keep printing new lines'),
+    'belay logs orders --since 15m --pretty',
+  );
+  examples(
+    verb(
+      program,
+      'queries <name>',
+      'list slow queries, suggested indexes and unused indexes',
+      async (c, o, [name = '']) =>
+        (await import('../commands/queries.ts')).queries(c, name, {
+          hours: o['since'] as number | undefined,
+          limit: o['limit'] as number | undefined,
+        }),
+    )
+      .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
+      .option('--limit <number>', 'number of query shapes (default: 20)', parseCount),
+    'belay queries orders --since 1h',
+  );
+  verb(
+    program,
+    'current-ops <name>',
+    'list the operations that are running in a database',
+    async (c, o, [name = '']) => (await import('../commands/queries.ts')).currentOps(c, name, flag(o, 'all')),
+  ).option('--all', 'include internal operations');
+  examples(
+    verb(
+      program,
+      'kill-op <name> <id>',
+      'kill an operation that current-ops lists',
+      async (c, _o, [name = '', id = '']) => (await import('../commands/queries.ts')).killOp(c, name, id),
+    ).helpGroup('Operate:'),
+    'belay kill-op orders orders-0:4711:9f2c1a',
+  );
+}

@@ -1,0 +1,235 @@
+import { Checkbox, NativeSelect } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { belay } from '../../base/commandLine.ts';
+import { formatCount, formatDuration } from '../../base/units.ts';
+import type {
+  CurrentOpReport,
+  MemberOp,
+  MissingMember,
+  SlowQuery,
+  SlowQueryReport,
+  UnusedIndexReport,
+} from '../../protocol/queries.ts';
+import { planText, stateOf } from '../../protocol/queries.ts';
+import { objectPath, request, useGet } from '../api/client.ts';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { capitalize, utc } from '../ui/format.ts';
+import { Ago, Card, Copyable, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
+import { type DatabaseProps, useRights } from './rights.ts';
+import './queries.css';
+
+const PERIODS = [
+  { value: '1', label: 'Last hour' },
+  { value: '6', label: 'Last 6 hours' },
+  { value: '24', label: 'Last 24 hours' },
+];
+const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 }).format;
+
+export function Queries({ database }: DatabaseProps): ReactNode {
+  const { operate } = useRights(database);
+  return (
+    <>
+      {operate && <CurrentOps database={database} />}
+      <SlowQueries database={database} />
+      <UnusedIndexes database={database} />
+    </>
+  );
+}
+
+const Missing = ({ members }: { members: readonly MissingMember[] }): ReactNode =>
+  members.length > 0 && (
+    <Notice tone="warn" title="Some members are not fully counted">
+      {members.map(({ member, reason }) => (
+        <div key={member}>
+          {member}: {reason}
+        </div>
+      ))}
+    </Notice>
+  );
+
+const Shape = ({ of }: { of: Pick<SlowQuery, 'namespace' | 'operation' | 'shape'> }): ReactNode => (
+  <div className="shape">
+    <strong>{of.operation}</strong> {of.namespace}
+    {of.shape && <code>{of.shape}</code>}
+  </div>
+);
+
+function SlowQueries({ database: { metadata } }: DatabaseProps): ReactNode {
+  const [hours, setHours] = useState('24');
+  const query = useGet<SlowQueryReport>(
+    `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}`,
+    15_000,
+  );
+  return (
+    <Card
+      title="Slow queries"
+      actions={
+        <NativeSelect
+          size="xs"
+          aria-label="Period"
+          data={PERIODS}
+          value={hours}
+          onChange={(event) => setHours(event.target.value)}
+        />
+      }
+    >
+      <Loaded query={query}>
+        {({ since, queries, shapes, dropped, missing }) => (
+          <>
+            <Missing members={missing} />
+            <Table
+              rows={queries}
+              rowKey={({ id }) => id}
+              pageSize={10}
+              empty={
+                <Empty title="No slow queries">
+                  An operation is slow above <code>operationProfiling.slowOpThresholdMs</code>, by default 100
+                  ms.
+                </Empty>
+              }
+              columns={{
+                Query: (row) => (
+                  <div className="query">
+                    <Shape of={row} />
+                    {row.suggestions.map((command) => (
+                      <Copyable key={command} text={command} />
+                    ))}
+                    {row.note && <div className="muted small">No suggestion: {row.note}.</div>}
+                  </div>
+                ),
+                Count: ({ count }) => whole(count),
+                Total: ({ totalMillis }) => <time>{formatDuration(totalMillis)}</time>,
+                p95: ({ p95Millis }) => <time>{formatDuration(p95Millis)}</time>,
+                'Examined per result': ({ examinedPerResult }) => whole(examinedPerResult),
+                Plan: (row) => <span className="small">{planText(row)}</span>,
+                'Last seen': ({ lastSeen }) => <Ago time={lastSeen} />,
+              }}
+            />
+            <div className="muted small">
+              Since {utc(since).slice(0, 16)} UTC, by total time.
+              {shapes > queries.length && ` ${formatCount(shapes - queries.length, 'more shape')} not shown.`}
+              {dropped > 0 && ` Not counted: ${formatCount(dropped, 'execution')} of minor shapes.`}
+              {queries.some(({ suggestions }) => suggestions.length > 0) && (
+                <>
+                  {' '}
+                  Run the suggested commands in mongosh, which an admin opens with{' '}
+                  <code>
+                    {belay(metadata.namespace, 'connect', metadata.name, '--user', 'databaseAdmin')}
+                  </code>
+                  .
+                </>
+              )}
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function UnusedIndexes({ database }: DatabaseProps): ReactNode {
+  const query = useGet<UnusedIndexReport>(
+    `${objectPath('mongodb', database.metadata)}/unused-indexes`,
+    120_000,
+  );
+  return (
+    <Card title="Unused indexes">
+      <Loaded query={query}>
+        {({ indexes, missing }) => (
+          <>
+            <Missing members={missing} />
+            <Table
+              rows={indexes}
+              rowKey={({ namespace, name }) => `${namespace} ${name}`}
+              pageSize={10}
+              empty={missing.length === 0 && <Empty title="No unused indexes" />}
+              columns={{
+                Index: ({ namespace, name, key, command }) => (
+                  <div className="query">
+                    <Shape of={{ operation: name, namespace, shape: key }} />
+                    {command && <Copyable text={command} />}
+                  </div>
+                ),
+                Usage: ({ usage, hidden }) => (
+                  <Pill tone={usage === 'unknown' ? 'warn' : 'neutral'}>
+                    {capitalize(usage)}
+                    {hidden && ', hidden'}
+                  </Pill>
+                ),
+                'Counted since': ({ since }) => <Ago time={since} />,
+              }}
+            />
+            {indexes.length > 0 && (
+              <div className="muted small">
+                A restart resets a member's counters. Hide an index for a while before you drop it.
+              </div>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function CurrentOps({ database }: DatabaseProps): ReactNode {
+  const [all, setAll] = useState(false);
+  const [chosen, setChosen] = useState<MemberOp>();
+  const path = `${objectPath('mongodb', database.metadata)}/current-ops`;
+  const query = useGet<CurrentOpReport>(`${path}?all=${all}`, 3000);
+  return (
+    <Card
+      title="Current operations"
+      actions={
+        <Checkbox label="Show internal" checked={all} onChange={(event) => setAll(event.target.checked)} />
+      }
+    >
+      <Loaded query={query}>
+        {({ operations, missing }) => (
+          <>
+            <Missing members={missing} />
+            <Table
+              rows={operations}
+              rowKey={({ id }) => id}
+              pageSize={5}
+              empty={<div className="muted">No operations of applications are running.</div>}
+              columns={{
+                Operation: (op) => <Shape of={op} />,
+                Member: ({ member }) => member,
+                Time: ({ runningMillis }) => <time>{formatDuration(runningMillis)}</time>,
+                State: (op) => (
+                  <Pill tone={op.waitingForLock ? 'warn' : 'neutral'}>{capitalize(stateOf(op))}</Pill>
+                ),
+                Client: ({ user, appName, client }) => (
+                  <div className="shape">
+                    {user}
+                    <div className="muted small">{[appName, client].filter(Boolean).join(' · ')}</div>
+                  </div>
+                ),
+                Actions: (op) =>
+                  !op.internal && (
+                    <SmallButton disabled={op.killPending} onClick={() => setChosen(op)}>
+                      Kill
+                    </SmallButton>
+                  ),
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+      {chosen && (
+        <FormDialog
+          title={`Kill this operation on ${chosen.member}?`}
+          submit="Kill operation"
+          action={() => request('POST', `${path}/${encodeURIComponent(chosen.id)}/kill`)}
+          onClose={() => setChosen(undefined)}
+        >
+          <Shape of={chosen} />
+          <div>
+            Its client gets an error. Outside a transaction, documents that it has already changed stay
+            changed.
+          </div>
+        </FormDialog>
+      )}
+    </Card>
+  );
+}
