@@ -6,7 +6,7 @@ import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { RecoveryJob } from '../../protocol/recovery.ts';
 import { bounded, systemClock } from '../clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../database/mongo.ts';
-import { splitNamespace } from '../oplog/operation.ts';
+import { publicName, splitNamespace } from '../oplog/operation.ts';
 import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
 import { liveIndexes } from '../pbm/liveCatalog.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
@@ -15,6 +15,8 @@ import { insertRaw } from './rawInsert.ts';
 import { withRecoveredData } from './replay.ts';
 
 const BUCKETS = 'system.buckets.';
+/** NamespaceNotFound, IndexBuildAborted, CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
+const REPLACED: readonly unknown[] = [26, 276, 361];
 const TTL = 'expireAfterSeconds';
 const MAJORITY = { writeConcern: { w: 'majority', wtimeout: WRITE_TIMEOUT / 2 } } as const;
 
@@ -149,12 +151,17 @@ async function buildCopy(
   from: { readonly db: Db; readonly name: string; readonly listed: Listed },
   to: { readonly db: Db; readonly name: string; readonly options: Document },
 ): Promise<string> {
-  await write(to.db, { create: to.name, ...to.options });
+  await write(to.db, { create: publicName(to.name), ...to.options });
   const uuid = (await find(to.db, to.name))?.uuid ?? '';
   const collectionUUID = new UUID(uuid);
   const source = from.db.collection(from.name);
   const { size } = await from.db.command({ collStats: from.name });
-  const insert = { insert: to.name, collectionUUID, bypassDocumentValidation: true, ...MAJORITY };
+  const insert = {
+    insert: to.name,
+    collectionUUID,
+    bypassDocumentValidation: 'validator' in to.options,
+    ...MAJORITY,
+  };
   // Otherwise the server replaces an empty timestamp with the time. Older patch releases lack the option.
   const exact = await to.db.command({ ...insert, documents: [], bypassEmptyTsReplacement: true }).then(
     () => true,
@@ -221,13 +228,19 @@ async function copy(
   // On existing buckets this creates the view. Like a repeated collMod, it waits for a majority to have the rename.
   if (prefix !== '') await write(db, { create: toName, ...options });
   else if (copied) await write(db, { collMod: toName });
+  // The temporary view of a time series collection remains.
+  await dropTemporary(live, target.record());
   const count = await scratch.db(fromDb).collection(fromName).countDocuments();
   return `restored ${formatCount(count, 'document')} of ${job.from} as ${job.to}`;
 }
 
 function isTransient(error: unknown): boolean {
   if (error instanceof RecoveryFailure) return error.fault === 'transient';
-  return !(error instanceof MongoServerError) || refusal(error).class === 'transient';
+  return (
+    !(error instanceof MongoServerError) ||
+    refusal(error).class === 'transient' ||
+    REPLACED.includes(error.code)
+  );
 }
 
 /** Returns the result in words. */

@@ -7,8 +7,9 @@ import { OPLOG_SIZE } from '../../model/serverOptions.ts';
 import type { RecoveryJob, ReplicaSetSeed } from '../../protocol/recovery.ts';
 import { readSpace } from '../host/space.ts';
 import type { Cursor } from '../oplog/cursor.ts';
-import { liveCollections } from '../pbm/liveCatalog.ts';
+import { splitNamespace } from '../oplog/operation.ts';
 import type { RecoveryContext } from './context.ts';
+import { RECOUNTED_BYTES } from './limits.ts';
 import { withRecoveredData } from './replay.ts';
 import { dataPathOf, withMongod } from './scratchMongod.ts';
 
@@ -21,16 +22,35 @@ function oplogSize({ options, directory }: RecoveryContext): Bytes {
   return Number(options[OPLOG_SIZE]) * MIB || Math.min(Math.max(share, 990 * MIB), 50 * GIB);
 }
 
-/** Recovery does not update the counts and sizes that `count` and capped collections rely on. `validate` corrects them. */
-async function correctCounts(client: MongoClient, written: ReadonlySet<string>): Promise<void> {
-  if (written.size === 0) return;
-  for await (const { db, name, uuid } of liveCollections(client)) {
-    if (!written.has(uuid)) continue;
-    const collection = client.db(db).collection(name);
-    const counted = await collection.countDocuments();
-    if (counted !== (await collection.estimatedDocumentCount()) || (await collection.isCapped()))
+/**
+ * Recovery does not update the counts and sizes that `count` and capped collections rely on. `validate` corrects them, but
+ * reads all documents and indexes, so a large collection keeps its estimate, as it does after a crash.
+ */
+async function correctCounts(
+  context: RecoveryContext,
+  client: MongoClient,
+  written: ReadonlySet<string>,
+): Promise<void> {
+  const estimated: string[] = [];
+  const catalog = await client
+    .db('admin')
+    .aggregate([
+      { $listCatalog: {} },
+      { $project: { ns: 1, uuid: '$md.options.uuid', capped: '$md.options.capped' } },
+    ])
+    .toArray();
+  for (const { ns, uuid, capped } of catalog) {
+    if (!written.has(uuid?.toHexString(false))) continue;
+    const [db, name] = splitNamespace(ns);
+    const { size, count } = await client.db(db).command({ collStats: name });
+    if (!capped && size > RECOUNTED_BYTES) estimated.push(ns);
+    else if (capped || count !== (await client.db(db).collection(name).countDocuments()))
       await client.db(db).command({ validate: name });
   }
+  if (estimated.length > 0)
+    context.warn(
+      `the estimated document counts of ${estimated.slice(0, 5).join(', ')}${estimated.length > 5 ? ' and others' : ''} omit the replayed writes until validate runs`,
+    );
 }
 
 async function dropSourceState(client: MongoClient): Promise<void> {
@@ -83,8 +103,8 @@ export async function prepareDirectory(
   job: Extract<RecoveryJob, { kind: 'directory' }>,
 ): Promise<string> {
   const last = await withRecoveredData(context, job, async (client, { last, written }) => {
-    await correctCounts(client, written);
     await dropSourceState(client);
+    await correctCounts(context, client, written);
     return last;
   });
   // This start also deletes the file of the old oplog, which would otherwise delay the member's.

@@ -7,6 +7,7 @@ import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units
 import { API_VERSION } from '../../model/meta.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { type Candidate, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { selectSnapshot } from '../../mongodb/plan/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/restore/cloneSpec.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
@@ -61,7 +62,7 @@ async function chooseBackup(context: Context, database: string, options: Options
   const time = text(options, 'time');
   const backups = await listAll(context.client, objectPath('backups', context.namespace));
   const source = await findDatabase(context, database);
-  const chosen = selectBackup(
+  const chosen = (options['as'] === undefined ? selectBackup : selectSnapshot)(
     backups.map(({ metadata, status = {} }) => ({ name: metadata.name, status })),
     {
       database,
@@ -134,7 +135,9 @@ async function createRestore(
   options: Options,
   [database = '']: readonly string[],
 ): Promise<void> {
-  const { time: pointInTime, collection: namespaces, backupNamespace } = options;
+  const { time: pointInTime, collection: namespaces, backupNamespace, as: restoreAs } = options;
+  if (restoreAs !== undefined && namespaces === undefined)
+    throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
   if ((options['backup'] ?? pointInTime) === undefined)
     throw usage(
       '--backup or --time is required',
@@ -143,7 +146,13 @@ async function createRestore(
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
   const backup = options['backup'] ?? (await chooseBackup(context, database, options)).name;
-  await runRestore(context, database, options, { backup, backupNamespace, pointInTime, namespaces });
+  await runRestore(context, database, options, {
+    backup,
+    backupNamespace,
+    pointInTime,
+    namespaces,
+    restoreAs,
+  });
 }
 
 async function undoRestore(

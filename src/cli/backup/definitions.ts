@@ -123,9 +123,14 @@ export function restoreCommands(program: Command, add: MakeVerb): void {
       .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
       .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
       .addOption(time())
-      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated),
+      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
+      .option(
+        '--as <db.collection>',
+        'get the collection back from a snapshot under this new name, without downtime',
+      ),
     'belay restore create orders --backup before-migration',
     'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
+    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
   );
   examples(
     waiting(

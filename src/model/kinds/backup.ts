@@ -286,7 +286,12 @@ const restoreSpec = z.strictObject({
     .array(someText())
     .default([])
     .describe(
-      'Restore only these collections, "db.collection" or "db.*"; all if empty. Logical backups only.',
+      'Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.',
+    ),
+  restoreAs: someText()
+    .optional()
+    .describe(
+      'A new "db.collection" for the one collection in namespaces. The database stays online, and no data is replaced. Snapshots only.',
     ),
 });
 

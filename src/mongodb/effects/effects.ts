@@ -5,6 +5,7 @@ import type { Subject } from '../../engine/provider.ts';
 import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
 import { BACKUP_EFFECTS } from './backup/steps.ts';
+import { COLLECTION_RESTORE_EFFECTS } from './collectionRestore.ts';
 import type { Effect } from './effect.ts';
 import type { Observation } from './observe.ts';
 import { RESTORE_EFFECTS } from './restore/effects.ts';
@@ -32,6 +33,7 @@ const EFFECTS: EffectTable<Step> = {
   ...EXPOSURE_EFFECTS,
   ...SHARDING_EFFECTS,
   ...RESTORE_EFFECTS,
+  ...COLLECTION_RESTORE_EFFECTS,
   ...REMOVAL_EFFECTS,
   ...REPAIR_EFFECTS,
 };

@@ -4,6 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import type { Remedy } from '../../model/remedy.ts';
 import type { BackupPlan, BackupStep } from './backup/types.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
+import type { CollectionRestoreStep } from './collectionRestore/types.ts';
 import type { ExposureStep } from './exposure/types.ts';
 import type { MembershipStep } from './membership/types.ts';
 import type { ProvisioningStep } from './provisioning/types.ts';
@@ -28,6 +29,7 @@ export type Step =
   | ExposureStep
   | ShardingStep
   | RestoreStep
+  | CollectionRestoreStep
   | RepairStep
   | RemovalStep;
 

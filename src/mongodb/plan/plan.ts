@@ -7,6 +7,7 @@ import { planBackupCleanup } from './backup/cleanup.ts';
 import { planBackups } from './backup/plan.ts';
 import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
 import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
+import { planCollectionRestores } from './collectionRestore/steps.ts';
 import type { Decision, Plan } from './decisions.ts';
 import { planHorizons } from './exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
@@ -102,6 +103,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['exposure', planExposureObstacles],
   ['backups', { concurrent: planBackups }],
   ['kept data', { concurrent: planExpiry }],
+  ['collection restores', { concurrent: planCollectionRestores }],
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import { BACKUP_STEPS } from './backup/steps.ts';
 import { BOOTSTRAP_STEPS } from './bootstrap/steps.ts';
+import { COLLECTION_RESTORE_STEPS } from './collectionRestore/steps.ts';
 import type { Step, StepOutcome } from './decisions.ts';
 import { EXPOSURE_STEPS } from './exposure/steps.ts';
 import { type Refusal, refuse } from './guard.ts';
@@ -31,6 +32,7 @@ export const STEPS: StepTable<Step> = {
   ...EXPOSURE_STEPS,
   ...SHARDING_STEPS,
   ...RESTORE_STEPS,
+  ...COLLECTION_RESTORE_STEPS,
   ...REMOVAL_STEPS,
   ...REPAIR_STEPS,
 };

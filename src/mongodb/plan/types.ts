@@ -14,6 +14,7 @@ import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
+import type { CollectionRequest, CollectionRestoreState } from './collectionRestore/types.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from './exposure/types.ts';
 import type { KeyfileState } from './keyIds.ts';
 import type { Placement, PlacementError } from './provisioning/types.ts';
@@ -338,6 +339,7 @@ export interface State extends ExposureState {
   /** Finished operations whose documents have not been updated yet. */
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
+  readonly collectionRestore?: CollectionRestoreState;
   /** Unknown keys are preserved on every save. */
   readonly [foreign: string]: unknown;
 }
@@ -480,6 +482,7 @@ export interface Observed {
   readonly requests: readonly OperationRequest[];
   /** Oldest first. */
   readonly restores?: readonly RestoreRequest[];
+  readonly collectionRestores?: readonly CollectionRequest[];
   /** All Restore objects of the database, including those that have ended. */
   readonly restoreUids?: readonly string[];
   /** Primaries that must step down for a maintenance task. */

@@ -4,6 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
 import { updateBackups } from './backup/update.ts';
+import { trackCollectionRestores } from './collectionRestore/progress.ts';
 import { goalOf } from './configInputs.ts';
 import { recordSuppliedNames, updateExposure } from './exposure/policy.ts';
 import {
@@ -97,6 +98,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateScramSha1(next, desired);
   next = updatePhase(next, desired, observed);
   next = trackRestores(next, desired, observed, now);
+  next = trackCollectionRestores(next, desired, observed, now);
   next = updateOperations(next, desired, observed, now);
   next = updateExposure(next, desired, observed, now);
   next = updateRefusals(next, desired, observed);

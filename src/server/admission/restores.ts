@@ -6,6 +6,7 @@ import type { Restore } from '../../model/kinds/backup.ts';
 import { Storages } from '../../mongodb/effects/backup/storages.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
+import { collectionProblems } from '../../mongodb/plan/collectionRestore/checks.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/restore/checks.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
@@ -51,8 +52,12 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
-  const accepted = acceptRestore({ ...scene, all: views(state, scene.observed) }, request);
-  const problems = accepted.ok ? await passwordProblems(deps, request) : accepted.error;
+  const input = { ...scene, all: views(state, scene.observed) };
+  const { restoreAs } = spec;
+  const accepted = restoreAs === undefined ? acceptRestore(input, request) : undefined;
+  const found = restoreAs === undefined ? [] : collectionProblems(input, { ...request, restoreAs });
+  const refusals = accepted?.ok === false ? accepted.error : found;
+  const problems = refusals.length === 0 ? await passwordProblems(deps, request) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
@@ -84,10 +89,10 @@ async function passwordProblems(
   }
 }
 
-/** Only a preparation can be cancelled. After it, the object protects its backup from deletion. */
-export function refuseRunningRestore({ kind, metadata, status }: StoredObject): void {
+/** Only a preparation or the copy of a collection can be cancelled. Otherwise the object protects its backup from deletion. */
+export function refuseRunningRestore({ kind, metadata, spec, status }: StoredObject): void {
   const { state, stage } = (status as Restore['status']) ?? {};
-  if (kind !== 'Restore' || state !== 'Running' || stage === PREPARING) return;
+  if (kind !== 'Restore' || state !== 'Running' || stage === PREPARING || (spec as Spec).restoreAs) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
     retry: 'later',
     fix: 'wait until it has ended, or delete its database',

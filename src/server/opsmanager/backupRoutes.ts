@@ -10,6 +10,7 @@ import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
 import { selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { selectSnapshot } from '../../mongodb/plan/collectionRestore/selection.ts';
 import { drillSummary } from '../../mongodb/plan/drill/summary.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
@@ -168,7 +169,7 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
         'DEPLOYMENT_NOT_READY',
         'the deployment does not exist or its config is not applied yet',
       );
-    if (omitsBackup) spec['backup'] = await backupForTime(call, database, textAt(spec, 'pointInTime'));
+    if (omitsBackup) spec['backup'] = await backupForTime(call, database, spec);
     else if (kind === 'Restore') await importNamed(call, textAt(spec, 'backup'));
     const problems = [
       ...(await storageProblems(deps.store, project, 'spec.storage', textAt(spec, 'storage'))),
@@ -186,14 +187,19 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
 }
 
 /** Scheduled backups have no Kubernetes resource, so the author of a Restore may not know their names. */
-async function backupForTime({ deps }: ProjectCall, { metadata }: StoredObject, time = ''): Promise<string> {
+async function backupForTime(
+  { deps }: ProjectCall,
+  { metadata }: StoredObject,
+  spec: unknown,
+): Promise<string> {
+  const time = textAt(spec, 'pointInTime') ?? '';
   const path = 'spec.pointInTime';
   if (!timestampText().safeParse(time).success)
     throw invalidRequest([
       { path, message: 'must be a time such as 2026-11-29T10:00:00Z, or set spec.backup' },
     ]);
   const backups = await listObjects(deps.store, { kind: 'Backup', namespace: metadata.namespace });
-  const chosen = selectBackup(
+  const chosen = (textAt(spec, 'restoreAs') === undefined ? selectBackup : selectSnapshot)(
     backups.map((backup) => ({ name: backup.metadata.name, status: mapAt(backup, 'status') })),
     { database: metadata.name, uid: metadata.uid, time: Date.parse(time) },
   );

@@ -4,6 +4,8 @@ import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Backup, Restore } from '../../model/kinds/backup.ts';
 import { backupKeyOf, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
+import { waitReason } from '../../mongodb/plan/collectionRestore/progress.ts';
+import { previewCollection } from '../../mongodb/plan/collectionRestore/status.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
 import { describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
@@ -21,6 +23,12 @@ export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
   const scene = { desired, state, observed, now, all: views(state, observed) };
+  if (spec.restoreAs !== undefined) {
+    const copy = { ...restoreRequest(object.metadata, spec, backup), restoreAs: spec.restoreAs };
+    const detail = waitReason(scene, copy);
+    const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
+    return { steps: previewCollection(scene, copy), refusals: [], waits, converges: true };
+  }
   const accepted = acceptRestore(scene, restoreRequest(object.metadata, spec, backup));
   if (!accepted.ok)
     throw new BelayError('Refused', accepted.error.map(({ message }) => message).join('; '), {

@@ -6,12 +6,14 @@ import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { Backup } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
 import { rangeNote, selectBackup } from '../../mongodb/plan/backup/selection.ts';
+import { selectSnapshot } from '../../mongodb/plan/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
 import { Card } from '../ui/parts.tsx';
+import { CollectionForm } from './CollectionForm.tsx';
 
 /** A backup by name, or a point in time as the value of a datetime-local input. Neither means the newest backup. */
 interface Choice {
@@ -47,6 +49,7 @@ export function Recovery({
     backup: chosen.name,
     ...(time !== undefined && { pointInTime: formatMoment(time) }),
   };
+  const snapshot = source && selectSnapshot(points, { database: name, uid, backup: choice.backup, time });
   const clone = (): void => {
     const spec = specForBackup(chosen!, 3, database.spec, {
       storage: database.spec.storage,
@@ -177,6 +180,12 @@ export function Recovery({
           </Button>
         )}
       </Group>
+      {operate && points.some(({ type }) => type === 'snapshot') && (
+        <CollectionForm
+          source={snapshot?.ok ? { ...source, backup: snapshot.value.name } : undefined}
+          review={setJob}
+        />
+      )}
       <div className="muted small">
         {!found.ok
           ? found.error

@@ -6,6 +6,8 @@ import type { Report } from '../../../engine/provider.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { type DataSource, parseDuration } from '../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../model/kinds/backup.ts';
+import { collectionStatus } from '../../plan/collectionRestore/status.ts';
+import type { CollectionRequest } from '../../plan/collectionRestore/types.ts';
 import { type Observed, type Plan, views } from '../../plan/index.ts';
 import type { PlannerInput } from '../../plan/planner.ts';
 import { sourceOf } from '../../plan/restore/source.ts';
@@ -84,11 +86,17 @@ export function observeRestores(
   informer: Informer,
   cluster: StoredObject,
   objects: readonly StoredObject[],
-): Pick<Observed, 'restores' | 'restoreUids'> {
-  const restores = openRestores(cluster, objects).map(({ metadata, spec }) =>
-    restoreRequest(metadata, spec as Spec, informer.get(backupKeyOf(metadata.namespace, spec as Spec))),
-  );
-  return objects.length === 0 ? {} : { restores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
+): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
+  if (objects.length === 0) return {};
+  const restores: RestoreRequest[] = [];
+  const collectionRestores: CollectionRequest[] = [];
+  for (const object of openRestores(cluster, objects)) {
+    const [{ metadata }, spec] = [object, object.spec as Spec];
+    const request = restoreRequest(metadata, spec, informer.get(backupKeyOf(metadata.namespace, spec)));
+    if (spec.restoreAs === undefined) restores.push(request);
+    else collectionRestores.push({ ...request, restoreAs: spec.restoreAs });
+  }
+  return { restores, collectionRestores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
 }
 
 export const restoreStatuses = (
@@ -98,6 +106,8 @@ export const restoreStatuses = (
 ): Report['others'] =>
   openRestores(cluster, objects).map((object) => {
     const { uid, generation } = object.metadata;
-    const status = restoreStatus(uid, { ...input, all: views(input.state, input.observed) }, input.plan);
+    const scene = { ...input, all: views(input.state, input.observed) };
+    const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
+    const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
     return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status } };
   });

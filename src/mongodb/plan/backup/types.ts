@@ -1,6 +1,7 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../model/index.ts';
 import type { PbmBackup } from '../../../protocol/pbm.ts';
+import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
 import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
@@ -182,7 +183,7 @@ export type BackupStep =
 
 /** The part of a plan that concerns only backups. It does not affect the database's phase. */
 export interface BackupPlan {
-  readonly steps: readonly (BackupStep | DataStep)[];
+  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep)[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;
 }

@@ -109,7 +109,8 @@ function selectionProblem(
   desired: Desired,
 ): string | null {
   if (namespaces.length === 0) return null;
-  if (source.snapshot) return 'a snapshot replaces all data; omit namespaces';
+  if (source.snapshot)
+    return 'a snapshot replaces all data; omit namespaces, or get one collection back under a new name with restoreAs (--as)';
   if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
   // PBM does not replay the chunk metadata of selected collections.
   if (time !== null && desired.sharded !== null)

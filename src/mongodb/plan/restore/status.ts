@@ -21,7 +21,7 @@ const PHASES = {
   Unknown: 'Failed',
 } as const;
 
-function statusOf(
+export function statusOf(
   state: keyof typeof PHASES,
   message: string,
   { startedAt, pbmName, at, rolledBack }: Partial<EndedRestore>,

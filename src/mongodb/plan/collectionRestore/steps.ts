@@ -1,0 +1,76 @@
+/** Starts the job of the active collection restore, and removes all others. Both run beside other work. */
+import type { Plan } from '../decisions.ts';
+import { refuse } from '../guard.ts';
+import { backingOff, type PlannerInput } from '../planner.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
+import type { State } from '../types.ts';
+import { reportOf, requestIdOf } from './checks.ts';
+import { needsJob } from './progress.ts';
+import type { CollectionRestoreStep } from './types.ts';
+
+function isWanted({ collectionRestore }: State, member: string, requestId: string): boolean {
+  const active = collectionRestore?.active;
+  return active?.member === member && requestIdOf(active.uid) === requestId;
+}
+
+function stepsOf({ state, observed, all, now }: PlannerInput): readonly CollectionRestoreStep[] {
+  const active = state.collectionRestore?.active;
+  const request = observed.collectionRestores?.find(({ uid }) => uid === active?.uid);
+  return all.flatMap((view): readonly CollectionRestoreStep[] => {
+    const { name: member } = view.member;
+    const stale = view.facts?.recoveries?.find(
+      ({ kind, requestId }) => kind === 'collection' && !isWanted(state, member, requestId),
+    );
+    const starts =
+      request && active?.member === member && view.facts && needsJob(active, reportOf(view, active.uid), now);
+    if (starts) return [{ kind: 'restoreCollection', member, request }];
+    return stale ? [{ kind: 'removeCollectionJob', member, requestId: stale.requestId }] : [];
+  });
+}
+
+export function planCollectionRestores(input: PlannerInput, plan: Plan): Plan {
+  if (input.desired.paused || input.desired.deleting !== null) return plan;
+  const steps = stepsOf(input).filter(({ kind, member }) => backingOff(input, kind, member) === null);
+  if (steps.length === 0) return plan;
+  const action = plan.act ?? { kind: 'act', because: 'Restoring', detail: 'restore a collection', steps: [] };
+  // Like the steps of backups, they leave the database Ready.
+  const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
+  return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
+}
+
+const COMMON = {
+  target: memberTarget,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged,
+  describe: noImpact,
+  neverResumed: true,
+} as const;
+
+export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
+  restoreCollection: {
+    ...COMMON,
+    guard: ({ member, request }, { state }) =>
+      isWanted(state, member, requestIdOf(request.uid)) ? null : refuse('Stale', 'the restore has moved on'),
+    onIntent: (state, _, { now }) => {
+      const { active, ended = [] } = state.collectionRestore ?? {};
+      if (active === undefined) return state;
+      const sent = { ...active, attempts: active.attempts + 1, sentAt: now };
+      return { ...state, collectionRestore: { ended, active: sent } };
+    },
+  },
+  removeCollectionJob: {
+    ...COMMON,
+    guard: ({ member, requestId }, { state }) =>
+      isWanted(state, member, requestId) ? refuse('Stale', 'the job is needed') : null,
+  },
+};
