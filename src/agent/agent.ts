@@ -269,7 +269,11 @@ class Agent implements LocalAgent {
       clock: this.#clock,
     });
     return {
-      storage: runStorageCommand,
+      storage: (command, timeoutMillis, signal) =>
+        runStorageCommand(command, timeoutMillis, signal, {
+          restic: () => this.#restic(),
+          scratch: this.#layout.trash,
+        }),
       preflight: (inputs) => preflights.ask(inputs),
       publish: async (serviceId, snapshot, { unlessPrimary = false }) => {
         const member = this.#member(serviceId);
@@ -448,6 +452,7 @@ class Agent implements LocalAgent {
       ...read,
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
       confinesPbm: true,
+      snapshots: Boolean(this.#options.resticInstaller),
       unusable: unusable.map(([version]) => version),
       warnings: [
         ...this.#routes.warnings,
@@ -482,7 +487,7 @@ class Agent implements LocalAgent {
     await this.#options.resticInstaller?.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
-    for (const member of members) member.close();
+    await Promise.all(members.map((member) => member.close()));
     await this.#routes.close(options.stopMembers === true);
     this.#release();
   }

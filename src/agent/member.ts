@@ -142,6 +142,10 @@ export class Member {
       database: () => this.#observer.facts,
       changed: () => this.#report(),
       released: () => this.reload(true),
+      dataPath: () => options.inventory.dataPath(this.#record?.volumeId ?? ''),
+      restic: options.restic,
+      redirectSecondaries: () => this.redirectSecondaries(),
+      unlocked: () => this.#observer.poke(),
       log,
     });
     this.#recoveries = new Recoveries({
@@ -620,17 +624,18 @@ export class Member {
   /** Stops the process for good. */
   async stop(): Promise<void> {
     await Promise.all([this.#pbm.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
-    this.close();
+    await this.close();
   }
 
-  /** Lets go; the process runs on. */
-  close(): void {
+  /** Lets go; the process runs on. Resolves when a snapshot no longer has it locked. */
+  close(): Promise<void> {
     this.sampler.close();
     this.diagnostics.close();
-    this.#pbm.close();
+    const unlocked = this.#pbm.close();
     void this.#recoveries.close();
     this.#supervisor.close();
     this.#observer.stop();
     this.#clients.clear();
+    return unlocked;
   }
 }

@@ -145,6 +145,39 @@ export class PbmCollections {
     return chunks.map(({ fname }) => fname);
   }
 
+  /** The chunk that PBM continues from or, with `before`, the last one that begins before that second. */
+  async lastChunk(rs: string, before?: number): Promise<Chunk | undefined> {
+    const start = before === undefined ? {} : { start_ts: { $lt: new Timestamp({ t: before, i: 0 }) } };
+    return (
+      await this.#find<Chunk>('pbmPITRChunks', { rs, ...start }, { sort: { start_ts: -1 }, limit: 1 })
+    )[0];
+  }
+
+  async addChunk({ rs, start_ts, end_ts, ...file }: Chunk & Document): Promise<void> {
+    await this.#primary()
+      .db('admin')
+      .collection('pbmPITRChunks')
+      .updateOne({ rs, start_ts, end_ts }, { $set: file }, { ...MAJORITY, upsert: true });
+  }
+
+  async lastWriteOf(backup: string): Promise<Timestamp | undefined> {
+    const [found] = await this.#find('pbmBackups', { name: backup }, { projection: { last_write_ts: 1 } });
+    return found?.['last_write_ts'];
+  }
+
+  async lastCommitted(): Promise<Timestamp> {
+    return (await this.#primary().db('admin').command({ hello: 1 }, BOUNDED))['lastWrite'].majorityOpTime.ts;
+  }
+
+  async hasOplogEntry(ts: Timestamp): Promise<boolean> {
+    return (await this.#find('oplog.rs', { ts }, { limit: 1, projection: { ts: 1 } }, 'local')).length > 0;
+  }
+
+  /** As BSON, from `end` backwards. */
+  oplogEntries(end: Timestamp, limit: number): Promise<Buffer[]> {
+    return this.#find<Buffer>('oplog.rs', { ts: { $lte: end } }, { ...NEWEST, limit, raw: true }, 'local');
+  }
+
   async hasProfile(name: string): Promise<boolean> {
     return (await this.#configs()).some((config) => config.profile && config.name === name);
   }

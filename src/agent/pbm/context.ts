@@ -3,7 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
+import type { SnapshotProgress } from '../../protocol/snapshot.ts';
+import type { ResticBuild } from '../install/restic.ts';
+import type { FsyncLock } from '../restic/fsyncLock.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 import type { JournalEntry } from './journal.ts';
@@ -18,11 +22,23 @@ export const PICKUP_TIMEOUT: Millis = 45 * SECOND;
 export const STALE_TIMEOUT: Millis = 10 * SECOND;
 export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
 
+/** The member, as a snapshot needs it. */
+export interface SnapshotMember {
+  readonly config: () => MemberGoalConfig | null;
+  readonly dataPath: () => string;
+  readonly restic: () => Promise<ResticBuild>;
+  readonly workDirectory: string;
+  readonly lock: FsyncLock;
+  /** Points the secondaries that replicate from this member at the primary. */
+  readonly redirectSecondaries: () => Promise<void>;
+}
+
 export interface JobContext {
   readonly collections: PbmCollections;
   readonly access: PbmAccess;
   readonly process: PbmProcess;
   readonly replicaSet: string;
+  readonly member: SnapshotMember;
   /** Aborted when the agent stops. The next agent resumes the job. */
   readonly signal: AbortSignal;
   /** The previous job of this kind failed, or this one was interrupted. */
@@ -30,7 +46,7 @@ export interface JobContext {
   entry(): JournalEntry;
   /** On disk when it returns. */
   save(change: Partial<JournalEntry>): void;
-  progress(message: string): void;
+  progress(message: string, progress?: SnapshotProgress): void;
 }
 
 export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup'>;

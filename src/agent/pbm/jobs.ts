@@ -1,10 +1,11 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
-import { MINUTE } from '../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { SnapshotJob } from '../../protocol/snapshot.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
+import { continuesSavedOplog, startOplogRange } from './oplogStart.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const RESYNC = ['config', '--force-resync'];
@@ -30,24 +31,41 @@ export async function runRepeatable(
     case 'deleteBackup':
       return deleteBackup(context, job.name);
     case 'deletePitr':
-      return send(context, [
-        'delete-pitr',
-        '--yes',
-        job.olderThan === undefined ? '--all' : `--older-than=${pbmTime(job.olderThan)}`,
-      ]);
+      return deletePitr(context, job);
   }
+}
+
+/** PBM may delete every chunk that begins before the given time, including the one that a snapshot continues in. */
+async function deletePitr(
+  context: JobContext,
+  job: Extract<PbmJob, { kind: 'deletePitr' }>,
+): Promise<unknown> {
+  const { collections, replicaSet } = context;
+  const before = (time: Millis): Promise<boolean> =>
+    send(context, ['delete-pitr', '--yes', `--older-than=${pbmTime(time)}`]);
+  if (job.olderThan === undefined) return send(context, ['delete-pitr', '--yes', '--all']);
+  if (!job.snapshot) return before(job.olderThan);
+  const needed = await collections.lastChunk(replicaSet, job.olderThan / SECOND);
+  return needed && before(needed.start_ts.t * SECOND);
 }
 
 async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'configure' }>): Promise<void> {
   const unchanged = await context.collections.usesStorage(job.storage);
   const { enabled, oplogSpanMin, compression } = job.pitr;
+  const { oplogOnly } = job;
+  const resync = job.resync || context.retry || !unchanged;
+  const paused = oplogOnly && (resync || oplogOnly.restart || !(await continuesSavedOplog(context)));
   const config = {
     storage: await prepare(context, job.storage),
-    pitr: { enabled, oplogSpanMin, compression },
+    pitr: { enabled: enabled && !paused, oplogSpanMin, compression, ...(oplogOnly && { oplogOnly: true }) },
   };
   const resynced = await send(context, ['config', '--file'], config);
   // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
-  if (!resynced && (job.resync || context.retry || !unchanged)) await send(context, RESYNC);
+  if (!resynced && resync) await send(context, RESYNC);
+  if (!paused) return;
+  await slicingStopped(context);
+  await startOplogRange(context, oplogOnly);
+  await send(context, ['config', `--set=pitr.enabled=${enabled}`]);
 }
 
 /** PBM writes world-readable files, so a new directory is made private. */

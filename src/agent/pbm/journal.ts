@@ -24,6 +24,8 @@ export interface JournalEntry {
   /** The restore uses a corrected copy of the oplog. */
   readonly corrected?: boolean;
   readonly cancel?: boolean;
+  /** The member of a snapshot has its maintenance lock. */
+  readonly mayLock?: boolean;
 }
 
 export class PbmJournal {
@@ -77,8 +79,8 @@ export class PbmJournal {
   }
 
   /** Progress is not written to disk. */
-  setMessage(entry: JournalEntry, message: string): void {
-    this.#entries.set(entry.request.id, { ...entry, request: { ...entry.request, message } });
+  setProgress(entry: JournalEntry, progress: Pick<PbmRequest, 'message' | 'progress'>): void {
+    this.#entries.set(entry.request.id, { ...entry, request: { ...entry.request, ...progress } });
   }
 
   #path(id: string): string {

@@ -8,9 +8,15 @@ import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
 import { done } from '../commands/context.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../files.ts';
+import { FsyncLock } from '../restic/fsyncLock.ts';
+import type { SnapshotMember } from './context.ts';
 import { Sidecar, type SidecarOptions } from './sidecar.ts';
 
-interface Options extends SidecarOptions {
+interface Options
+  extends SidecarOptions,
+    Pick<SnapshotMember, 'dataPath' | 'restic' | 'redirectSecondaries'> {
+  /** A snapshot has released its `fsyncLock`. */
+  readonly unlocked: () => void;
   /** A physical restore has ended, so mongod may start. */
   readonly released: () => void;
 }
@@ -26,6 +32,7 @@ const refuse = (codeName: string, message: string): CommandOutcome => ({
 export class MemberPbm {
   readonly #options: Options;
   readonly #path: string;
+  readonly #lock: FsyncLock;
   #goal: PbmGoal | null = null;
   #sidecar: Sidecar | null = null;
   #closed = false;
@@ -34,10 +41,12 @@ export class MemberPbm {
   constructor(options: Options) {
     this.#options = options;
     this.#path = join(options.directory, 'goal.json');
+    this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
   }
 
   /** Damaged PBM files do not keep mongod from starting. */
   open(): void {
+    void this.#lock.release();
     if (!existsSync(this.#path)) return;
     try {
       this.#follow(decode(pbmGoal, readJson(this.#path), 'goal'));
@@ -72,6 +81,7 @@ export class MemberPbm {
       writeJson(this.#path, reveal(goal), PRIVATE);
       this.#follow(goal);
     } else if (this.#sidecar && command.kind === 'pbmCancel') this.#sidecar.queue.cancel(command.requestId);
+    else if (this.#sidecar && command.kind === 'pbmLock') this.#sidecar.queue.allowLock(command.requestId);
     else if (this.#sidecar && command.kind === 'pbmStart' && this.#goal?.run)
       this.#sidecar.queue.add(command.requestId, command.job);
     else return refuse('PbmNotEnabled', 'PBM is not enabled on this member');
@@ -88,7 +98,11 @@ export class MemberPbm {
     const owned = this.ownsMongod;
     this.#goal = goal;
     if (owned && !this.ownsMongod) this.#options.released();
-    this.#sidecar ??= new Sidecar(this.#options, goal);
+    this.#sidecar ??= new Sidecar(this.#options, goal, {
+      ...this.#options,
+      lock: this.#lock,
+      workDirectory: join(this.#options.directory, 'restic'),
+    });
     this.#sidecar.setGoal(goal);
   }
 
@@ -111,8 +125,10 @@ export class MemberPbm {
     await this.#sidecar?.stop();
   }
 
-  close(): void {
+  /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
+  close(): Promise<void> {
     this.#closed = true;
     this.#sidecar?.close();
+    return this.#lock.close();
   }
 }

@@ -2,6 +2,7 @@
 
 import { asBelayError } from '../../base/error.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
+import { takeSnapshot } from '../restic/take.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
 import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
@@ -9,7 +10,7 @@ import { runRepeatable } from './jobs.ts';
 import type { JournalEntry, PbmJournal } from './journal.ts';
 import type { Redactor } from './redact.ts';
 
-interface Options extends Pick<JobContext, 'access' | 'collections' | 'process' | 'signal'> {
+interface Options extends Pick<JobContext, 'access' | 'collections' | 'member' | 'process' | 'signal'> {
   readonly journal: PbmJournal;
   readonly redactor: Redactor;
   readonly changed: () => void;
@@ -50,6 +51,19 @@ export class PbmQueue {
       });
   }
 
+  allowLock(id: string): void {
+    const { journal } = this.#options;
+    const known = journal.get(id);
+    if (known?.request.progress?.stage === 'awaitingLock') journal.save({ ...known, mayLock: true });
+  }
+
+  /** Returns whether a snapshot has yet to stop. */
+  cancelSnapshots(): boolean {
+    const running = this.#options.journal.entries.filter(({ job }) => job?.kind === 'snapshot');
+    for (const { cancel, request } of running) if (!cancel) this.cancel(request.id);
+    return running.length > 0;
+  }
+
   /** Rejects if the journal cannot be written; the next call resumes. */
   async run(replicaSet: string): Promise<void> {
     if (this.#running) return;
@@ -63,9 +77,10 @@ export class PbmQueue {
         const result = await execute(context, entry.job);
         await refresh();
         const message = redactor.message(result.message);
+        const { progress: _, ...request } = context.entry().request;
         context.save({
           job: null,
-          request: { ...context.entry().request, ...result, message, finishedAt: Date.now() },
+          request: { ...request, ...result, message, finishedAt: Date.now() },
         });
       }
     } finally {
@@ -74,12 +89,13 @@ export class PbmQueue {
   }
 
   #context(initial: JournalEntry, replicaSet: string): JobContext {
-    const { journal, redactor, changed, access, collections, process, signal } = this.#options;
+    const { journal, redactor, changed, access, collections, member, process, signal } = this.#options;
     const entry = (): JournalEntry => journal.get(initial.request.id) ?? initial;
     const previous = journal.entries.findLast(({ kind, job }) => kind === initial.kind && job === null);
     return {
       access,
       collections,
+      member,
       process,
       signal,
       replicaSet,
@@ -90,8 +106,8 @@ export class PbmQueue {
         journal.save({ ...entry(), ...change });
         changed();
       },
-      progress: (message) => {
-        journal.setMessage(entry(), redactor.message(message));
+      progress: (message, progress) => {
+        journal.setProgress(entry(), { message: redactor.message(message), ...(progress && { progress }) });
         changed();
       },
     };
@@ -102,13 +118,13 @@ async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
   const sent = (): boolean => context.entry().sentAfter !== undefined;
   const transfer = job.kind === 'backup' || job.kind === 'restore';
   try {
+    if (job.kind === 'snapshot') return await takeSnapshot(context, job);
     if (!transfer || !sent()) {
       await waitUntilReady(context, job.kind);
       if (context.entry().cancel) return { state: 'cancelled', message: '' };
     }
     if (job.kind === 'backup') return await runCheckedBackup(context, job);
     if (job.kind === 'restore') return await runCheckedRestore(context, job);
-    if (job.kind === 'snapshot') throw new Error('snapshots are not available yet');
     await runRepeatable(context, job);
     return { state: 'succeeded', message: '' };
   } catch (error) {

@@ -19,6 +19,7 @@ import {
 } from '../database/mongo.ts';
 import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
+import type { SnapshotMember } from './context.ts';
 import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
@@ -69,7 +70,7 @@ export class Sidecar {
   #primary: string | null = null;
   #reported: PbmFacts | null = null;
 
-  constructor(options: SidecarOptions, goal: PbmGoal) {
+  constructor(options: SidecarOptions, goal: PbmGoal, member: SnapshotMember) {
     this.#options = options;
     this.#goal = goal;
     const { signal } = this.#abort;
@@ -87,6 +88,7 @@ export class Sidecar {
     this.queue = new PbmQueue({
       access: this.#access,
       journal: this.#journal,
+      member,
       process: this.#process,
       collections: this.#collections,
       redactor,
@@ -151,7 +153,7 @@ export class Sidecar {
     if (!goal.run || config.run === 'stopped') {
       await process.stop();
       process.status = { agent: 'stopped', message: '' };
-      if (!goal.run) this.#acknowledged = goal.version;
+      if (!goal.run && !this.queue.cancelSnapshots()) this.#acknowledged = goal.version;
     } else if (
       database?.kind === 'reachable' &&
       (database.state === 'PRIMARY' || database.state === 'SECONDARY')

@@ -34,6 +34,8 @@ export interface ResticRun {
   readonly cwd?: string;
   /** Receives each line of JSON. Without it, the lines are collected. */
   readonly onMessage?: (message: ResticMessage) => void;
+  /** Receives the other lines of the output. */
+  readonly onText?: (line: string) => void;
 }
 
 export type ResticMessage = Readonly<Record<string, unknown>>;
@@ -43,10 +45,12 @@ const EXITS = { 3: 'incomplete', 10: 'noRepository', 11: 'locked', 12: 'wrongPas
 /** Its message is redacted. */
 export class ResticError extends Error {
   readonly kind: (typeof EXITS)[keyof typeof EXITS] | 'failed';
+  readonly killed: boolean;
 
   constructor(message: string, exitCode: number | null) {
     super(message);
     this.kind = EXITS[exitCode as keyof typeof EXITS] ?? 'failed';
+    this.killed = exitCode === null;
   }
 }
 
@@ -101,7 +105,7 @@ function errorText(line: string): string {
 export async function runRestic(
   restic: Restic,
   args: readonly string[],
-  { signal, cwd = '/', onMessage }: ResticRun,
+  { signal, cwd = '/', onMessage, onText }: ResticRun,
 ): Promise<readonly ResticMessage[]> {
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
@@ -124,7 +128,8 @@ export async function runRestic(
   let errors: readonly string[] = [];
   createInterface({ input: child.stdout }).on('line', (line) => {
     const message = parse(line);
-    if (message !== null) (onMessage ?? messages.push.bind(messages))(message);
+    if (message === null) onText?.(line);
+    else (onMessage ?? messages.push.bind(messages))(message);
   });
   createInterface({ input: child.stderr }).on('line', (line) => {
     if (line.trim() !== '') errors = [...errors, errorText(line)].slice(-ERROR_LINES);

@@ -4,6 +4,8 @@ import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
 import { OPLOG_CHECK_FILE, readOplogCheck, splitRanges, withChangedChunks } from '../oplog/breaks.ts';
 import { type BackupMetadata, backupOf, rangesOf } from '../pbm/metadata.ts';
 import { Redactor } from '../pbm/redact.ts';
+import { SNAPSHOT_FILE } from '../restic/metadata.ts';
+import { describeSnapshot, type Verdict } from '../restic/stored.ts';
 import { DamagedFile } from './documents.ts';
 import type { StorageFiles } from './files.ts';
 import { parseOplogFiles, readMetadata, sizesOf } from './layout.ts';
@@ -15,6 +17,8 @@ const CHUNK = /^(?:(.*)\/)?pbmPitr\/([^/]+)\/\d{8}\/(\d{14}-\d+)\.(\d{14}-\d+)\.
 const OWNED_BY_PBM = new RegExp(
   String.raw`^(?:${NAME}(?:/|\.pbm\.json$)|pbmPitr/|\.pbm\.restore/|\.pbm\.init$)`,
 );
+const OF_SNAPSHOTS =
+  /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
 const PARALLEL = 16;
 
 async function inBatches<T>(keys: readonly string[], action: (key: string) => Promise<T>): Promise<T[]> {
@@ -27,9 +31,14 @@ async function inBatches<T>(keys: readonly string[], action: (key: string) => Pr
 export const storedBackup = (meta: BackupMetadata): PbmBackup =>
   backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
 
-export async function listBackups(files: StorageFiles): Promise<readonly StoredBackups[]> {
+/** `check` examines the snapshots directly at the prefix. */
+export async function listBackups(
+  files: StorageFiles,
+  check?: (sizes: ReadonlyMap<string, number>) => Promise<Verdict>,
+): Promise<readonly StoredBackups[]> {
   const sizes = await sizesOf(files, '');
-  const match = (key: string): RegExpExecArray | null => METADATA.exec(key) ?? CHUNK.exec(key);
+  const match = (key: string): RegExpExecArray | null =>
+    METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
   const found: StoredBackups[] = [];
   for (const [prefix, keys] of Map.groupBy(
     [...sizes.keys()].filter(match).sort(),
@@ -38,19 +47,30 @@ export async function listBackups(files: StorageFiles): Promise<readonly StoredB
     const described = await inBatches(keys.filter((key) => METADATA.test(key)).reverse(), (key) =>
       describeBackup(files, key, sizes),
     );
-    const backups = described.filter((backup) => backup !== null);
+    const snapshots = await inBatches(
+      keys.filter((key) => SNAPSHOT_FILE.test(key)),
+      (key) => describeSnapshot(files, key, sizes),
+    );
+    const verdict = prefix === '' && snapshots.length > 0 ? await check?.(sizes) : undefined;
+    const backups = [...described, ...snapshots]
+      .filter((backup) => backup !== null)
+      .map((backup) => {
+        const problem = backup.snapshot && verdict?.(backup.snapshot.id);
+        return problem ? { ...backup, problem } : backup;
+      })
+      .sort((a, b) => b.startedAt - a.startedAt);
     const ranges = rangesOf(
       parseOplogFiles(keys),
       backups.find(({ state }) => state === 'succeeded'),
     );
     const directory = prefix && `${prefix}/`;
-    const check = withChangedChunks(await readOplogCheck(files, directory), (key) =>
+    const oplog = withChangedChunks(await readOplogCheck(files, directory), (key) =>
       sizes.get(directory + key),
     );
     found.push({
       prefix,
       backups,
-      ranges: splitRanges(ranges, check),
+      ranges: splitRanges(ranges, oplog),
     });
   }
   return found;
@@ -68,14 +88,14 @@ async function describeBackup(
   return meta && { ...storedBackup(meta), ...(problem && { problem }) };
 }
 
-/** Deletes one backup, or all of PBM's files. Metadata goes first, so a partly deleted backup is never listed. */
+/** Deletes one backup, or all backups, snapshots and oplog. Metadata goes first, so a partly deleted backup is never listed. */
 export async function deleteBackups(files: StorageFiles, name?: string): Promise<void> {
   const keys = name === undefined ? [] : [`${name}.pbm.json`];
   for await (const { key } of files.list(name === undefined ? '' : `${name}/`))
-    if (OWNED_BY_PBM.test(key) || key === OPLOG_CHECK_FILE) keys.push(key);
+    if (OWNED_BY_PBM.test(key) || OF_SNAPSHOTS.test(key) || key === OPLOG_CHECK_FILE) keys.push(key);
   for (const metadata of [true, false])
     await inBatches(
-      keys.filter((key) => METADATA.test(key) === metadata),
+      keys.filter((key) => (METADATA.test(key) || SNAPSHOT_FILE.test(key)) === metadata),
       (key) => files.remove(key),
     );
 }

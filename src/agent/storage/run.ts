@@ -1,6 +1,7 @@
 /** Runs a storage command on this host. */
 
 import { randomUUID } from 'node:crypto';
+import { tmpdir } from 'node:os';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import {
   type PbmStorage,
@@ -8,37 +9,51 @@ import {
   type StorageResult,
   storageLocation,
 } from '../../protocol/pbm.ts';
+import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../clock.ts';
+import { obtainRestic, resticInstaller } from '../install/restic.ts';
 import { Redactor } from '../pbm/redact.ts';
+import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
 import { verifyBackup } from './verify.ts';
 
 const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
 
-const VERIFY_LIMIT: Millis = 12 * HOUR;
+const BACKGROUND_LIMIT: Millis = 12 * HOUR;
 /** How long a finished check waits to be collected. */
 const RESULT_KEPT: Millis = 10 * MINUTE;
-const verifications = new Map<string, Promise<StorageResult>>();
+const background = new Map<string, Promise<StorageResult>>();
 
 export const openStorage = async (storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> =>
   storage.type === 's3'
     ? (await import('./s3.ts')).s3Files(storage, signal)
     : directoryFiles(storage.path, signal);
 
-/** Verifying may take longer than a command can. It continues in the background, and the same command collects the result. */
+/** For a process that is not an agent. */
+const OWN_TOOLS: ResticTools = {
+  restic: () => obtainRestic(resticInstaller({}, process.env), process.env['PATH'] ?? ''),
+  scratch: tmpdir(),
+};
+
+/**
+ * Verifying and pruning may take longer than a command can. They continue in the background, and the same command collects
+ * the result.
+ */
 export async function runStorageCommand(
   command: StorageCommand,
   timeoutMillis: Millis,
   fenced?: AbortSignal,
+  tools = OWN_TOOLS,
 ): Promise<StorageResult> {
-  if (command.kind !== 'verify') return run(command, timeoutMillis, fenced);
+  const prunes = command.kind === 'deleteBackup' && isSnapshotName(command.backup);
+  if (command.kind !== 'verify' && !prunes) return run(command, tools, timeoutMillis, fenced);
   const key = JSON.stringify(command);
-  const forget = (): unknown => verifications.get(key) === running && verifications.delete(key);
+  const forget = (): unknown => background.get(key) === running && background.delete(key);
   const running: Promise<StorageResult> =
-    verifications.get(key) ??
-    run(command, VERIFY_LIMIT).finally(() => setTimeout(forget, RESULT_KEPT).unref());
-  verifications.set(key, running);
+    background.get(key) ??
+    run(command, tools, BACKGROUND_LIMIT).finally(() => setTimeout(forget, RESULT_KEPT).unref());
+  background.set(key, running);
   const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
   if (result !== null) forget();
   return (
@@ -46,13 +61,14 @@ export async function runStorageCommand(
       ok: false,
       code: 'StorageUnavailable',
       pending: true,
-      message: `still reading backup ${command.backup} and its oplog`,
+      message: prunes ? 'restic is still pruning' : `still reading backup ${command.backup} and its oplog`,
     }
   );
 }
 
 async function run(
   command: StorageCommand,
+  tools: ResticTools,
   timeoutMillis: Millis,
   fenced?: AbortSignal,
 ): Promise<StorageResult> {
@@ -63,7 +79,7 @@ async function run(
   try {
     files = await openStorage(storage, signal);
     // A call to an unresponsive network mount cannot be aborted.
-    return await bounded(systemClock, dispatch(files, command), timeoutMillis);
+    return await bounded(systemClock, dispatch(files, command, tools, signal), timeoutMillis);
   } catch (error) {
     const { name, message, code, $metadata } = error as NodeJS.ErrnoException & {
       $metadata?: { httpStatusCode?: number };
@@ -81,10 +97,23 @@ async function run(
   }
 }
 
-async function dispatch(files: StorageFiles, command: StorageCommand): Promise<StorageResult> {
+async function dispatch(
+  files: StorageFiles,
+  command: StorageCommand,
+  tools: ResticTools,
+  signal: AbortSignal,
+): Promise<StorageResult> {
+  const password = command.snapshots?.password;
+  const repository = password && { storage: command.storage, password };
   if (command.kind === 'verify') return verifyBackup(files, command);
-  if (command.kind === 'list') return { ok: true, found: await listBackups(files) };
+  if (command.kind === 'list')
+    return {
+      ok: true,
+      found: await listBackups(files, repository && ((sizes) => checkSnapshots(tools, repository, sizes))),
+    };
   if (command.kind === 'check') await check(files);
+  else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
+    await deleteSnapshot(tools, files, repository ?? null, command.backup, signal);
   else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);
   return { ok: true, found: [] };
 }

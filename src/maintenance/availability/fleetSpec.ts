@@ -36,6 +36,8 @@ export interface NodeSpec {
   readonly note?: string;
   /** The running backup of a member's database. */
   readonly backup?: string;
+  /** That backup is a snapshot of this member, and needs a lock on it. */
+  readonly snapshotSource?: boolean;
 }
 
 export interface DiskSpec {

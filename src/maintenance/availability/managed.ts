@@ -31,6 +31,7 @@ export function managedFleet(database: ManagedDatabase, hostUp: (host: string) =
   const nodes = members.map((m) => ({
     ...nodeOf(namespace, cluster, m, hostUp),
     ...(backup === undefined ? {} : { backup }),
+    ...(m.name === status?.backup?.member && { snapshotSource: true }),
   }));
   const limit = (
     kind: LimitSetSpec['kind'],

@@ -2,3 +2,6 @@
 
 export const noPasswordText = (storage: string): string =>
   `snapshots are encrypted, and BackupStorage ${storage} has no password; set its spec.encryption.passwordSecretKeyRef`;
+
+export const SHARDED_SNAPSHOT =
+  'a snapshot copies one replica set, and the copies of several shards would not be consistent with each other; use type logical for a sharded cluster';

@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/units.ts';
+import { snapshotMember } from './backup/state.ts';
 import { noPrimary } from './bootstrap/bootstrap.ts';
 import type { Decision } from './decisions.ts';
 import {
@@ -74,6 +75,7 @@ function notHealthyYet(
     return [wait('InitialSync', soon(input), `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
+  if (snapshotMember(input.state) === name) return []; // expected to lag
   // The state alone does not explain why a secondary is unhealthy, so report its lag.
   const lag = lagOf(view, members);
   return waiting(

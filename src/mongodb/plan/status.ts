@@ -5,6 +5,7 @@ import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
 import { blockedCondition, remediesStatus } from './advice/status.ts';
 import { driftWarnings, stalledDefaultWrites } from './availability/status.ts';
+import { snapshotMember } from './backup/state.ts';
 import { backupCondition, backupSummary } from './backup/status.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { Decision, Plan } from './decisions.ts';
@@ -170,7 +171,10 @@ function phaseOf(input: StatusInput, all: readonly MemberView[]): Phase {
     if (lacksPrimary(input, all)) return 'Degraded';
     // A planned restart counts as progress unless the plan is blocked.
     const sick = own.filter((v) => !isHealthy(v, all) && !hasLeftSet(v, all));
-    const ours = sick.every((v) => isExpectedDown(input, v, all));
+    const ours = sick.every(
+      (v) =>
+        isExpectedDown(input, v, all) || (v.database !== null && snapshotMember(state) === v.member.name),
+    );
     return sick.length > 0 && (!ours || plan.blocks.length > 0) ? 'Degraded' : 'Reconciling';
   }
   const works = plan.act !== null || state.pending.length > 0;

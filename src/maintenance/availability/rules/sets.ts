@@ -84,8 +84,10 @@ const isUnavoidable = ({ model, keys }: Stop, problem: Availability['problem']):
   keys.every((key) => checkAvailability(fullyHealthy(model), [key]).problem === problem);
 
 /** PBM chooses the members that it reads from, so any member that is up may be one of them. */
-function checkBackup({ context: { fleet }, set, nodes }: Stop): Refusal | null {
-  const backup = nodes.map((n) => fleet.nodes[n]).find((node) => node?.state === 'up')?.backup;
+function checkBackup({ context: { fleet, internal }, set, nodes }: Stop): Refusal | null {
+  const backup = nodes
+    .map((n) => fleet.nodes[n])
+    .find((node) => node?.state === 'up' && !(internal && node.snapshotSource))?.backup;
   if (backup === undefined) return null;
   const message = `backup ${backup} of ${set.spec.key} is running; wait for it, cancel it, or use force`;
   return refuse('DISALLOW_TEMP', 'BackupRunning', message, blockedBy(set));

@@ -5,13 +5,15 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import type { StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
 import { isUnfinished, timeText, withChecks } from '../../plan/backup/catalog.ts';
 import { withListedRange, withRange } from '../../plan/backup/ranges.ts';
 import { expiryOf } from '../../plan/backup/retention.ts';
 import { completeStatus } from '../../plan/backup/status.ts';
 import type { BackupStatus } from '../../plan/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
-import { backupSpecOf, backupStatusOf, databaseKeyOf, isBackupOf } from './objects.ts';
+import { backupSpecOf, backupStatusOf, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
 
@@ -39,7 +41,10 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
     store.commit({ fence, status: [{ key, uid, value: completeStatus(value, deleting) }] });
   const neededBy = backupIndex.neededBy(backup);
   if (deleting) {
-    const obstacle = neededBy === null ? await deleteFiles(deps, backup, attached) : `${neededBy} needs it`;
+    const obstacle =
+      neededBy === null
+        ? (pruneWait(backup, attached ? database : null) ?? (await deleteFiles(deps, backup, attached)))
+        : `${neededBy} needs it`;
     if (obstacle === null)
       await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
     else await report({ ...status, message: `deletion is pending: ${obstacle}` });
@@ -72,6 +77,12 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObjec
     : { ...status, state: 'Cancelled', message, finishedAt: timeText(clock.now()) };
 }
 
+/** A prune locks the repository, which a running snapshot needs between its two passes. */
+function pruneWait(backup: StoredObject, database: StoredObject | null): string | null {
+  const { running, member } = (database?.status as MongoDBStatus | null)?.backup ?? {};
+  return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
+}
+
 /** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
 async function deleteFiles(
   { storages, backupIndex }: ReconcilerDeps,
@@ -80,15 +91,26 @@ async function deleteFiles(
 ): Promise<string | null> {
   const { storage: name, prefix, pbmName, source } = backupStatusOf(backup);
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
-  const users = backupIndex.usersOf({ namespace: backup.metadata.namespace, name });
+  const { namespace } = backup.metadata;
+  const users = backupIndex.usersOf({ namespace, name });
   const hosts = [...(source?.hosts ?? []), ...dedicatedHostsOf(users)];
   try {
-    const storage = await storages.resolve(backup.metadata.namespace, name, prefix);
-    succeeded(await storages.run({ kind: 'deleteBackup', storage, backup: pbmName }, hosts, DELETE_LIMIT));
-    if (attached) return null;
-    const { found } = succeeded(await storages.run({ kind: 'list', storage }, hosts, DELETE_LIMIT));
-    if (found.every(({ backups }) => backups.length === 0))
-      succeeded(await storages.run({ kind: 'purge', storage }, hosts, DELETE_LIMIT));
+    const storage = await storages.resolve(namespace, name, prefix);
+    const others = users.filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === prefix);
+    const folder = { storage, ...(hasSnapshots(others) && { snapshots: {} }) };
+    const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
+    const run = (command: StorageCommand): Promise<StorageResult> =>
+      storages.run(command, hosts, DELETE_LIMIT);
+    const deleted = await run({ kind: 'deleteBackup', storage, backup: pbmName, ...access });
+    // The repository goes with the last snapshot, even if its password is lost.
+    if (!attached && (deleted.ok || (access && !deleted.pending))) {
+      const { found } = succeeded(await run({ kind: 'list', ...folder }));
+      if (found.every(({ backups }) => backups.length === 0)) {
+        succeeded(await run({ kind: 'purge', ...folder }));
+        return null;
+      }
+    }
+    succeeded(deleted);
     return null;
   } catch (failure) {
     return asBelayError(failure).message;

@@ -7,6 +7,9 @@ import type { BackupStatus } from '../../plan/backup/types.ts';
 export const backupSpecOf = ({ spec }: StoredObject): Backup['spec'] => spec as Backup['spec'];
 export const backupStatusOf = ({ status }: StoredObject): Partial<BackupStatus> => status ?? {};
 
+export const hasSnapshots = (backups: readonly StoredObject[]): boolean =>
+  backups.some((backup) => backupSpecOf(backup).type === 'snapshot');
+
 /** The MongoDB that a Backup or Restore names. */
 export function databaseKeyOf(object: StoredObject): ObjectKey {
   const { name, namespace = object.metadata.namespace } = backupSpecOf(object).mongodbResourceRef;

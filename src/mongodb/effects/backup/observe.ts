@@ -77,6 +77,7 @@ export async function observeBackups(
       caPem: [...new Set(cas)].sort().join('\n'),
       ...storagePathsOf(deps, state, own),
       unsupportedHosts: hosts.filter((host) => host.backups !== 'supported').map(({ name }) => name),
+      hostsWithoutSnapshots: hosts.filter((host) => !host.snapshots).map(({ name }) => name),
       waitingTask:
         deps.gate?.waitingForBackup?.(
           state.replicaSets.map((set) => replicaSetKey(namespace, desired.name, set.name)),
@@ -129,6 +130,7 @@ async function observeStorage(
   return {
     location: storageLocation(folderOf(storageSpecOf(storage), prefix)),
     revision: await storages.revision(storage),
+    encrypted: storageSpecOf(storage).encryption !== undefined,
     checkedAt:
       observedGeneration === storage.metadata.generation && lastChecked !== undefined
         ? Date.parse(lastChecked)

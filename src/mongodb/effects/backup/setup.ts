@@ -8,7 +8,7 @@ import { detachedBackups } from './detachedBackups.ts';
 import { backupStatusOf, databaseKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { backupActivity, StorageChecks } from './storageChecks.ts';
-import { keySecretsOf, storageStatusOf } from './storages.ts';
+import { keySecretsOf, passwordSecretOf, storageStatusOf } from './storages.ts';
 
 export interface BackupEvents {
   secretChanged(name: string): void;
@@ -69,7 +69,9 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   });
   return {
     secretChanged: (name) =>
-      recheck((storage) => keySecretsOf(storage).some((secret) => secret.startsWith(name))),
+      recheck((storage) =>
+        [...keySecretsOf(storage), passwordSecretOf(storage)].some((secret) => secret?.startsWith(name)),
+      ),
     hostChanged: () => recheck((storage) => storageStatusOf(storage).phase === 'Pending'),
   };
 }

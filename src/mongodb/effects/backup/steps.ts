@@ -11,7 +11,7 @@ import type { Effect } from '../effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command } from '../steps/commands.ts';
 import { done, type EffectTable, type Work } from '../steps/work.ts';
-import { backupStatusOf, isBackupOf } from './objects.ts';
+import { backupStatusOf, hasSnapshots, isBackupOf } from './objects.ts';
 import { succeeded, usableOn } from './storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
@@ -19,6 +19,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
   pbmJob: async (work, { via, requestId, task }) =>
     command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
+  lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
   createBackup,
   adoptBackup,
@@ -60,7 +61,8 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         desired.platform,
         await storages.resolve(desired.namespace, task.config.storage, state.backupPrefix),
       );
-      return { kind: 'configure', storage, pitr: task.config.pitr, resync: task.resync };
+      const { config, resync, oplogOnly } = task;
+      return { kind: 'configure', storage, pitr: config.pitr, resync, ...(oplogOnly && { oplogOnly }) };
     }
     case 'addProfile':
       return {
@@ -72,10 +74,19 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         ),
       };
     case 'backup':
-      if (task.type === 'snapshot') throw new BelayError('Unsupported', 'snapshots are not available yet');
+      if (task.snapshot !== undefined) {
+        const { member: _, ...snapshot } = task.snapshot;
+        const repository = await storages.resolveRepository(
+          desired.namespace,
+          task.storage,
+          state.backupPrefix,
+        );
+        usableOn(desired.platform, repository.storage);
+        return { kind: 'snapshot', repository, ...snapshot };
+      }
       return {
         kind: 'backup',
-        type: task.type,
+        type: task.type === 'physical' ? task.type : 'logical',
         compression: task.compression,
         ...(task.profile ? { profile: task.storage } : {}),
       };
@@ -145,7 +156,8 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
   try {
     const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
     const hosts = state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])));
-    succeeded(await storages.run({ kind: 'purge', storage }, hosts));
+    const snapshots = hasSnapshots(backupsInFolder(work, name)) && { snapshots: {} };
+    succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, hosts));
   } catch (failure) {
     const { code, message } = asBelayError(failure);
     // A BackupStorage can only be deleted when it holds no backups.

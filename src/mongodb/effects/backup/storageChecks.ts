@@ -11,9 +11,9 @@ import type { StoredBackups } from '../../../protocol/pbm.ts';
 import { timeOf, timeText, wasCompleted } from '../../plan/backup/catalog.ts';
 import { rangeAfter } from '../../plan/backup/ranges.ts';
 import type { StorageFinding } from '../../plan/backup/types.ts';
-import { backupStatusOf, databaseKeyOf } from './objects.ts';
+import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
+import { dedicatedHostsOf, passwordSecretOf, storageStatusOf, succeeded } from './storages.ts';
 
 const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
@@ -86,7 +86,14 @@ export class StorageChecks implements Reconciler {
       phase: ready.status === 'True' ? 'Ready' : waiting ? 'Pending' : 'Failed',
       message: ready.message,
       conditions: [ready],
-      warnings: missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`],
+      warnings: [
+        ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
+        ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
+          ? [
+              'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
+            ]
+          : []),
+      ],
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       missing,
@@ -100,25 +107,35 @@ export class StorageChecks implements Reconciler {
   }
 
   async #list(
-    { metadata }: StoredObject,
+    object: StoredObject,
     backups: readonly StoredObject[],
     now: Millis,
   ): Promise<readonly Listing[]> {
     const { storages, backupIndex, informer } = this.#deps;
+    const { metadata } = object;
+    const password = await storages.passwordRevision(object);
     const dedicated = dedicatedHostsOf(backupIndex.usersOf(metadata));
     const listings = new Map<string, Listing>();
     for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
       const inputs = JSON.stringify([
         metadata.generation,
         metadata.annotations,
+        password,
         expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
         expected[0] && backupActivity(informer.get(databaseKeyOf(expected[0]))),
       ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
         const storage = await storages.resolve(metadata.namespace, metadata.name, folder);
+        const snapshots = hasSnapshots(expected) && {
+          snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
+        };
         const { found } = succeeded(
-          await storages.run({ kind: 'list', storage }, [...hostsOf(expected), ...dedicated], LIST_LIMIT),
+          await storages.run(
+            { kind: 'list', storage, ...snapshots },
+            [...hostsOf(expected), ...dedicated],
+            LIST_LIMIT,
+          ),
         );
         listing = {
           inputs,

@@ -117,6 +117,13 @@ export class Storages {
     return { password: await this.#key(secret), storage: await this.resolve(namespace, name, folder) };
   }
 
+  /** The `snapshots` of a storage command. It has no password if the storage or its Secret lacks one. */
+  async snapshotAccess(namespace: string, name: string): Promise<NonNullable<StorageCommand['snapshots']>> {
+    const secret = passwordSecretOf(await this.#object(namespace, name));
+    const password = secret === null ? null : await this.#secrets.password(secret);
+    return password === null ? {} : { password };
+  }
+
   async #object(namespace: string, name: string): Promise<StoredObject> {
     const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
     if (object !== null) return object;
@@ -142,6 +149,12 @@ export class Storages {
     return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
   }
 
+  /** Changes with the password of the snapshots; null without one. */
+  async passwordRevision(storage: StoredObject): Promise<string | null> {
+    const secret = passwordSecretOf(storage);
+    return secret === null ? null : this.#secrets.fingerprint(secret);
+  }
+
   /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are gone. */
   async run(
     command: StorageCommand,
@@ -151,6 +164,8 @@ export class Storages {
     const usable = this.#agents
       .hosts()
       .filter(({ connected, facts }) => connected && facts.backups === 'supported')
+      .filter(({ facts }) => facts.snapshots || command.snapshots === undefined)
+      .sort((a, b) => Number(b.facts.snapshots ?? false) - Number(a.facts.snapshots ?? false))
       .map(({ facts }) => facts.name);
     const host =
       usable.find((name) => preferred.includes(name)) ??

@@ -1,5 +1,7 @@
 /** Reports the live settings that affect availability, and those that differ from the spec. */
+
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { snapshotMember } from '../backup/state.ts';
 import { latestConfigOf, type MemberView, replicaSetOf } from '../interpret.ts';
 import { memberHost } from '../topology.ts';
 import type { State } from '../types.ts';
@@ -58,7 +60,9 @@ export function driftWarnings(state: State, all: readonly MemberView[]): readonl
   return state.replicaSets.flatMap(({ name }) => {
     const view = all.find((v) => v.member.replicaSet === name);
     if (view === undefined) return [];
-    const locked = replicaSetOf(view, all).members.filter((m) => m.fsyncLocked);
+    const locked = replicaSetOf(view, all).members.filter(
+      (m) => m.fsyncLocked && m.name !== snapshotMember(state),
+    );
     return [
       ...unmanagedWarnings(state, view, all),
       ...settingsWarnings(view, all),

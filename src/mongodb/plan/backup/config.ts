@@ -3,8 +3,9 @@ import { equalValues } from '../../../base/equal.ts';
 import { MINUTE } from '../../../base/units.ts';
 import type { PlannerInput } from '../planner.ts';
 import { retryOf } from '../state.ts';
-import { backupsOf, hasBase, storageOf } from './catalog.ts';
+import { backupsOf, hasBase, mainBackups, storageOf } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { isSnapshot, savesOplogOnly } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from './types.ts';
 
@@ -29,22 +30,33 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null) return null;
   if (inventory.profiles.includes(policy.storage)) return { kind: 'removeProfile', name: policy.storage };
+  const oplogOnly = savesOplogOnly(input);
   const config: PbmConfig = {
     storage: policy.storage,
     revision: storage.revision,
     pitr: {
-      enabled: policy.pitr && hasBase(input),
+      enabled: oplogOnly || (policy.pitr && hasBase(input)),
       oplogSpanMin: policy.oplogSpan / MINUTE,
       compression: policy.compression,
     },
+    ...(oplogOnly && { oplogOnly }),
   };
   const { applied } = backupState(input.state);
   const emptied = wasEmptied(input, policy.storage);
   // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
   const resync =
     applied?.config.revision !== config.revision || inventory.storage !== storage.location || emptied;
-  const drifted = resync || inventory.pitr.enabled !== config.pitr.enabled;
-  return drifted || !equalValues(applied?.config, config) ? { kind: 'configure', config, resync } : null;
+  const { enabled, running, needsBase } = inventory.pitr;
+  const drifted = resync || enabled !== config.pitr.enabled || (oplogOnly && needsBase && !running);
+  if (!drifted && equalValues(applied?.config, config)) return null;
+  return { kind: 'configure', config, resync, ...(oplogOnly && { oplogOnly: oplogStart(input) }) };
+}
+
+function oplogStart(input: PlannerInput): { readonly restart: boolean; readonly base?: string } {
+  const { coveredRestore } = backupState(input.state);
+  const last = hasBase(input) ? mainBackups(input).at(-1) : undefined;
+  const base = last && !isSnapshot(last) ? last.status.pbmName : undefined;
+  return { restart: (input.state.restore?.restoredAt ?? null) !== coveredRestore, ...(base && { base }) };
 }
 
 function wasEmptied(input: PlannerInput, storage: string): boolean {

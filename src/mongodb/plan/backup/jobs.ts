@@ -6,13 +6,14 @@ import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
 import { succeededStatus, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
-import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import { lockObstacle } from './snapshots.ts';
+import { backupState, FAILED_JOB, snapshotMember, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 
 /** A job that no agent reports for this long has failed. */
 const SILENCE_LIMIT: Millis = 5 * MINUTE;
 
-type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup'>;
+type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
 
 /** From the member that runs the job or, if that is unreachable, from the primary's list of backups. */
 export function reportOf(input: PlannerInput, job: RunningJob): JobReport | undefined {
@@ -26,19 +27,34 @@ export function reportOf(input: PlannerInput, job: RunningJob): JobReport | unde
   );
 }
 
+/** Why the member of a snapshot may not be locked now. */
+function lockWait(input: PlannerInput, { via }: RunningJob): string | null {
+  const view = input.all.find(({ member }) => member.name === via);
+  return view === undefined ? `${via} was removed` : lockObstacle(input, view);
+}
+
 export function followJob(input: PlannerInput): State {
   const { state, desired, now } = input;
   const known = backupState(state).job;
   if (known === null) return state;
   const report = reportOf(input, known);
-  const failed = input.all.find(({ facts }) => facts?.pbm?.agent === 'failed');
+  const ofPbm = snapshotMember(state) === null;
+  const failed = input.all.find(({ facts }) => ofPbm && facts?.pbm?.agent === 'failed');
   const job: RunningJob = {
     ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
     ...known,
     ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
+    ...(known.locked && report?.progress?.stage === 'confirming' && { locked: false }),
+    ...(report?.progress && {
+      lockWait: report.progress.stage === 'awaitingLock' ? lockWait(input, known) : null,
+    }),
     silentSince: report === undefined ? (known.silentSince ?? now) : null,
   };
-  if (report !== undefined && report.state !== 'running') return endJob(state, job, report, now);
+  if (report !== undefined && report.state !== 'running') {
+    // The agent does not know why it was never allowed to lock.
+    const reason = report.state === 'failed' && known.lockWait ? `; ${known.lockWait}` : '';
+    return endJob(state, job, { ...report, message: report.message + reason }, now);
+  }
   if (desired.deleting !== null)
     return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
   if (now - (job.silentSince ?? now) < SILENCE_LIMIT) return withBackup(state, { job });
@@ -76,6 +92,7 @@ export const startedStatus = (job: RunningJob, task: BackupTask): Partial<Backup
   ...task.provenance,
   storage: task.storage,
   startedAt: timeText(job.startedAt),
+  ...(task.snapshot && { pbmName: task.snapshot.name }),
   ...(job.pbmName === undefined ? {} : { pbmName: job.pbmName }),
 });
 

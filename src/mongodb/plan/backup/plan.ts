@@ -24,6 +24,7 @@ import {
 } from './queue.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
+import { snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 
@@ -101,7 +102,10 @@ function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
     if (backup === undefined || backup.cancelRequested || backup.deleting)
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
-  const lost = reportOf(input, job) === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
+  const report = reportOf(input, job);
+  if (report?.progress?.stage === 'awaitingLock' && !job.lockWait)
+    return [{ kind: 'lockSnapshot', member: via, requestId, resend: job.locked === true }];
+  const lost = report === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
   return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
 }
 
@@ -119,7 +123,8 @@ function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[
     );
   if (task === undefined) return [];
   const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : input.now}`;
-  return [{ kind: 'pbmJob', via, requestId, task, resend: false }];
+  const member = task.kind === 'backup' ? task.snapshot?.member : undefined;
+  return [{ kind: 'pbmJob', via: member ?? via, requestId, task, resend: false }];
 }
 
 /** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
@@ -166,7 +171,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       name,
       role,
       ...(shardIndex === null ? {} : { shardIndex }),
-      ...(backup.spec.type === 'physical' && {
+      ...(backup.spec.type !== 'logical' && {
         fileLayout: fileLayoutOf(componentOf(desired, { role, shardIndex })?.mongodConfig),
       }),
     }));
@@ -191,5 +196,6 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       destination: storageOf(input, storage)?.location ?? '',
     },
     balancerWasOn: switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full',
+    ...snapshotTask(input, backup),
   };
 }

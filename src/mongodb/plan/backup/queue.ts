@@ -12,6 +12,7 @@ import { definitionOf, disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle } from './goals.ts';
+import { isSnapshot, snapshotWait } from './snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, Obstacle } from './types.ts';
 
@@ -93,5 +94,7 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
   const task = backupState(input.state).job?.task;
   if (task?.kind === 'backup') return `waiting for backup ${task.name}`;
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
-  return (databaseObstacle(input) ?? configObstacle(input, storageNameOf(input, backup)))?.message ?? null;
+  const storage = storageNameOf(input, backup);
+  const obstacle = databaseObstacle(input) ?? configObstacle(input, storage);
+  return obstacle?.message ?? (isSnapshot(backup) ? snapshotWait(input, storage) : null);
 }

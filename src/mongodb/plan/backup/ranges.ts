@@ -64,7 +64,7 @@ export function restorableRanges(input: PlannerInput): readonly Range[] {
     const { restorableUntil: to, rangeEndReason: endReason } = rangeEndOf(input, backup);
     const { restoreTo: from = '', featureCompatibilityVersion = fcv } = backup.status;
     if (to === undefined) continue;
-    const cloneOnly = fcv != null && featureCompatibilityVersion !== fcv;
+    const cloneOnly = backup.spec.type !== 'snapshot' && fcv != null && featureCompatibilityVersion !== fcv;
     const range = { from, to, ...(endReason && { endReason }), ...(cloneOnly && { cloneOnly }) };
     const last = ranges.at(-1);
     if (last === undefined || timeOf(from) > timeOf(last.to) || last.cloneOnly !== range.cloneOnly)

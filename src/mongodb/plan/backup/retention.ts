@@ -14,6 +14,7 @@ import {
 } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { rangeEndOf } from './ranges.ts';
+import { isSnapshot, outdatedAgent } from './snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, PbmTask } from './types.ts';
 
@@ -112,5 +113,6 @@ export function oplogPruning(input: PlannerInput): PbmTask | null {
   // The oplog begins with the writes made during its base backup.
   if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
   if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
-  return { kind: 'deletePitr', olderThan };
+  if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
+  return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
 }

@@ -10,12 +10,14 @@ import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } f
 import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
+import { prefersSnapshots, snapshotWait } from './snapshots.ts';
 import { backupState, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
 
 /** The first base backup and three replacements. */
 export const BASE_ATTEMPTS = 4;
 const BASE_RETRY: Millis = MINUTE;
+const BASE_SNAPSHOT_WAIT: Millis = 5 * MINUTE;
 /** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
 export const SLICING_START: Millis = 3 * MINUTE;
 
@@ -96,17 +98,27 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
       : [{ kind: 'createBackup', name: backupName(input, name, due.next), schedule: name, type, storage }];
   });
   if (scheduled.length > 0 || !isBaseDue(input, policy.storage)) return scheduled;
+  const type = baseType(input, policy.storage);
+  if (type === null) return [];
   const name = backupName(input, BASE_SCHEDULE, now);
   return [
     {
       kind: 'createBackup',
       name,
       schedule: BASE_SCHEDULE,
-      type: 'logical',
+      type,
       storage: policy.storage,
       ...(!needsBase(input) && { renewal: true }),
     },
   ];
+}
+
+/** A logical backup takes the place of a snapshot that keeps failing or cannot start. Null while it may yet start. */
+function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' | null {
+  const { since = 0, attempts = 0 } = backupState(input.state).base ?? {};
+  if (!prefersSnapshots(input) || attempts >= BASE_ATTEMPTS / 2) return 'logical';
+  if (snapshotWait(input, storage) === null) return 'snapshot';
+  return input.now - since < BASE_SNAPSHOT_WAIT ? null : 'logical';
 }
 
 function isBaseDue(input: PlannerInput, storage: string): boolean {

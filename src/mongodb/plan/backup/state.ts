@@ -41,12 +41,19 @@ export function runningBackup({ backup }: State): string | null {
   return task.kind === 'backup' ? task.name : `job ${task.kind}`;
 }
 
+/** The member whose files the running snapshot copies. */
+export function snapshotMember({ backup }: State): string | null {
+  const task = backup?.job?.task;
+  return task?.kind === 'backup' ? (task.snapshot?.member ?? null) : null;
+}
+
 /** The retry action of a job that the agent accepted and that then failed. */
 export const FAILED_JOB = 'pbmTask';
 
 const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_JOB>([
   'pbmGoal',
   'pbmJob',
+  'lockSnapshot',
   'cancelBackup',
   'createBackup',
   'adoptBackup',

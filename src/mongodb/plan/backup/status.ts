@@ -25,7 +25,8 @@ import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
-import { backupState, isBackupAction } from './state.ts';
+import { isSnapshot, outdatedAgent, snapshotRefusal } from './snapshots.ts';
+import { backupState, isBackupAction, snapshotMember } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 
 const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {
@@ -56,10 +57,14 @@ export const backupStatuses = (input: PlannerInput, plan: Plan): readonly Backup
 function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
   const { job } = backupState(input.state);
   if (job?.task.kind === 'backup' && job.task.uid === backup.uid) {
-    const progress = reportOf(input, job)?.message ?? `waiting for a report from the agent of ${job.via}`;
+    const report = reportOf(input, job);
+    const stage = report?.message ?? `waiting for a report from the agent of ${job.via}`;
+    const progress = job.lockWait ? `${stage}: ${job.lockWait}` : stage;
+    const { doneBytes = 0, totalBytes = 0 } = report?.progress ?? {};
     return {
       ...startedStatus(job, job.task),
       state: 'Running',
+      ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
       message: backup.cancelRequested ? `cancelling: ${progress}` : progress,
     };
   }
@@ -77,7 +82,7 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
 
 function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
   if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (bypassesPbm(input, backup)) return null;
+  if (isSnapshot(backup) || bypassesPbm(input, backup)) return null;
   if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
     return null;
   const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
@@ -92,9 +97,11 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const running = activeBackup(input, plan.backup?.steps ?? []);
   if (input.desired.backup === undefined && running === null) return {};
   const last = goodBackups(input).at(-1);
+  const member = snapshotMember(input.state);
   return {
     backup: {
       ...(running === null ? {} : { running }),
+      ...(member === null ? {} : { member }),
       ...(last?.status.restoreTo === undefined
         ? {}
         : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
@@ -152,7 +159,12 @@ function policyObstacle(input: PlannerInput): Obstacle | null {
   const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
   const obstacle =
     configObstacle(input, main) ??
-    schedules.flatMap(({ storage = main }) => storageObstacle(input, storage) ?? [])[0];
+    schedules.flatMap(
+      ({ storage = main, type }) =>
+        storageObstacle(input, storage) ??
+        (type === 'snapshot' ? (snapshotRefusal(input, storage) ?? outdatedAgent(input)) : null) ??
+        [],
+    )[0];
   if (obstacle !== undefined) return obstacle;
   const unsupported = pbmPolicyRefusal(input);
   if (unsupported !== null) return { reason: 'PbmTooOld', message: unsupported };
@@ -202,7 +214,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
 }
 
 /** Reasons of BackupReady that need an operator's attention. */
-const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm)/;
+const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm|SnapshotRefused)/;
 
 export function backupEvents(
   input: PlannerInput,

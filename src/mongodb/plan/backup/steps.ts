@@ -1,4 +1,6 @@
+import { MINUTE } from '../../../base/units.ts';
 import type { PbmFacts } from '../../../protocol/pbm.ts';
+import { SNAPSHOT_LOCK_LIMIT } from '../../../protocol/snapshot.ts';
 import type { StepOf } from '../decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../guard.ts';
 import { views } from '../interpret.ts';
@@ -21,6 +23,7 @@ import { inventoryOf } from './goals.ts';
 import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
+import { lockObstacle } from './snapshots.ts';
 import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
 
@@ -40,6 +43,14 @@ const sceneOf = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
 
 const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
   resend ? state : withBackup(state, { job: null });
+
+function withLocked(state: State, locked: boolean): State {
+  const { job } = backupState(state);
+  return withBackup(state, { job: job && { ...job, locked } });
+}
+
+const withoutUnsentLock = (state: State, { resend }: StepOf<'lockSnapshot'>): State =>
+  resend ? state : withLocked(state, false);
 
 export const BACKUP_STEPS: StepTable<BackupStep> = {
   pbmGoal: {
@@ -61,6 +72,19 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
           }),
     onCancel: withoutUnsentJob,
     onFailure: withoutUnsentJob,
+  },
+  lockSnapshot: {
+    ...COMMON,
+    target: memberTarget,
+    guard: guardLock,
+    conflicts: { ...NO_CONFLICTS, locksHeld: ({ backup }) => (backup?.job?.locked ? [backup.job.via] : []) },
+    // The agent unlocks at once if another member fails, so one that is already down need not prevent a snapshot.
+    disruptions: ({ member }) => [
+      { member, why: 'fsyncLock for a snapshot', mode: 'weak', duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE },
+    ],
+    onIntent: (state) => withLocked(state, true),
+    onCancel: withoutUnsentLock,
+    onFailure: withoutUnsentLock,
   },
   cancelBackup: {
     ...COMMON,
@@ -112,6 +136,13 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     },
   },
 };
+
+function guardLock({ member }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
+  const plannerInput = sceneOf(input);
+  const view = plannerInput.all.find((one) => one.member.name === member);
+  const obstacle = view === undefined ? `${member} was removed` : lockObstacle(plannerInput, view);
+  return obstacle === null ? null : refuse('WouldInterrupt', obstacle);
+}
 
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;

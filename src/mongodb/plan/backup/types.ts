@@ -1,7 +1,8 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../model/index.ts';
-import type { PbmBackup } from '../../../protocol/pbm.ts';
 import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
+import type { PbmBackup, PbmJob } from '../../../protocol/pbm.ts';
+import type { SnapshotSource } from '../../../protocol/snapshot.ts';
 import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
@@ -33,6 +34,8 @@ export interface ObservedStorage {
   readonly location: string;
   /** Changes with the spec and the credentials. */
   readonly revision: string;
+  /** It names a password for snapshots. */
+  readonly encrypted?: boolean;
   /** When the last check of the current spec began; null before the first. */
   readonly checkedAt: Millis | null;
   readonly problem: Obstacle | null;
@@ -56,6 +59,7 @@ export interface ObservedBackups {
   readonly storagePaths?: readonly string[];
   /** Hosts whose agents cannot run PBM. */
   readonly unsupportedHosts: readonly string[];
+  readonly hostsWithoutSnapshots?: readonly string[];
   /** A maintenance task that was refused because of a backup and still waits. */
   readonly waitingTask: string | null;
 }
@@ -64,15 +68,19 @@ export interface PbmConfig {
   readonly storage: string;
   readonly revision: string;
   readonly pitr: { readonly enabled: boolean; readonly oplogSpanMin: number; readonly compression: string };
+  readonly oplogOnly?: true;
 }
 
 /** A PBM job without its secrets, as it is stored. */
 export type PbmTask =
-  | { readonly kind: 'configure'; readonly config: PbmConfig; readonly resync: boolean }
+  | ({ readonly kind: 'configure'; readonly config: PbmConfig; readonly resync: boolean } & Pick<
+      Extract<PbmJob, { kind: 'configure' }>,
+      'oplogOnly'
+    >)
   | { readonly kind: 'addProfile'; readonly name: string; readonly revision: string }
   | { readonly kind: 'removeProfile'; readonly name: string }
   | { readonly kind: 'deleteBackup'; readonly name: string }
-  | { readonly kind: 'deletePitr'; readonly olderThan: Millis }
+  | { readonly kind: 'deletePitr'; readonly olderThan: Millis; readonly snapshot?: true }
   | BackupTask;
 
 export interface BackupTask {
@@ -87,6 +95,16 @@ export interface BackupTask {
   readonly provenance: Pick<BackupStatus, 'source' | 'prefix' | 'destination'>;
   /** PBM stops the balancer during a backup, and leaves it stopped if pbm-agent dies. */
   readonly balancerWasOn: boolean;
+  readonly snapshot?: SnapshotTask;
+}
+
+/** See `SnapshotJob`. */
+export interface SnapshotTask {
+  readonly name: string;
+  readonly member: string;
+  readonly source: SnapshotSource;
+  readonly interrupts: boolean;
+  readonly readData: boolean;
 }
 
 export interface RunningJob {
@@ -96,6 +114,10 @@ export interface RunningJob {
   readonly startedAt: Millis;
   readonly pbmName?: string;
   readonly cancelSent?: true;
+  /** The member of a snapshot is, or may soon be, under `fsyncLock`. It keeps its maintenance lock meanwhile. */
+  readonly locked?: boolean;
+  /** Why a snapshot that is ready for its lock does not get it. */
+  readonly lockWait?: string | null;
   /** The first failure of a pbm-agent during the job. PBM itself only notices a missing heartbeat. */
   readonly agentFailure?: string;
   /** Since when no agent has reported the job. */
@@ -164,6 +186,12 @@ export type BackupStep =
       readonly requestId: string;
       readonly task: PbmTask;
       /** An earlier send may have reached the agent. */
+      readonly resend: boolean;
+    }
+  | {
+      readonly kind: 'lockSnapshot';
+      readonly member: string;
+      readonly requestId: string;
       readonly resend: boolean;
     }
   | { readonly kind: 'cancelBackup'; readonly via: string; readonly requestId: string }

@@ -13,6 +13,7 @@ import { bypassesPbm } from './config.ts';
 import { followJob, withResult } from './jobs.ts';
 import { queueReason, waitedFor } from './queue.ts';
 import { updateBase, updateSchedules } from './schedules.ts';
+import { isSnapshot, snapshotRefusal } from './snapshots.ts';
 import { backupState, isBackupAction, withBackup } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
@@ -103,6 +104,8 @@ function earlyResult(input: PlannerInput, backup: BackupRequest): Partial<Backup
   const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
   if (unsupported !== null) return { state: 'Failed', message: unsupported };
   const name = storageNameOf(input, backup);
+  const refusal = isSnapshot(backup) ? snapshotRefusal(input, name) : null;
+  if (refusal !== null) return { state: 'Failed', message: refusal.message };
   const storage = storageOf(input, name);
   if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)
     return { state: 'Failed', message: `BackupStorage ${name}: ${storage.problem.message}` };

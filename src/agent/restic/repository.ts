@@ -1,0 +1,114 @@
+/** Creates, checks and prunes a database's restic repository. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Restic, ResticError, type ResticMessage, type ResticRun, runRestic } from './cli.ts';
+
+/** The lock of a process that was killed on another host is stale after 30 minutes. */
+const LOCK_WAIT: Millis = 35 * MINUTE;
+const LOCK_RETRY: Millis = 5 * SECOND;
+
+export const hasFailed = (error: unknown, kind: ResticError['kind']): error is ResticError =>
+  error instanceof ResticError && error.kind === kind;
+
+interface UnlockedRun extends ResticRun {
+  /** How long to wait for another process's lock. */
+  readonly lockWait?: Millis;
+  readonly onWait?: () => void;
+}
+
+/** Like `runRestic`, but removes stale locks and waits for the others. */
+export async function runUnlocked(
+  restic: Restic,
+  args: readonly string[],
+  { lockWait = LOCK_WAIT, onWait, ...run }: UnlockedRun,
+): Promise<readonly ResticMessage[]> {
+  const { signal } = run;
+  const deadline = performance.now() + lockWait;
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await runRestic(restic, args, run);
+    } catch (error) {
+      if (!hasFailed(error, 'locked') || (attempt > 0 && performance.now() >= deadline)) throw error;
+    }
+    if (attempt > 0) {
+      onWait?.();
+      await sleep(LOCK_RETRY, undefined, { signal });
+    }
+    await runRestic(restic, ['unlock'], { signal });
+  }
+}
+
+/** Null if the repository is intact; otherwise the packs whose content has changed. */
+async function check(
+  restic: Restic,
+  readData: boolean,
+  signal: AbortSignal,
+): Promise<readonly string[] | null> {
+  const summaries: ResticMessage[] = [];
+  const args = ['check', '--no-lock', ...(readData ? ['--read-data'] : [])];
+  try {
+    await runRestic(restic, args, { signal, onMessage: (message) => summaries.push(message) });
+    return null;
+  } catch (error) {
+    const summary = summaries.at(-1);
+    if (!hasFailed(error, 'failed') || !summary?.['num_errors']) throw error;
+    return (summary['broken_packs'] as readonly string[] | null) ?? [];
+  }
+}
+
+/**
+ * Removes lost and damaged data from the index, so that the next snapshot stores it again. Returns false if the
+ * repository was intact. Without `readData`, only the existence and size of the packs are checked.
+ */
+export async function repairRepository(
+  restic: Restic,
+  readData: boolean,
+  run: UnlockedRun,
+): Promise<boolean> {
+  const broken = await check(restic, readData, run.signal);
+  if (broken === null) return false;
+  await runUnlocked(restic, ['repair', 'index'], run);
+  if (broken.length === 0) return true;
+  // restic leaves a copy of each pack in its working directory.
+  const cwd = await mkdtemp(join(restic.workDirectory, 'packs-'));
+  await runUnlocked(restic, ['repair', 'packs', ...broken], { ...run, cwd }).finally(() =>
+    rm(cwd, { recursive: true, force: true }),
+  );
+  return true;
+}
+
+/** The short ids of the snapshots that cannot be restored in full. Throws if the repository is in use and looks damaged. */
+export async function damagedSnapshots(restic: Restic, signal: AbortSignal): Promise<readonly string[]> {
+  if (!(await repairRepository(restic, false, { signal, lockWait: 0 }))) return [];
+  const damaged: string[] = [];
+  let current = '';
+  const onText = (line: string): void => {
+    current = /^snapshot (\w+) of /.exec(line)?.[1] ?? current;
+    if (/^would (save new|delete empty) snapshot/.test(line)) damaged.push(current);
+  };
+  await runRestic(restic, ['repair', 'snapshots', '--dry-run', '--no-lock'], { signal, onText });
+  return damaged;
+}
+
+/** Forgets the snapshots that have all of these tags. Their data stays until the next prune. */
+export const forget = (restic: Restic, tags: readonly string[], signal: AbortSignal): Promise<unknown> =>
+  runUnlocked(restic, ['forget', `--tag=${tags.join()}`, '--unsafe-allow-remove-all'], {
+    signal,
+    lockWait: 0,
+  });
+
+/** Deletes the data that no snapshot uses. */
+export async function prune(restic: Restic, signal: AbortSignal): Promise<void> {
+  const run = { signal, lockWait: 0 };
+  try {
+    await runUnlocked(restic, ['prune'], run);
+  } catch (error) {
+    if (!hasFailed(error, 'failed') || error.killed) throw error;
+    // restic refuses while a snapshot is damaged. Deleting that one frees the space.
+    if ((await damagedSnapshots(restic, signal)).length > 0) return;
+    // A full storage has no room for repacking.
+    await runUnlocked(restic, ['prune', '--max-repack-size=0'], run);
+  }
+}
