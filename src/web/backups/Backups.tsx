@@ -204,6 +204,9 @@ const canUndo = ({ metadata, status }: Restore, all: readonly Restore[]): boolea
   Date.parse(status?.undoUntil ?? '') > Date.now() &&
   !all.some((other) => other.spec.undo === metadata.name && other.status?.state !== 'Failed');
 
+const canCancel = ({ status }: Restore): boolean =>
+  status?.state === 'Waiting' || status?.stage === 'prepareData';
+
 function History({ database, drills }: DatabaseProps & { drills: readonly RestoreDrill[] }): ReactNode {
   const { edit, operate } = useRights(database);
   const [job, setJob] = useState<Job>();
@@ -216,6 +219,7 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
       jobOf('RestoreDrill', database.metadata, settings),
     ),
   );
+  const cancel = useAction(({ metadata }: Restore) => deleteObject('restores', metadata));
   const mayDrill =
     database.status?.backup?.lastSuccessful !== undefined &&
     !drills.some(({ status }) => isActive(status?.state));
@@ -230,7 +234,7 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
         )
       }
     >
-      <Failure error={drill.error} />
+      <Failure error={drill.error ?? cancel.error} />
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
       <Loaded query={restores}>
         {({ items }) => (
@@ -260,19 +264,23 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
                 operate &&
                 ((row) =>
                   row.kind === 'Restore' &&
-                  canUndo(row, items) && (
-                    <SmallButton
-                      onClick={() =>
-                        setJob({
-                          title: `Undo ${row.metadata.name} on ${database.metadata.namespace}/${database.metadata.name}`,
-                          kind: 'Restore',
-                          spec: { undo: row.metadata.name },
-                        })
-                      }
-                    >
-                      Undo…
-                    </SmallButton>
-                  )),
+                  (canCancel(row) ? (
+                    <SmallButton onClick={() => cancel.mutate(row)}>Cancel</SmallButton>
+                  ) : (
+                    canUndo(row, items) && (
+                      <SmallButton
+                        onClick={() =>
+                          setJob({
+                            title: `Undo ${row.metadata.name} on ${database.metadata.namespace}/${database.metadata.name}`,
+                            kind: 'Restore',
+                            spec: { undo: row.metadata.name },
+                          })
+                        }
+                      >
+                        Undo…
+                      </SmallButton>
+                    )
+                  ))),
             }}
           />
         )}

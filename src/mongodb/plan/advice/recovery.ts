@@ -109,7 +109,7 @@ interface RestorePoint {
   readonly backup: string;
   readonly time: Millis;
   readonly replaysOplog: boolean;
-  /** Absent for a physical backup, which brings its own. */
+  /** Absent for a snapshot or physical backup, which brings its own. */
   readonly fcv: string | undefined;
 }
 
@@ -122,7 +122,7 @@ const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
     .map((backup) => {
       const taken = timeOf(backup.status.restoreTo);
       const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));
-      const fcv = backup.spec.type === 'physical' ? undefined : backup.status.featureCompatibilityVersion;
+      const fcv = backup.spec.type === 'logical' ? backup.status.featureCompatibilityVersion : undefined;
       return { backup: backup.name, time, replaysOplog: time > taken, fcv };
     })
     .sort((a, b) => a.time - b.time)

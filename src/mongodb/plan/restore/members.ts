@@ -116,16 +116,32 @@ export function openingPending(input: PlannerInput, restore: ActiveRestore): str
   return retry?.message ?? (failed ? notStarted(input, failed) : `waiting for a primary of ${set.name}`);
 }
 
+/** The members with prepared data that are known not to start. One whose agent is silent may be running on it. */
+function failedToOpen(
+  input: PlannerInput,
+  restore: ActiveRestore,
+): { failed: readonly MemberView[]; all: boolean } {
+  const prepared = participants(input, restore).filter(({ member }) => member.data?.existing);
+  const over = input.state.restore?.reopening !== undefined && stillStarting(input, restore) === undefined;
+  const failed = over ? prepared.filter((view) => view.facts !== null && !hasStarted(input, view)) : [];
+  return { failed, all: failed.length === prepared.length };
+}
+
+/** Null while any member may open the prepared data. */
+export function openingFailure(input: PlannerInput, restore: ActiveRestore): string | null {
+  const { failed, all } = failedToOpen(input, restore);
+  return all && failed[0] !== undefined ? notStarted(input, failed[0]) : null;
+}
+
 /** Takes the members that do not start out of the prepared config, whose majority they may be. Null if there are none. */
-export function withoutLateMembers(input: PlannerInput, restore: ActiveRestore): State | null {
+export function withoutFailedMembers(input: PlannerInput, restore: ActiveRestore): State | null {
   const [set] = input.state.restore?.reopening ?? [];
-  if (set === undefined || stillStarting(input, restore) !== undefined) return null;
-  const members = participants(input, restore);
-  const late = members.filter((view) => !hasStarted(input, view)).map(({ member }) => member);
-  if (late.length === 0 || late.length === members.length) return null;
-  const leftOut = [...(restore.leftOut ?? []), ...late.map(({ name }) => name)];
-  const gone = [...set.gone, ...late.flatMap((member) => memberHost(member) ?? [])];
-  return withRestore(withActive(input.state, { leftOut }), { reopening: [{ ...set, gone }] });
+  const { failed } = failedToOpen(input, restore);
+  if (set === undefined || failed.length === 0) return null;
+  const leftOut = [...(restore.leftOut ?? []), ...failed.map(({ member }) => member.name)];
+  const warnings = [...(restore.warnings ?? []), ...failed.map((view) => notStarted(input, view))];
+  const gone = [...set.gone, ...failed.flatMap(({ member }) => memberHost(member) ?? [])];
+  return withRestore(withActive(input.state, { leftOut, warnings }), { reopening: [{ ...set, gone }] });
 }
 
 /** The member that initiates a replica set. */

@@ -6,7 +6,14 @@ import { type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { Desired, Observed, State } from '../types.ts';
 import { expireKeptData, safetySource, withKeptData } from './kept.ts';
-import { awaitsLostHosts, hasStarted, participants, unopenedSet, withoutLateMembers } from './members.ts';
+import {
+  awaitsLostHosts,
+  hasStarted,
+  openingFailure,
+  participants,
+  unopenedSet,
+  withoutFailedMembers,
+} from './members.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -85,11 +92,10 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (restore.stage === 'verifyBackup' && !isNeeded(restore.stage, restore, input))
     return nextStage(input, restore, restore.stage);
-  const preparation = preparationOf(state, restore.uid);
-  const failure = restore.stage === 'loadSnapshot' && preparation ? preparationFailure(preparation) : null;
+  const failure = snapshotFailure(input, restore);
   if (failure !== null) return fail(input, restore, failure, false);
   const moved =
-    (restore.stage === 'openSnapshot' ? withoutLateMembers(input, restore) : null) ??
+    (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
     (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
     adoptStartedJob(input, restore) ??
     (STAGES[restore.stage].job ? followJob(input, restore) : null);
@@ -99,6 +105,12 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
   return STAGES[restore.stage].job || openTasks(input, restore).length > 0
     ? state
     : nextStage(input, restore, restore.stage);
+}
+
+function snapshotFailure(input: PlannerInput, restore: ActiveRestore): string | null {
+  if (restore.stage === 'openSnapshot') return openingFailure(input, restore);
+  const preparation = preparationOf(input.state, restore.uid);
+  return restore.stage === 'loadSnapshot' && preparation ? preparationFailure(preparation) : null;
 }
 
 const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] => ({

@@ -1,0 +1,64 @@
+/** Storages with a password, and observations of snapshot restores. */
+import { globSync, readdirSync } from 'node:fs';
+import { Backups, documentOf } from './backups.ts';
+import type { Database, Fields } from './database.ts';
+import { pbmEnvironment } from './pbm.ts';
+import { commandOf, Stack } from './stack.ts';
+
+export const PASSWORD = 'correct horse battery staple';
+export const ENCRYPTION = { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } };
+
+export const passwordSecret = (password = PASSWORD): Fields => ({
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name: 'snapshots' },
+  stringData: { password },
+});
+
+/** With a snapshot schedule, base backups are snapshots too. It is due once in four years. */
+export const snapshotPolicy = (storage: string, pitr: boolean): Fields => ({
+  backup: {
+    storage,
+    pitr: { enabled: pitr, oplogSpan: '3s' },
+    schedules: [{ name: 'rare', cron: '0 0 29 2 *', type: 'snapshot' }],
+  },
+});
+
+/** The BackupStorage is a directory named `disk`. */
+export async function startWithPassword(agents: readonly string[] = ['local']): Promise<Stack> {
+  const stack = await Stack.start({ agents, env: await pbmEnvironment() });
+  await stack.apply(passwordSecret());
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),
+  );
+  return stack;
+}
+
+/** Waits for a successful backup that began after `since`, and returns its name. */
+export async function nextBackup(db: Database, since = 0): Promise<string> {
+  const { lastSuccessful } = await new Backups(db).untilSummary(
+    (summary) => summary.running === undefined && Date.parse(summary.lastSuccessful?.restoreTo ?? '') > since,
+  );
+  return lastSuccessful?.name ?? '';
+}
+
+/** For each member, the number of initial syncs since it started. */
+export const initialSyncs = async (db: Database): Promise<readonly number[]> =>
+  (await db.commandOnEach({ serverStatus: 1 })).map(({ metrics }) =>
+    Number(metrics.repl.initialSync.completed),
+  );
+
+/** The stack's processes with this argument that work in one of its directories. */
+export const processesWith = (stack: Stack, argument: string): readonly number[] =>
+  readdirSync('/proc')
+    .map(Number)
+    .filter((pid) => {
+      const command = Number.isInteger(pid) ? commandOf(pid) : [];
+      return command.includes(argument) && command.some((arg) => arg.includes(`${stack.dir}/`));
+    });
+
+/** Data directories that are not in use, including unfinished ones. */
+export const spareDirectories = (stack: Stack): readonly string[] =>
+  globSync(`${stack.dir}/agent-*/volumes/*/**/WiredTiger.turtle`).filter(
+    (path) => !/\/volumes\/[^/]+\/data\/[^/]+$/.test(path),
+  );
