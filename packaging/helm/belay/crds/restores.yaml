@@ -45,9 +45,10 @@ spec:
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
                 pointInTime: {description: Point in time to restore to. Requires oplog backups., type: string}
                 namespaces:
-                  description: Restore only these collections, "db.collection" or "db.*"; all if empty. Logical backups only.
+                  description: Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.
                   type: array
                   items: {type: string, minLength: 1}
+                restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
             status:
               description: The state that the operator last observed.
               type: object

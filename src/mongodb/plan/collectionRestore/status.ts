@@ -1,8 +1,8 @@
 /** The status and the preview of a collection restore. */
 import { formatBytes } from '../../../base/units.ts';
 import type { Restore } from '../../../model/kinds/backup.ts';
+import type { PlannedSteps } from '../../../protocol/responses.ts';
 import type { PlannerInput } from '../planner.ts';
-import type { PreviewStep } from '../preview/preview.ts';
 import { describeSource } from '../restore/checks.ts';
 import { statusOf } from '../restore/status.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
@@ -34,10 +34,7 @@ export function collectionStatus(
   };
 }
 
-export function previewCollection(
-  input: PlannerInput,
-  request: CollectionRequest,
-): readonly Omit<PreviewStep, 'copies' | 'votes'>[] {
+export function previewCollection(input: PlannerInput, request: CollectionRequest): PlannedSteps['steps'] {
   const source = sourceOf(request);
   const member = chooseMember(input, request)?.member.name ?? input.desired.name;
   return [
