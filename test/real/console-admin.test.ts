@@ -31,7 +31,7 @@ async function open(): Promise<Page> {
 
 beforeAll(async () => {
   [stack, receiver] = await Promise.all([Stack.start({ env: await pbmEnvironment() }), startReceiver()]);
-  const security = { authentication: { modes: ['SCRAM', 'X509'] } };
+  const security = { authentication: { modes: ['SCRAM-SHA-256', 'X509'] } };
   orders = new Database(stack, 'orders', { type: 'ReplicaSet', members: 1, security });
   await orders.apply({});
   browser = await launchBrowser();

@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest';
+import { specWith, statusWith } from '../../../test/support/notifications.ts';
+import { DAY, formatMoment, HOUR, MINUTE } from '../../base/units.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { databaseFindings, hostFindings } from './conditions.ts';
+
+const NOW = Date.parse('2026-03-10T12:00:00Z');
+const LOCKED = { state: 'DOWN', maintenance: { task: 'kernel', owner: 'ops' } };
+const ago = (millis: number): string => formatMoment(NOW - millis);
+const condition = (type: string, status: string, reason: string, message = 'details') => ({
+  conditions: [{ type, status, reason, message, lastTransitionTime: ago(3 * DAY) }],
+});
+const backup = (cron: string) => ({ backup: { storage: 's3', schedules: [{ name: 'a', cron }], drill: {} } });
+const lastBackup = (age: number, more = {}) => ({
+  backup: { lastSuccessful: { restoreTo: ago(age) }, ...more },
+});
+
+function found(status: unknown, spec = {}, annotations = {}): readonly string[] {
+  const metadata = {
+    namespace: 'shop',
+    name: 'orders',
+    uid: 'u',
+    annotations,
+    labels: {},
+    deletionTimestamp: null,
+  };
+  const object = { kind: 'MongoDB', metadata, spec: specWith(spec), status } as unknown as StoredObject;
+  const findings = databaseFindings(object, NOW).found;
+  for (const { remedies } of findings)
+    expect(remedies.some(({ command }) => command?.endsWith('-n shop'))).toBe(true);
+  return findings.map(({ type, after }) => `${type} ${after / MINUTE}`);
+}
+
+test.each([
+  ['Blocked', 'True', 'NoHost', ['Blocked 1']],
+  ['Blocked', 'False', 'NothingInTheWay', []],
+  ['BackupReady', 'False', 'LastBackupFailed', ['BackupFailing 0']],
+  ['BackupReady', 'False', 'StorageUnavailable', ['BackupFailing 5']],
+  ['BackupReady', 'False', 'Starting', ['BackupFailing 30']],
+  ['BackupReady', 'False', 'NotConfigured', []],
+  ['BackupReady', 'False', 'Restoring', []],
+  ['DiskSpace', 'False', 'Low', ['DiskSpaceLow 1']],
+  ['TLSCertificate', 'False', 'ExpiresSoon', ['CertificateExpiring 60']],
+  ['TLSCertificate', 'False', 'Expired', ['CertificateExpiring 1']],
+])('%s is %s because of %s', (type, status, reason, expected) => {
+  expect(found(statusWith({}, condition(type, status, reason)))).toEqual(expected);
+});
+
+test('a planned restart is no finding, but a crash during one or during a scale-up is', () => {
+  const restarting = { state: 'DOWN', stage: 'reloading' };
+  expect(found(statusWith({ 1: restarting }, { phase: 'Reconciling' }))).toEqual([]);
+  expect(found(statusWith({ 1: restarting, 2: { state: 'DOWN' } }))).toEqual(['Degraded 0']);
+  const added = { state: undefined, stage: 'planned' };
+  expect(found(statusWith({ 1: { state: 'DOWN' }, 2: added }, { phase: 'Reconciling' }))).toEqual([
+    'Degraded 1',
+  ]);
+});
+
+test('a process that its agent has just restarted has crashed; one that the agent has yet to reach has not', () => {
+  expect(found(statusWith({ 1: { state: 'STARTUP', startedAt: ago(1000) } }))).toEqual(['Degraded 0']);
+  expect(found(statusWith({ 1: { state: 'STARTUP', startedAt: ago(DAY) } }))).toEqual(['Degraded 1']);
+});
+
+test('forced maintenance of a majority is quiet', () => {
+  const blocked = condition('Blocked', 'True', 'QuorumLost', 'orders has no majority');
+  expect(found(statusWith({ 0: LOCKED, 1: LOCKED, 2: { state: 'SECONDARY' } }, blocked))).toEqual([]);
+});
+
+test('during maintenance, only a block that concerns the locked member is quiet', () => {
+  const during = (message: string) =>
+    found(statusWith({ 1: LOCKED }, condition('Blocked', 'True', 'X', message)));
+  expect(during('orders-1 keeps exiting')).toEqual([]);
+  expect(during('orders-10 keeps exiting')).toEqual(['Blocked 1']);
+  expect(during('orders-1 keeps exiting · the role x is invalid')).toEqual(['Blocked 1']);
+  const failed = condition('BackupReady', 'False', 'LastBackupFailed');
+  expect(found(statusWith({ 1: LOCKED }, failed))).toEqual(['BackupFailing 0']);
+});
+
+test('a backup is overdue by its own schedule', () => {
+  const status = statusWith({}, lastBackup(2 * DAY));
+  expect(found(status, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(status, backup('0 2 * * 6'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(25 * HOUR)), backup('0 11 * * *'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(34 * HOUR, { running: 'b' })), backup('0 2 * * *'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(3 * DAY, { running: 'b' })), backup('0 2 * * *'))).toEqual([
+    'BackupOverdue 1',
+  ]);
+  const never = statusWith({}, condition('BackupReady', 'True', 'Configured'));
+  expect(found(never, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(never, { backup: { storage: 's3' } })).toEqual([]);
+});
+
+test('a drill fails or is overdue', () => {
+  const drills = (summary: object) => found(statusWith({}, { drills: summary }), backup('0 2 * * *'));
+  const schedule = { cron: '0 1 * * *', next: ago(-13 * HOUR) };
+  expect(drills({ lastFailed: { name: 'd1', message: 'no documents' } })).toEqual(['DrillFailed 0']);
+  expect(drills({ ...schedule, lastProven: { at: ago(10 * HOUR) } })).toEqual([]);
+  expect(drills({ ...schedule, lastProven: { at: ago(34 * HOUR) } })).toEqual(['DrillOverdue 1']);
+  expect(drills({ ...schedule, next: ago(DAY) })).toEqual(['DrillOverdue 1']);
+});
+
+test('suspended and scratch databases have no findings', () => {
+  expect(found(statusWith({ 1: { state: 'DOWN' } }, { phase: 'Suspended' }))).toEqual([]);
+  expect(found(statusWith({ 1: { state: 'DOWN' } }), {}, { 'belay.dev/drill-uid': 'd' })).toEqual([]);
+});
+
+test("an agent's certificate is reported in its last week, and is undecided while unknown", () => {
+  expect(hostFindings('db1', NOW + 8 * DAY, NOW).found).toEqual([]);
+  expect(hostFindings('db1', NOW + 6 * DAY, NOW).found).toMatchObject([{ cause: 'ExpiresSoon' }]);
+  expect(hostFindings('db1', undefined, NOW).undecided).toEqual(['CertificateExpiring']);
+});

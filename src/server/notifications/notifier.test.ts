@@ -1,0 +1,177 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { NotifiedFleet, statusWith } from '../../../test/support/notifications.ts';
+import { DAY, MINUTE, SECOND } from '../../base/units.ts';
+import { removeDestination } from './destinations.ts';
+
+const ORDERS = 'shop/orders';
+const DOWN = { state: 'DOWN' };
+const SILENT = { state: undefined, health: 'unknown' };
+const LOCKED = { ...DOWN, maintenance: { task: 'kernel', owner: 'ops' } };
+let fleet: NotifiedFleet;
+
+beforeEach(async () => {
+  fleet = new NotifiedFleet();
+  await fleet.start('one');
+});
+afterEach(() => fleet.stop());
+
+const sent = (): readonly string[] => fleet.alerts.map(({ state, type }) => `${state} ${type}`);
+
+async function lasting(millis: number, ...status: Parameters<typeof statusWith>): Promise<void> {
+  await fleet.report(ORDERS, statusWith(...status));
+  await fleet.clock.advance(millis);
+}
+
+test('a crash is reported even if the member is back at once, and a crash loop is one problem', async () => {
+  await fleet.addDestination();
+  for (let crashes = 0; crashes < 5; crashes++) {
+    await lasting(0, { 1: DOWN });
+    await lasting(10 * SECOND);
+  }
+  await lasting(MINUTE);
+  expect(sent()).toEqual(['firing Degraded', 'resolved Degraded']);
+  expect(fleet.alerts[0]?.remedies[0]?.command).toBe('belay logs orders orders-1 -n shop');
+  expect(await fleet.delivery()).toMatchObject({ firing: 0, queued: 0 });
+  expect(fleet.errors).toEqual([]);
+});
+
+test('a silent agent is reported only after a minute, with the remedies of the status', async () => {
+  await fleet.addDestination();
+  await lasting(50 * SECOND, { 1: SILENT });
+  await lasting(MINUTE);
+  expect(sent()).toEqual([]);
+  const remedy = { description: 'give it up', command: 'belay host lost db1', losesData: true };
+  await lasting(70 * SECOND, { 1: SILENT }, { remedies: [{ ...remedy, action: 'DeclareHostLost' }] });
+  expect(fleet.alerts).toMatchObject([{ remedies: [remedy] }]);
+});
+
+test('maintenance is quiet, but another failure during it is not', async () => {
+  await fleet.addDestination();
+  await lasting(3 * MINUTE, { 1: LOCKED }, { phase: 'Reconciling' });
+  expect(sent()).toEqual([]);
+  await lasting(10 * SECOND, { 1: LOCKED, 2: DOWN });
+  expect(fleet.alerts.map(({ message }) => message)).toEqual(['orders-2 stopped unexpectedly; summary']);
+});
+
+test('locking a failed member does not resolve it, and a second failure is reported', async () => {
+  await fleet.addDestination();
+  await lasting(MINUTE, { 1: DOWN });
+  await lasting(2 * MINUTE, { 1: LOCKED }, { phase: 'Reconciling' });
+  expect(sent()).toEqual(['firing Degraded']);
+  await lasting(2 * MINUTE, { 0: { state: 'SECONDARY' }, 1: LOCKED, 2: DOWN });
+  await lasting(MINUTE);
+  expect(sent().slice(1)).toEqual([
+    'firing Degraded',
+    'firing NotWritable',
+    'resolved Degraded',
+    'resolved NotWritable',
+  ]);
+});
+
+test('failures of many databases are grouped, and none is lost to the limit of the queue', async () => {
+  await fleet.addDestination();
+  for (let i = 0; i < 450; i++) await fleet.report(`shop/db${i}`, statusWith({ 1: DOWN }));
+  await fleet.clock.advance(MINUTE);
+  expect(fleet.attempts).toHaveLength(5);
+  expect(new Set(fleet.alerts.map(({ key }) => key)).size).toBe(450);
+});
+
+test('a destination for one namespace hears of no other, nor of the installation', async () => {
+  await fleet.stop();
+  fleet.caNotAfter = fleet.clock.now() + DAY;
+  await fleet.start('two');
+  await fleet.report('bank/before', statusWith({ 1: DOWN }));
+  await fleet.addDestination(['shop']);
+  await fleet.report('bank/after', statusWith({ 1: DOWN }));
+  await lasting(2 * MINUTE, { 1: DOWN });
+  expect(fleet.alerts.map(({ key }) => key)).toEqual(['Degraded/MongoDB/shop/orders']);
+  await fleet.addDestination();
+  await fleet.clock.advance(2 * MINUTE);
+  expect(
+    fleet.alerts
+      .slice(1)
+      .map(({ name }) => name)
+      .sort(),
+  ).toEqual(['after', 'before', 'belay']);
+});
+
+test('a failed delivery is retried with the same id, backs off, and resumes when the destination is set again', async () => {
+  await fleet.addDestination();
+  fleet.answer = async () => ({ message: 'refused' });
+  await lasting(MINUTE, { 1: DOWN });
+  await lasting(4 * MINUTE);
+  expect(fleet.attempts).toHaveLength(6);
+  expect(new Set(fleet.attempts.map(({ notification }) => notification.id)).size).toBe(1);
+  expect(await fleet.delivery()).toMatchObject({ queued: 2, failure: { message: 'refused', attempts: 6 } });
+  fleet.answer = async () => null;
+  await fleet.addDestination();
+  await fleet.clock.advance(2 * SECOND);
+  expect(sent().slice(6)).toEqual(['firing Degraded', 'resolved Degraded']);
+  expect((await fleet.delivery())?.failure).toBeUndefined();
+});
+
+test.each([0.5, 3, 10, 35])(
+  'two control planes send once when the sender stops after %s s',
+  async (seconds) => {
+    await fleet.start('two');
+    await fleet.addDestination();
+    await lasting(MINUTE, { 2: DOWN });
+    await lasting(MINUTE);
+    const sender = fleet.attempts.splice(0)[0]?.by;
+    await lasting(Math.min(seconds, 30) * SECOND, { 1: DOWN });
+    if (seconds > 30) await lasting((seconds - 30) * SECOND);
+    await fleet.stop(sender);
+    await fleet.clock.advance(MINUTE);
+    await lasting(MINUTE);
+    expect(sent()).toEqual(['firing Degraded', 'resolved Degraded']);
+    expect(fleet.attempts.at(-1)?.by).not.toBe(sender);
+  },
+);
+
+test('a delivery that could not be stored is not sent again', async () => {
+  await fleet.stop();
+  let failures = 0;
+  const store = new Proxy(fleet.store, {
+    get: (target, name) =>
+      name === 'commit' && failures-- > 0
+        ? () => Promise.reject(new Error('the store is unavailable'))
+        : (Reflect.get(target, name) as () => unknown).bind(target),
+  });
+  await fleet.start('two', store);
+  await fleet.addDestination();
+  fleet.answer = async () => {
+    failures = 2;
+    return null;
+  };
+  await lasting(2 * MINUTE, { 1: DOWN });
+  expect(fleet.errors).toHaveLength(2);
+  expect(sent()).toEqual(['firing Degraded']);
+  expect(await fleet.delivery()).toMatchObject({ firing: 1, queued: 0 });
+});
+
+test('deleting a database resolves its alerts, and removing a destination leaves no state', async () => {
+  await fleet.addDestination();
+  await lasting(MINUTE, { 1: DOWN });
+  await fleet.store.update({ kind: 'MongoDB', namespace: 'shop', name: 'orders' }, { delete: true });
+  await fleet.clock.advance(MINUTE);
+  expect(fleet.alerts[1]).toMatchObject({ state: 'resolved', message: expect.stringContaining('deleted') });
+  const { uid } = (await fleet.store.list({ kind: 'NotificationDestination' })).items[0]!.metadata;
+  expect(await fleet.store.loadState(uid)).not.toBeNull();
+  await removeDestination(await fleet.deps(), 'oncall');
+  await fleet.clock.advance(SECOND);
+  expect(await fleet.store.loadState(uid)).toBeNull();
+  expect(await fleet.store.listSealed('notifications/')).toEqual([]);
+});
+
+test('a destination causes no write while nothing changes', async () => {
+  const writesIn = async (millis: number): Promise<number> => {
+    const before = fleet.store.writes;
+    await fleet.clock.advance(millis);
+    return fleet.store.writes - before;
+  };
+  await lasting(MINUTE, { 1: DOWN });
+  const heartbeats = await writesIn(3 * MINUTE);
+  await fleet.addDestination();
+  await fleet.clock.advance(MINUTE);
+  expect(await writesIn(3 * MINUTE)).toBe(heartbeats);
+});

@@ -1,0 +1,116 @@
+/** Notifiers on one in-memory store with a manual clock. Tests write the databases' status. */
+import type { Log } from '../../src/base/log.ts';
+import { secret } from '../../src/base/secret.ts';
+import { DAY } from '../../src/base/units.ts';
+import { Engine } from '../../src/engine/engine.ts';
+import type { Store } from '../../src/engine/store.ts';
+import { mongodbSchema } from '../../src/model/kinds/mongodb.ts';
+import type { Alert, Destination, Notification } from '../../src/protocol/notifications.ts';
+import { masterKeyFrom } from '../../src/security/seal.ts';
+import { openSecrets } from '../../src/security/secrets.ts';
+import type { CertificateAuthority, Secrets } from '../../src/security/types.ts';
+import {
+  DESTINATION_KIND,
+  listDestinations,
+  setDestination,
+} from '../../src/server/notifications/destinations.ts';
+import { Notifier } from '../../src/server/notifications/notifier.ts';
+import type { Send } from '../../src/server/notifications/webhook.ts';
+import { openMemoryStore } from '../../src/store/memory.ts';
+import { ManualClock } from './engine/clock.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The status of a three-member replica set. Members are healthy unless `members` changes them by index. */
+export function statusWith(members: Readonly<Record<number, Fields>> = {}, fields: Fields = {}): Fields {
+  const all = [0, 1, 2].map((index) => ({
+    name: `orders-${index}`,
+    hostName: `db${index}`,
+    replicaSet: 'orders',
+    stage: 'active',
+    health: members[index] ? 'unhealthy' : 'healthy',
+    state: index === 0 ? 'PRIMARY' : 'SECONDARY',
+    votes: 1,
+    ...members[index],
+  }));
+  const primary = all.find(({ state }) => state === 'PRIMARY')?.name;
+  return {
+    phase: Object.keys(members).length > 0 ? 'Degraded' : 'Ready',
+    message: 'summary',
+    conditions: [],
+    members: all,
+    replicaSets: [{ name: 'orders', stage: 'ready', ...(primary && { primary }) }],
+    ...fields,
+  };
+}
+
+export class NotifiedFleet {
+  readonly clock = new ManualClock();
+  readonly store: Store = openMemoryStore({ clock: this.clock });
+  readonly attempts: { readonly by: string; readonly notification: Notification }[] = [];
+  readonly errors: string[] = [];
+  /** The receiver. */
+  answer: () => ReturnType<Send> = async () => null;
+  caNotAfter: number = this.clock.now() + 3650 * DAY;
+  readonly #engines = new Map<string, Engine>();
+  readonly #secrets: Promise<Secrets> = openSecrets(this.store, masterKeyFrom(new Uint8Array(32)));
+
+  /** Starts a control plane. */
+  async start(holder: string, store: Store = this.store): Promise<void> {
+    const { clock } = this;
+    const ignore = (): void => {};
+    const log: Log = {
+      debug: ignore,
+      info: ignore,
+      warn: ignore,
+      error: (text, fields) => void this.errors.push(`${text} ${JSON.stringify(fields)}`),
+    };
+    const engine = new Engine({ store, clock, log, holder, kinds: ['MongoDB', 'Host', DESTINATION_KIND] });
+    const send: Send = (_url, _format, notification) => {
+      this.attempts.push({ by: holder, notification });
+      return this.answer();
+    };
+    const ca = { authority: { notAfter: this.caNotAfter } } as CertificateAuthority;
+    const secrets = await this.#secrets;
+    engine.add(new Notifier({ engine, store, clock, log, secrets, ca, agents: { host: () => null }, send }));
+    this.#engines.set(holder, engine);
+    await engine.open();
+  }
+
+  async stop(holder?: string): Promise<void> {
+    for (const [name, engine] of this.#engines)
+      if (name === (holder ?? name) && this.#engines.delete(name)) await engine.close();
+  }
+
+  async deps(): Promise<Parameters<typeof listDestinations>[0]> {
+    return { store: this.store, clock: this.clock, secrets: await this.#secrets };
+  }
+
+  async addDestination(namespaces?: readonly string[]): Promise<void> {
+    await setDestination(await this.deps(), 'oncall', secret('http://127.0.0.1/'), {
+      format: 'generic',
+      ...(namespaces && { namespaces }),
+    });
+    await this.clock.advance(0);
+  }
+
+  async delivery(): Promise<Destination['status'] | undefined> {
+    return (await listDestinations(await this.deps()))[0]?.status;
+  }
+
+  /** Creates the database `NAMESPACE/NAME` if needed. */
+  async report(database: string, value: Fields, fields: Fields = {}): Promise<void> {
+    const [namespace = '', name = ''] = database.split('/');
+    const key = { kind: 'MongoDB', namespace, name };
+    const { metadata } =
+      (await this.store.get(key)) ?? (await this.store.create({ ...key, spec: specWith(fields) }));
+    await this.store.commit({ status: [{ key, uid: metadata.uid, value }] });
+  }
+
+  get alerts(): readonly Alert[] {
+    return this.attempts.flatMap(({ notification }) => notification.alerts);
+  }
+}
+
+export const specWith = (fields: Fields): unknown =>
+  mongodbSchema.shape.spec.parse({ type: 'ReplicaSet', version: '8.0.23', members: 3, ...fields });
