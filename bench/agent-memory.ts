@@ -3,9 +3,9 @@
  * asked, through the debugger its Node opens on SIGUSR1, to collect garbage and say how much memory it uses. The slopes of
  * the straight lines through the points are the results; the processes of the members themselves are not in them.
  */
-import { WebSocket } from 'ws';
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';
+import { type Debugger, memoryAfterCollection, openDebugger } from './debugger.part.ts';
 import { type BenchResult, freeRange, load, measured, rssBytes, say, sleep, slope } from './lib.ts';
 
 export const name = 'agent-memory';
@@ -65,52 +65,7 @@ async function grow(stack: Stack, members: number): Promise<void> {
 }
 
 async function read(stack: Stack, debug: Debugger, members: number): Promise<Point> {
-  // Twice: what finalizers let go of is collected in the second round.
-  for (let round = 0; round < 2; round++) {
-    await debug.call('HeapProfiler.collectGarbage');
-    await sleep(500);
-  }
-  const answer = await debug.call('Runtime.evaluate', {
-    expression: 'JSON.stringify(process.memoryUsage())',
-  });
-  const usage = JSON.parse((answer as { result: { value: string } }).result.value) as NodeJS.MemoryUsage;
+  const usage = await memoryAfterCollection(debug);
   const rss = rssBytes(stack.agents.get('local')?.pid as number);
   return { members, rss, heap: usage.heapUsed, external: usage.external };
-}
-
-// ── the debugger ───────────────────────────────────────────────────────────────────────────────────────────────────
-
-interface Debugger {
-  call(method: string, params?: unknown): Promise<unknown>;
-  close(): void;
-}
-
-async function openDebugger(stack: Stack): Promise<Debugger> {
-  const child = stack.agents.get('local');
-  const address = new Promise<string>((resolve) => {
-    let text = '';
-    child?.stderr?.on('data', (chunk) => {
-      text += chunk;
-      const match = /Debugger listening on (ws:\S+)/.exec(text);
-      if (match?.[1] !== undefined) resolve(match[1]);
-    });
-  });
-  child?.kill('SIGUSR1');
-  const socket = new WebSocket(await address, { perMessageDeflate: false, maxPayload: 2 ** 30 });
-  await new Promise((resolve, reject) => socket.once('open', resolve).once('error', reject));
-  const waiting = new Map<number, (result: unknown) => void>();
-  socket.on('message', (data) => {
-    const { id, result } = JSON.parse(String(data)) as { id?: number; result?: unknown };
-    if (id !== undefined) waiting.get(id)?.(result);
-  });
-  let next = 1;
-  return {
-    call: (method, params = {}) =>
-      new Promise((resolve) => {
-        const id = next++;
-        waiting.set(id, resolve);
-        socket.send(JSON.stringify({ id, method, params }));
-      }),
-    close: () => socket.close(),
-  };
 }

@@ -30,6 +30,7 @@ beforeAll(async () => {
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
+    maintenance: { interruption: 'Allowed' },
     shard: { additionalMongodConfig: PROFILING },
     mongos: { additionalMongodConfig: PROFILING },
   });

@@ -25,8 +25,8 @@ export interface Activity
 export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
 
 const OPERATIONS = ['insert', 'query', 'update', 'delete', 'getmore', 'command'];
-/** Large sections that are not needed. */
-const EXCLUDED = { metrics: 0, tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+/** Large sections that are not needed. Leaving out `metrics` would also leave out `mem`. */
+const EXCLUDED = { tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
 
 const finite = (value: number): number | null => (Number.isFinite(value) ? value : null);
 

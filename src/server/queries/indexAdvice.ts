@@ -105,8 +105,14 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
     if (index === undefined) {
       const key = keyFor(pattern);
       // An index that only some shards have is completed under its own name.
-      const others = all.filter((other) => other.partial || !covers(other, pattern, collation));
-      const { name, options } = nameAndOptions(key, collation, [...others, ...siblings]);
+      const twin = all.find(
+        (other) => !other.partial && keyText(other.key) === keyText(key) && covers(other, pattern, collation),
+      );
+      const name = twin?.name ?? freeName(key, collation, [...all, ...siblings]);
+      const options = optionsText({
+        ...(name !== defaultName(key) && { name }),
+        ...(collation && { collation }),
+      });
       const command = `${collectionText(namespace)}.createIndex(${keyText(key)}${options})`;
       index = { namespace, name, key, collation, unique: false, command };
       planned.push(index);
@@ -118,18 +124,20 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
   return advice;
 }
 
+const defaultName = (key: IndexKey): string => key.flat().join('_');
+const optionsText = (options: object): string =>
+  Object.keys(options).length === 0 ? '' : `, ${quote(options)}`;
+
 /** The default name may belong to an index with the same key and other options. */
-function nameAndOptions(
+function freeName(
   key: IndexKey,
   collation: Collation | null,
   others: readonly { readonly name: string }[],
-): { name: string; options: string } {
-  const usual = key.flat().join('_');
-  const base = collation === null ? usual : `${usual}_${collation['locale']}`;
+): string {
+  const base = collation === null ? defaultName(key) : `${defaultName(key)}_${collation['locale']}`;
   let name = base;
   for (let n = 2; others.some((other) => other.name === name); n++) name = `${base}_${n}`;
-  const options = { ...(name === usual ? {} : { name }), ...(collation && { collation }) };
-  return { name, options: Object.keys(options).length === 0 ? '' : `, ${quote(options)}` };
+  return name;
 }
 
 /** `indexes` are those of all members that answered; `complete` says that all did. */

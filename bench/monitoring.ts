@@ -1,0 +1,146 @@
+/**
+ * What monitoring costs.
+ *
+ * Throughput: one mongod serves a steady workload and logs 1 % of it as slow, while Prometheus and an open console poll
+ * Belay. In every other round the agent and the control plane are suspended, which leaves the same process alone. Their
+ * periodic work then falls into the remaining rounds, so the result errs against Belay.
+ *
+ * Memory: the agent's heap after it has read a log of ever new query shapes, and after ten times as much.
+ */
+import { appendFileSync, readFileSync } from 'node:fs';
+import type { Collection } from 'mongodb';
+import type { SlowQueryReport } from '../src/protocol/queries.ts';
+import { Database } from '../test/support/database.ts';
+import { kill, Stack } from '../test/support/stack.ts';
+import { memoryAfterCollection, openDebugger } from './debugger.part.ts';
+import { type BenchResult, compared, cpuMillis, load, round, rssBytes, sleep, until } from './lib.ts';
+
+export const name = 'monitoring';
+
+const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 120);
+const ENTRIES = Number(process.env['BELAY_BENCH_ENTRIES'] ?? 20_000);
+const ROUND_MILLIS = 250;
+const CLIENTS = 8;
+const DOCUMENTS = 10_000;
+const MIB = 2 ** 20;
+const ORDERS = '/api/v1/namespaces/default/mongodb/orders';
+/** Seconds between requests, as in the console and the packaged Prometheus configuration. */
+const POLLS: Readonly<Record<string, number>> = {
+  '/api/v1/metrics': 30,
+  [`${ORDERS}/samples`]: 15,
+  [`${ORDERS}/slow-queries`]: 15,
+  [`${ORDERS}/current-ops`]: 3,
+  [`${ORDERS}/unused-indexes`]: 120,
+};
+
+type Orders = Collection<{ _id: number; total: number }>;
+
+export async function run(): Promise<readonly BenchResult[]> {
+  const stack = await Stack.start({ env: { NODE_OPTIONS: '--inspect-port=127.0.0.1:0' } });
+  try {
+    const db = await Database.create(stack, 'orders', {
+      type: 'ReplicaSet',
+      members: 1,
+      additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 0, slowOpSampleRate: 0.01 } },
+    });
+    const speed = await db.withClient((client) => throughput(stack, client.db('shop').collection('orders')));
+    return [speed, await memory(db)];
+  } finally {
+    await stack.stop();
+  }
+}
+
+async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
+  await orders.insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, total: 0 })));
+  const belay = [stack.server.process.pid, stack.agents.get('local')?.pid] as number[];
+  const cpu = (): number => belay.reduce((sum, pid) => sum + cpuMillis(pid), 0);
+  const poll = async (route: string): Promise<void> => {
+    const response = await fetch(stack.server.url + route, {
+      headers: { authorization: `Bearer ${stack.server.token}` },
+    });
+    await response.text();
+    if (!response.ok) failedPolls++;
+  };
+  let [done, failedPolls, running] = [0, 0, true];
+  const clients = Array.from({ length: CLIENTS }, async (_, client) => {
+    for (let n = client; running; n += CLIENTS + 1, done++) {
+      const _id = (n * 7919) % DOCUMENTS;
+      await (n % 5 === 0
+        ? orders.updateOne({ _id }, { $inc: { total: 1 } }, { writeConcern: { w: 1 } })
+        : orders.findOne({ _id }));
+    }
+  });
+  await Promise.all([sleep(Math.min(10, SECONDS) * 1000), ...Object.keys(POLLS).map(poll)]);
+
+  const managed = { operations: 0, millis: 0, rounds: 0 };
+  const alone = { ...managed };
+  const polls: Promise<void>[] = [];
+  const cpuBefore = cpu();
+  for (let at = 0; at < (SECONDS * 1000) / ROUND_MILLIS; at++) {
+    // The order A B B A cancels a drift.
+    const side = at % 4 === 0 || at % 4 === 3 ? managed : alone;
+    for (const pid of belay) kill(pid, side === managed ? 'SIGCONT' : 'SIGSTOP');
+    for (const [route, seconds] of Object.entries(POLLS))
+      if (side === managed && (side.rounds * ROUND_MILLIS) % (seconds * 1000) === 0) polls.push(poll(route));
+    const [before, started] = [done, performance.now()];
+    await sleep(ROUND_MILLIS);
+    side.operations += done - before;
+    side.millis += performance.now() - started;
+    side.rounds++;
+  }
+  for (const pid of belay) kill(pid, 'SIGCONT');
+  const belayCorePercent = round((100 * (cpu() - cpuBefore)) / managed.millis);
+  running = false;
+  await Promise.all([...clients, ...polls]);
+  if (failedPolls > 0) throw new Error(`${failedPolls} monitoring requests failed`);
+  const rate = ({ operations, millis }: typeof managed): number => (1000 * operations) / millis;
+  return compared('monitoring: throughput under Belay', rate(managed), 'operations/s', rate(alone), {
+    ratioAtLeast: 0.97,
+    detail: { seconds: SECONDS, belayCorePercent, slowEntries: await counted(stack), load: load() },
+  });
+}
+
+/** Waits until the agent has read the whole log. */
+async function counted(stack: Stack): Promise<number> {
+  let total = 0;
+  await until('the end of the log', async () => {
+    const report = await stack.server.api.get<SlowQueryReport>(`${ORDERS}/slow-queries`, { limit: '1000' });
+    total = report.queries.reduce((sum, { count }) => sum + count, report.dropped);
+    return report.missing.length === 0;
+  });
+  return total;
+}
+
+async function memory(db: Database): Promise<BenchResult> {
+  const { stack } = db;
+  const log: string = (await db.command({ getCmdLineOpts: 1 }))['parsed'].systemLog.path;
+  const entry = readFileSync(log, 'utf8')
+    .split('\n')
+    .findLast((line) => line.includes('"find":"orders","filter":{"_id"'));
+  if (entry === undefined) throw new Error('the workload left no slow query in the log');
+  const debug = await openDebugger(stack);
+  const start = await counted(stack);
+  let written = 0;
+  const after = async (entries: number): Promise<{ heap: number; rss: number }> => {
+    // mongod would need minutes to write as much.
+    for (; written < entries; written++)
+      appendFileSync(log, `${entry.replace('{"_id"', `{"field${written}"`)}\n`);
+    const read = (await counted(stack)) - start;
+    if (read !== entries) throw new Error(`the agent counted ${read} of ${entries} entries`);
+    const { heapUsed, external } = await memoryAfterCollection(debug);
+    return {
+      heap: (heapUsed + external) / MIB,
+      rss: rssBytes(stack.agents.get('local')?.pid as number) / MIB,
+    };
+  };
+  const [small, large] = [await after(ENTRIES), await after(10 * ENTRIES)];
+  debug.close();
+  return compared('monitoring: agent heap and buffers at ten times the log', large.heap, 'MiB', small.heap, {
+    ratioAtMost: 1.02,
+    detail: {
+      entries: written,
+      logMiB: round((written * entry.length) / MIB),
+      rssMiB: [round(small.rss), round(large.rss)],
+    },
+  });
+}
