@@ -79,7 +79,13 @@ export const MODULES: readonly Module[] = [
       'mongodb/effects',
       'net',
     ],
-    interfaces: ['agent/storage/run.ts'],
+    interfaces: [
+      'agent/database/lag.ts',
+      'agent/database/reading.ts',
+      'agent/database/replication.ts',
+      'agent/monitor/measure.ts',
+      'agent/storage/run.ts',
+    ],
   },
   {
     name: 'web',

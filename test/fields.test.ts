@@ -172,6 +172,7 @@ function databaseEffect(object: StoredObject): unknown {
     ...desired,
     ...perMember,
     lockLimits: limits,
+    watch: valueAt(spec, ['watch']),
     groups: groupsOf(desired),
     drill: scheduledDrill(object),
     restore,
@@ -264,6 +265,7 @@ const SUBJECTS: readonly Subject[] = [
         members: 3,
         adoption: { seeds: ['db1:27017'], keyFileSecretRef: { name: 'key' } },
       },
+      { type: 'ReplicaSet', members: 3, watch: { secretRef: { name: 'uri' }, hosts: {} } },
     ],
   },
   database(

@@ -3,6 +3,12 @@ export function hostPort(address: string, port: number): string {
   return address.includes(':') && !address.startsWith('[') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
+/** The inverse of `hostPort`. */
+export function splitHostPort(text: string): { readonly address: string; readonly port: number } {
+  const colon = text.lastIndexOf(':');
+  return { address: text.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(text.slice(colon + 1)) };
+}
+
 export const LAST_PORT = 65_535;
 
 /** Null if another machine can reach one of the control plane's agent URLs. */

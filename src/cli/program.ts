@@ -6,6 +6,7 @@ import { accessCommands, signInFlags } from './access/definitions.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import { definePodAgent } from './daemons/podAgent.ts';
+import { adoptCommand } from './definitions/adopt.ts';
 import { apiKeyCommands } from './definitions/apiKeys.ts';
 import { certificateCommand } from './definitions/certificate.ts';
 import { drainCommand } from './definitions/drain.ts';
@@ -96,6 +97,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   lookVerbs(program, verb);
   program.commandsGroup('Change:');
   changeVerbs(program, verb);
+  adoptCommand(program, verb);
   program.commandsGroup('Operate:');
   operationVerbs(program, verb);
   notificationCommands(program, verb);
@@ -135,6 +137,7 @@ const TOP_HINT = 'belay --help lists the commands';
 const NAMELESS: ReadonlySet<string> = new Set([
   'version',
   'doctor',
+  'adopt',
   'connect',
   'queries',
   'current-ops',

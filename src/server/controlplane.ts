@@ -31,6 +31,7 @@ import { authenticateExpired, authenticateHost, forgetHost, renewHost } from './
 import { systemClock } from './clock.ts';
 import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
+import { Watcher } from './external/watcher.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
 import { DESTINATION_KIND } from './notifications/destinations.ts';
 import { Notifier } from './notifications/notifier.ts';
@@ -72,6 +73,7 @@ export interface ControlPlane {
   readonly maintenance: MaintenanceService;
   readonly tokens: Tokens;
   readonly pods: Pods;
+  readonly watcher: Watcher;
   readonly zerops: ZeropsPlatform | undefined;
   readonly audit: AuditLog;
   readonly agents: AgentServer;
@@ -189,8 +191,10 @@ async function compose(
     ...options.platforms,
   };
   const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
-  const fleet = new InformerFleet(engine.informer, agents);
-  const maintenance = new MaintenanceService({
+  const watcher: Watcher = new Watcher({ ...common, holderOf: (node) => maintenance.holderOf(node) });
+  undo.push(() => watcher.close());
+  const fleet = new InformerFleet(engine.informer, agents, (database) => watcher.health(database));
+  const maintenance: MaintenanceService = new MaintenanceService({
     store,
     clock,
     log,
@@ -203,6 +207,7 @@ async function compose(
     platforms,
     localAccess: LOCAL_ACCESS,
     gate: maintenance,
+    reconcileWatched: (database) => watcher.reconcile(database),
     ...(options.maintenancePriority === undefined
       ? {}
       : { maintenancePriority: options.maintenancePriority }),
@@ -248,6 +253,7 @@ async function compose(
     ...common,
     tokens,
     pods,
+    watcher,
     zerops,
     audit: openAuditLog(common),
     provider,
@@ -270,6 +276,7 @@ async function compose(
         caRotation,
         maintenance,
         fleet,
+        watcher,
         pods,
         zerops,
         stopResolving,
@@ -290,6 +297,7 @@ async function closeAll(parts: {
   readonly caRotation: CaRotation;
   readonly maintenance: MaintenanceService;
   readonly fleet: InformerFleet;
+  readonly watcher: Watcher;
   readonly pods: Pods;
   readonly zerops: ZeropsPlatform | undefined;
   readonly stopResolving: () => void;
@@ -305,6 +313,7 @@ async function closeAll(parts: {
   parts.provider.close();
   await parts.maintenance.close();
   parts.fleet.close();
+  parts.watcher.close();
   await parts.agents.close();
   await parts.listener.close();
   parts.folder.release();

@@ -34,8 +34,8 @@ export class HostMembers {
 
 function placesOf({ metadata, status }: StoredObject): ReadonlyMap<string, readonly string[]> {
   const places = new Map<string, string[]>();
-  for (const { name, hostName } of (status as MongoDBStatus | null)?.members ?? []) {
-    if (hostName === undefined) continue;
+  for (const { name, hostName, external } of (status as MongoDBStatus | null)?.members ?? []) {
+    if (hostName === undefined || external) continue;
     const members = places.get(hostName) ?? [];
     members.push(`${metadata.namespace}/${name}`);
     places.set(hostName, members);

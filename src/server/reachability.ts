@@ -1,4 +1,5 @@
 /** Counts the members of each partition whose agents this control plane cannot reach. Leases follow these counts. */
+
 import type { Clock } from '../base/clock.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Agents, HostReport } from '../channel/agents.ts';
@@ -7,6 +8,7 @@ import type { Engine } from '../engine/engine.ts';
 import { LEASE_PARTITIONS } from '../engine/limits.ts';
 import type { Peer, StoredObject } from '../engine/store.ts';
 import type { MongoDBStatus } from '../model/index.ts';
+import { isWatched } from '../model/kinds/watch.ts';
 
 /** One missed ping. When packets are dropped, the connection stays open for much longer. */
 const SILENT_AFTER: Millis = PING_INTERVAL + 5 * SECOND;
@@ -23,7 +25,7 @@ export function trackReachability(
   let hosts = 0;
   const count = (object: StoredObject | null, change: number): void => {
     if (object?.kind === 'Host') hosts += change;
-    if (object?.kind !== 'MongoDB') return;
+    if (object?.kind !== 'MongoDB' || isWatched(object)) return;
     const partition = leases.partitionOf(object.metadata.uid);
     for (const { hostName } of (object.status as MongoDBStatus | null)?.members ?? []) {
       const counts = members.get(hostName) ?? zeros();

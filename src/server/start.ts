@@ -244,7 +244,12 @@ function apiDeps(
   const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
     controlPlane;
   const members = new HostMembers(engine.informer);
-  const databaseMetrics = new DatabaseMetrics({ informer: engine.informer, agents, clock });
+  const databaseMetrics = new DatabaseMetrics({
+    informer: engine.informer,
+    agents,
+    clock,
+    watcher: controlPlane.watcher,
+  });
   const metrics = makeMetrics({ engine, agents, store, clock });
   return {
     store,

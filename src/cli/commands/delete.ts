@@ -1,6 +1,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { textAt } from '../../model/paths.ts';
 import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
@@ -127,7 +128,7 @@ async function confirmAll(
   if (keepVolumes) return options;
   if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
   const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
-  const databases = objects.filter(({ kind }) => kind === 'MongoDB');
+  const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
   if (yes || databases.length === 0) return options;
   await confirmed(context, databases);
   if (

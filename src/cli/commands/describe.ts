@@ -1,6 +1,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { seriesOf } from '../../model/series.ts';
 import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
@@ -168,6 +169,7 @@ const canceller = ({ metadata }: ApiObject): string =>
   metadata.annotations?.['belay.dev/cancel-requested'] ?? 'deletion of the operation';
 
 function tlsText(spec: Readonly<Record<string, unknown>>): string {
+  if (isWatched({ spec })) return ', watched only';
   const mode = (spec['security'] as { tls?: { mode?: string } } | undefined)?.tls?.mode;
   return mode === undefined ? '' : `, TLS ${mode}`;
 }
@@ -314,7 +316,9 @@ function adviceLines(
     advice.push(
       `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
     );
-  if (kind === 'MongoDB' && status.phase === 'Ready')
+  if (isWatched(object))
+    advice.push(`  take it over:   ${belay(namespace, 'adopt', name, '--keyfile', 'FILE')}`);
+  else if (kind === 'MongoDB' && status.phase === 'Ready')
     advice.push(
       `  connect:   ${belay(namespace, 'connect', name, '--user', 'databaseAdmin')}`,
       ...fcvAdvice(object, status),

@@ -119,6 +119,8 @@ export interface ReplicaSetSpec extends DefaultWriteConcern {
   readonly configSet?: string;
   /** `spec.paused`: Belay will not step the primary down. */
   readonly paused?: boolean;
+  /** `spec.watch`: Belay cannot step the primary down. */
+  readonly watched?: boolean;
 }
 
 export interface FleetSpec {

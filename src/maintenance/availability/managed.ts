@@ -29,7 +29,7 @@ export function managedFleet(database: ManagedDatabase, hostUp: (host: string) =
   const cluster = `${namespace}/${name}`;
   const backup = status?.backup?.running;
   const nodes = members.map((m) => ({
-    ...nodeOf(namespace, cluster, m, hostUp),
+    ...nodeOf(namespace, cluster, m, m.external ? () => true : hostUp),
     ...(backup === undefined ? {} : { backup }),
     ...(m.name === status?.backup?.member && { snapshotSource: true }),
   }));
@@ -124,6 +124,7 @@ function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly Re
       ...(excluded.length === 0 ? {} : { excluded }),
       ...(otherMembers.length === 0 ? {} : { otherMembers }),
       ...(spec.paused ? { paused: true } : {}),
+      ...(all[0]?.external ? { watched: true } : {}),
       ...(role === 'shard' && config !== undefined ? { configSet: keyOf(config) } : {}),
     };
   });
@@ -133,7 +134,7 @@ function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly Re
 const traitsOf = (m: MemberStatus): MemberTraits => ({
   votes: m.votes === 0 && m.voteSent !== true ? 0 : 1,
   priority: m.priority ?? 1,
-  ...(m.state === 'ARBITER' ? { arbiter: true } : {}),
+  ...(m.state === 'ARBITER' || m.arbiter ? { arbiter: true } : {}),
   ...(m.secondaryDelaySecs ? { delayed: true } : {}),
   ...(m.tags === undefined ? {} : { tags: m.tags }),
   ...(m.newlyAdded ? { newlyAdded: true } : {}),

@@ -6,6 +6,7 @@ import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus, Topology } from '../../model/index.ts';
 import { timingFrom } from '../../model/kinds/timing.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../availability/index.ts';
 import type { FleetSource } from './ports.ts';
@@ -16,10 +17,13 @@ export const FLEET_KINDS = ['MongoDB', 'Host', 'Topology'] as const;
 export const partName = (kind: string, namespace: string, name: string): string =>
   kind === 'MongoDB' ? `mongodb/${namespace}/${name}` : `${kind.toLowerCase()}/${name}`;
 
+type ObserveWatched = (database: StoredObject) => Promise<ReadonlyMap<string, FreshHealth>>;
+
 /** Call `close` to unsubscribe. */
 export class InformerFleet implements FleetSource {
   readonly #informer: Pick<Informer, 'all' | 'onChange'>;
   readonly #agents: Pick<Agents, 'host' | 'observe' | 'onChange'>;
+  readonly #observeWatched: ObserveWatched;
   readonly #listeners = new Set<(part: string) => void>();
   readonly #stop: readonly (() => void)[];
   readonly #parts = new Map<string, FleetSpec>();
@@ -35,7 +39,9 @@ export class InformerFleet implements FleetSource {
   constructor(
     informer: Pick<Informer, 'all' | 'onChange'>,
     agents: Pick<Agents, 'host' | 'observe' | 'onChange'>,
+    observeWatched: ObserveWatched = async () => new Map(),
   ) {
+    this.#observeWatched = observeWatched;
     this.#informer = informer;
     this.#agents = agents;
     this.#stop = [
@@ -71,6 +77,7 @@ export class InformerFleet implements FleetSource {
 
   async observe(database: string): Promise<ReadonlyMap<string, FreshHealth>> {
     const object = this.#objects.get(`mongodb/${database}`);
+    if (object !== undefined && isWatched(object)) return this.#observeWatched(object);
     const members = (object?.status as MongoDBStatus | null | undefined)?.members ?? [];
     const facts = await Promise.all(
       members.map(({ hostName: host, serviceId }) =>

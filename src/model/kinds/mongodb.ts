@@ -18,6 +18,7 @@ import { mongodbStatusSchema } from './mongodbStatus.ts';
 import { securitySchema } from './security.ts';
 import { MAX_SHARDS } from './shards.ts';
 import { timingSchema } from './timing.ts';
+import { watchSchema } from './watch.ts';
 
 /** Default port of a member. */
 export const DEFAULT_PORT = 27017;
@@ -157,6 +158,9 @@ const replicaSetFields = {
     .array(memberConfigSchema)
     .default([])
     .describe('Settings by member index; members without an entry have one vote and priority 1.'),
+  watch: watchSchema
+    .optional()
+    .describe('Only observe an external replica set. Belay runs no member and writes nothing to it.'),
   connectivity: connectivitySchema
     .optional()
     .describe('Addresses that the replica set advertises to external clients.'),
@@ -229,6 +233,7 @@ export const anyMongodbSpecSchema = z.strictObject({
   type: z.enum(MONGODB_TYPES).describe(typeText),
   members: replicaSetFields.members.optional(),
   memberConfig: replicaSetFields.memberConfig,
+  watch: replicaSetFields.watch,
   connectivity: replicaSetFields.connectivity,
   replicaSetName: replicaSetFields.replicaSetName,
   adoption: replicaSetFields.adoption,

@@ -11,6 +11,7 @@ import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
 import { inherited, shardSections, splitByOverride } from './shards.ts';
+import { isWatched, watchChangeProblems } from './watch.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 
@@ -18,6 +19,8 @@ type Found = { problems: Problem[]; warnings: Warning[] };
 export function changeProblems(before: Loose, after: Loose): Found {
   const found: Found = { problems: [], warnings: [] };
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
+  if (isWatched(before) || isWatched(after))
+    return { ...found, problems: [...watchChangeProblems(before, next)] };
   checkImmutable(old, next, found.problems);
   checkShards(before, old, next, found.problems);
   checkShrinking(before, old, next, found.problems);

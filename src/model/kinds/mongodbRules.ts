@@ -35,6 +35,7 @@ import { fcvFormProblems } from './mongodbFcv.ts';
 import { checkOptions, configFields } from './mongodbOptions.ts';
 import { checkRoles } from './roleRules.ts';
 import { overrideSections } from './shards.ts';
+import { isWatched, watchProblems } from './watch.ts';
 
 const STATUS = mongodbSchema.shape.status;
 const BY_TYPE: Readonly<Record<string, z.ZodType>> = {
@@ -81,6 +82,10 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   const found = { problems: [] as Problem[], warnings: [] as Problem[] };
   const spec = mapAt(document, 'spec');
   checkName(document, found.problems);
+  if (isWatched(document)) {
+    const defaults = replicaSetSpecSchema.parse({ type: 'ReplicaSet', members: 1 });
+    return { ...found, problems: [...found.problems, ...watchProblems(spec, defaults)] };
+  }
   checkVersion(spec, found);
   checkMembers(spec, found);
   checkConfig(spec, found.problems);

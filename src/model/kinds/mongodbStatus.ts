@@ -34,6 +34,8 @@ export const memberStatusSchema = z.strictObject({
     .optional()
     .describe('Role of the process in the cluster.'),
   replicaSet: z.string().optional().describe('Replica set that the member belongs to.'),
+  external: z.boolean().optional().describe('Belay only watches the member.'),
+  arbiter: z.boolean().optional().describe('The watched member is an arbiter.'),
   serviceId: z
     .string()
     .optional()

@@ -11,6 +11,7 @@ import { keyOf } from '../../engine/informer.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import { withTransitionTimes } from '../../engine/status.ts';
 import type { Store } from '../../engine/store.ts';
+import { isWatched, watchedText } from '../../model/kinds/watch.ts';
 import { USER_FINALIZER } from './names.ts';
 import { clusterKeyOf, type UserSecrets } from './userObjects.ts';
 import { orphanStatus } from './userStatus.ts';
@@ -24,7 +25,7 @@ export function orphanedUsers(
     const fence = leases.fence(uid);
     if (user === null || fence === null) return null;
     const cluster = informer.get(clusterKeyOf(user)) ?? (await deps.store.get(clusterKeyOf(user)));
-    if (cluster !== null) {
+    if (cluster !== null && !isWatched(cluster)) {
       wake('MongoDB', cluster.metadata.uid);
       return null;
     }
@@ -38,7 +39,9 @@ export function orphanedUsers(
     const { namespace, name } = clusterKeyOf(user);
     const drafted = orphanStatus(
       user,
-      `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`,
+      cluster === null
+        ? `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`
+        : watchedText(name),
     );
     const value = withTransitionTimes(drafted, user.status, deps.clock.now());
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });

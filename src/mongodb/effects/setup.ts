@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { Millis } from '../../base/units.ts';
 import type { AgentChange, Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { Executor } from '../../engine/executor.ts';
@@ -11,6 +12,7 @@ import { needsReconcile } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import type { Platforms } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
 import { type Desired, everyMember, knownStatus, type State } from '../plan/index.ts';
@@ -41,6 +43,8 @@ export interface ProviderOptions {
   readonly localAccess?: LocalAccess;
   /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;
+  /** Reconciles the databases with `spec.watch`, which no planner or effect ever sees. */
+  readonly reconcileWatched?: (database: StoredObject) => Promise<Millis | null>;
   /** The priority of Belay's own locks relative to users' tasks. Smaller is higher. */
   readonly maintenancePriority?: number;
 }
@@ -105,7 +109,15 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     metrics,
     ...(gate === undefined ? {} : { gate }),
   });
-  engine.add(executor);
+  engine.add({
+    kind: executor.kind,
+    drop: (belongs) => executor.drop(belongs),
+    reconcile: (uid) => {
+      const object = informer.byUid(uid);
+      if (object === null || !isWatched(object)) return executor.reconcile(uid);
+      return options.reconcileWatched?.(object) ?? Promise.resolve(null);
+    },
+  });
   const backups = addBackupReconcilers(engine, deps);
   const stopGate = gate?.onChange(() => {
     const wanted = new Set(gate.stepDownRequests().map(({ node }) => node));
@@ -124,7 +136,8 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     certificates.forget(before.metadata.uid);
   });
   informer.onChange(({ after }) => {
-    if (after?.kind === 'MongoDB' && leases.fence(after.metadata.uid) === null) places.learnStatus(after);
+    if (after?.kind === 'MongoDB' && !isWatched(after) && leases.fence(after.metadata.uid) === null)
+      places.learnStatus(after);
   });
   const secretChanged = (name: string): void => {
     userSecrets.changed(name);

@@ -112,7 +112,13 @@ function volumeSize(state: State, { name, volumeId, volumeBytes }: MemberState):
 const startedAt = (process: ProcessFacts | undefined): Partial<MemberStatus> =>
   process?.kind === 'running' ? { startedAt: new Date(process.since).toISOString() } : {};
 
-function settingsOf({ votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} }: ConfigMember) {
+export function settingsOf({
+  votes,
+  priority,
+  hidden = false,
+  secondaryDelaySecs = 0,
+  tags = {},
+}: ConfigMember): Partial<MemberStatus> {
   return {
     votes,
     priority,
@@ -130,7 +136,7 @@ function getsVote(member: MemberState, plan: Plan): boolean {
   return member.voteSent === true || (plan.act?.steps.some(votes) ?? false);
 }
 
-const maintenanceStatus = ({ task, owner, until }: InMaintenance): MemberStatus['maintenance'] => ({
+export const maintenanceStatus = ({ task, owner, until }: InMaintenance): MemberStatus['maintenance'] => ({
   task,
   owner,
   ...(until === null ? {} : { until: new Date(until).toISOString() }),

@@ -14,6 +14,7 @@ import {
   validate,
   type Warning,
 } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { unsupportedFeatures } from '../../model/platforms.ts';
 import {
@@ -97,12 +98,15 @@ export function admit(
   if (problems.length > 0) throw invalid(document, problems);
   if (result.secret !== undefined) return { kind: 'secret', secret: result.secret };
   if (result.object === undefined) return { kind: 'nothing', warnings: result.warnings };
-  if (result.object.kind !== 'MongoDB') return admitted(result.object, result.warnings, current);
+  if (result.object.kind !== 'MongoDB' || isWatched(result.object))
+    return admitted(result.object, result.warnings, current);
   const database = result.object as MongoDB;
-  const { spec, annotations, warnings } = revise(database.spec, current);
+  // The adoption of a watched replica set creates all its members.
+  const managed = isWatched(current) ? null : current;
+  const { spec, annotations, warnings } = revise(database.spec, managed);
   const object = admitted(
     { ...database, spec },
-    [...result.warnings, ...warningsFor(spec, current), ...warnings],
+    [...result.warnings, ...warningsFor(spec, managed), ...warnings],
     current,
   );
   return { ...object, annotations: { ...object.annotations, ...annotations } };

@@ -11,6 +11,7 @@ import {
   type MongoDBUser,
   type Warning,
 } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
 import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
@@ -35,6 +36,7 @@ import { applySecret } from './secretDocuments.ts';
 import { certificateProblems, lacksCertificates } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
+import { refuseWatched, refuseWatchedTarget } from './watched.ts';
 import { authorizeZerops, zeropsProblems } from './zerops.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
@@ -149,6 +151,7 @@ async function applyOver(
   authorizeDocument(conditions, given, current);
   authorizeZerops(deps, conditions, given);
   checkManager(current, conditions.manager);
+  if (current === null) await refuseWatchedTarget(deps.store, given);
   const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
   const { document } = versioned;
   const clashes = [
@@ -283,7 +286,7 @@ function withDisks(
   current: StoredObject | null,
   applied: Applied,
 ): Applied {
-  if (key.kind !== 'MongoDB') return applied;
+  if (key.kind !== 'MongoDB' || isWatched({ spec })) return applied;
   const more = [diskWarnings, hostMemoryWarnings].flatMap((check) =>
     check(deps, spec as MongoDBSpec, current),
   );
@@ -490,6 +493,7 @@ function suspension(object: StoredObject) {
     throw new BelayError('Conflict', `${object.metadata.name} is already being deleted with its volumes`, {
       retry: 'never',
     });
+  refuseWatched(object);
   const spec = { ...(object.spec as Readonly<Record<string, unknown>>), suspend: true };
   return { spec, annotations: { ...object.metadata.annotations, [KEPT_ANNOTATION]: 'true' } };
 }

@@ -1,4 +1,5 @@
 /** Naming, admission and pruning of Operation objects. */
+
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
@@ -17,6 +18,7 @@ import type { ApiDeps } from '../deps.ts';
 import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../limits.ts';
 import { invalid } from './admission.ts';
 import { existingNames } from './existingNames.ts';
+import { refuseWatched } from './watched.ts';
 
 type Loose = Readonly<Record<string, unknown>>;
 const isMap = (value: unknown): value is Loose =>
@@ -74,6 +76,7 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
     throw new BelayError('BeingDeleted', `MongoDB ${key.namespace}/${key.name} is being deleted`, {
       retry: 'never',
     });
+  refuseWatched(cluster);
   const problems = await hostProblems(deps, operation);
   if (problems.length > 0) throw invalid(document, problems);
   const scene = await sceneOf(deps, cluster);

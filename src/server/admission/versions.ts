@@ -25,6 +25,7 @@ import {
   type Warning,
 } from '../../model/index.ts';
 import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
@@ -59,6 +60,7 @@ export async function withExactVersion(
   current: StoredObject | null,
 ): Promise<VersionedDocument> {
   if (!isMap(document) || document['kind'] !== 'MongoDB' || !isMap(document['spec'])) return { document };
+  if (isWatched(document)) return { document };
   const spec = document['spec'];
   const request = requestOf(document, current);
   if (request === null) return { document };
@@ -96,7 +98,7 @@ const isUntried = ({ metadata, spec, status }: StoredObject): boolean =>
 /** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
 function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
   const recorded = textAt(stored, 'spec', 'version') ?? DEFAULT_SERIES;
-  const current = distributionOf(recorded) === undefined ? undefined : recorded;
+  const current = distributionOf(recorded) === undefined || isWatched(stored) ? undefined : recorded;
   const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
   const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
   if (typeof given !== 'string') return null;
@@ -207,7 +209,7 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
   const stopObjects = deps.informer.onChange(({ before, after }) => {
     if (before !== null) unresolved.delete(before.metadata.uid);
     if (after?.kind === 'Host') schedule(RETRY_DELAY);
-    if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null) return;
+    if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null || isWatched(after)) return;
     if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series' && !isUntried(after)) return;
     unresolved.set(after.metadata.uid, after);
     schedule(RETRY_DELAY);

@@ -1,4 +1,5 @@
 /** Scrapes of the per-database metrics. They read caches and ask each host at most once, and never use the store. */
+
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
@@ -6,8 +7,10 @@ import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
+import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
 import { batches, labels, render } from './exposition.ts';
 import {
   BACKUP_FAMILIES,
@@ -34,10 +37,14 @@ const NOT_RUNNING: ReadonlySet<MemberStatus['stage']> = new Set([
 /** By service id. */
 type HostStatistics = ReadonlyMap<string, MemberStatistics>;
 
+/** By member name. */
+type WatchedMembers = ReadonlyMap<string, WatchedMetrics>;
+
 interface Deps {
   readonly informer: Pick<Informer, 'all'>;
   readonly agents: Pick<Agents, 'host' | 'member' | 'monitor'>;
   readonly clock: Clock;
+  readonly watcher?: Pick<Watcher, 'metrics'>;
 }
 
 const statusOf = ({ status }: StoredObject): Partial<MongoDBStatus> =>
@@ -60,10 +67,10 @@ export class DatabaseMetrics {
     const visible = (kind: string): readonly StoredObject[] =>
       informer.all(kind).filter(({ metadata }) => namespaces?.includes(metadata.namespace) ?? true);
     const objects = visible('MongoDB');
-    const statistics = await this.#statistics(objects);
+    const [statistics, watched] = await Promise.all([this.#statistics(objects), this.#watched(objects)]);
     const databases: DatabaseRow[] = [];
     for await (const batch of batches(objects))
-      databases.push(...batch.map((object) => this.#row(object, statistics)));
+      databases.push(...batch.map((object) => this.#row(object, statistics, watched.get(object))));
     yield* render(DATABASE_FAMILIES, databases);
     yield* render(
       MEMBER_FAMILIES,
@@ -84,16 +91,36 @@ export class DatabaseMetrics {
     );
   }
 
-  #row(object: StoredObject, byHost: ReadonlyMap<string, HostStatistics>): DatabaseRow {
+  #row(
+    object: StoredObject,
+    byHost: ReadonlyMap<string, HostStatistics>,
+    watched?: WatchedMembers,
+  ): DatabaseRow {
     const { agents } = this.#deps;
     const database = labels({ namespace: object.metadata.namespace, database: object.metadata.name });
     const members = (statusOf(object).members ?? []).map((status): MemberRow => {
       const { hostName: host = '', serviceId = '' } = status;
       const facts = agents.host(host)?.connected ? agents.member({ host, serviceId })?.facts : undefined;
       const statistics = facts?.database?.kind === 'reachable' ? byHost.get(host)?.get(serviceId) : undefined;
-      return { labels: [database, labels({ member: status.name })].join(','), status, facts, statistics };
+      const direct = watched?.get(status.name);
+      return {
+        labels: [database, labels({ member: status.name })].join(','),
+        status,
+        facts,
+        statistics: statistics ?? direct?.statistics,
+        direct,
+      };
     });
     return { labels: database, status: statusOf(object), members };
+  }
+
+  async #watched(
+    databases: readonly StoredObject[],
+  ): Promise<ReadonlyMap<StoredObject, WatchedMembers | undefined>> {
+    const asked = databases
+      .filter(isWatched)
+      .map(async (one) => [one, await this.#deps.watcher?.metrics(one)] as const);
+    return new Map(await Promise.all(asked));
   }
 
   /** Asks the hosts in parallel, so that unresponsive ones cost one timeout together. */

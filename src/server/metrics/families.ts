@@ -11,6 +11,8 @@ export interface MemberRow extends Labelled {
   /** Absent while the agent is disconnected. */
   readonly facts: MemberFacts | undefined;
   readonly statistics: MemberStatistics | undefined;
+  /** Present if a watched member has just answered the control plane. */
+  readonly direct?: { readonly writablePrimary: boolean } | undefined;
 }
 
 export interface DatabaseRow extends Labelled {
@@ -34,12 +36,14 @@ const timestamp = (time: string | undefined): number => (time === undefined ? 0 
 const condition = ({ status }: DatabaseRow, type: string): boolean =>
   status.conditions?.some((c) => c.type === type && c.status === 'True') === true;
 
-const isUp = ({ facts }: MemberRow): boolean => facts?.database?.kind === 'reachable';
+const isUp = ({ facts, direct }: MemberRow): boolean =>
+  facts?.database?.kind === 'reachable' || direct !== undefined;
 const isHealthy = (member: MemberRow): boolean => isUp(member) && member.status.health === 'healthy';
 const isConfirmed = ({ members }: DatabaseRow): boolean =>
   members.every((member) => member.status.health !== 'healthy' || isUp(member));
-const isPrimary = ({ status, facts }: MemberRow): boolean =>
-  status.state === 'PRIMARY' && facts?.database?.kind === 'reachable' && facts.database.writablePrimary;
+const isPrimary = ({ status, facts, direct }: MemberRow): boolean =>
+  status.state === 'PRIMARY' &&
+  (facts?.database?.kind === 'reachable' ? facts.database : direct)?.writablePrimary === true;
 
 /** Undefined before the first bootstrap and while the database is meant to be down. */
 function isWritable({ status, members }: DatabaseRow): boolean | undefined {

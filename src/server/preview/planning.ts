@@ -1,6 +1,7 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { StoredObject } from '../../engine/store.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { withBackupPreview } from '../../mongodb/plan/backup/preview.ts';
 import {
   type DetailedPreview,
@@ -50,7 +51,7 @@ export async function planDocument(
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
   if (object?.kind === 'Restore' && current === null)
     return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
-  if (object === null || name.kind !== 'MongoDB') {
+  if (object === null || name.kind !== 'MongoDB' || isWatched(object)) {
     const step = {
       number: 1,
       verb: 'store',

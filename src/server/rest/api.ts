@@ -10,6 +10,7 @@ import { MIB } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/index.ts';
 import { serveConsole } from '../console.ts';
 import type { ApiDeps } from '../deps.ts';
+import { discoveryRoute } from '../external/routes.ts';
 import { fleetRoutes } from '../fleet/routes.ts';
 import { mcpRoutes } from '../mcp/routes.ts';
 import { McpSessions } from '../mcp/sessions.ts';
@@ -49,6 +50,7 @@ export function apiRoutes(
     ...monitorRoutes(deps),
     ...mcpRoutes(deps, mcp),
     ...fleetRoutes(deps),
+    discoveryRoute(deps),
     ...notificationRoutes(deps),
     passwordRoute(deps),
     ...objectRoutes(deps),

@@ -1,8 +1,10 @@
 /** Routes for trust bundles and CA rotation. */
+
 import { z } from 'zod';
 import type { ObjectMetadata } from '../../engine/store.ts';
 import { namespacesWith } from '../../security/grants.ts';
 import { getObject } from '../admission/objects.ts';
+import { refuseWatched } from '../admission/watched.ts';
 import type { ApiDeps } from '../deps.ts';
 import { clientCertificateRoute, refuseSuppliedCa } from './clientCertificates.ts';
 import { type Call, jsonBody, type Route } from './routes.ts';
@@ -50,6 +52,7 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       database: async (call) => {
         const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
         const database = await getObject(deps, key);
+        refuseWatched(database);
         refuseSuppliedCa(database, 'to change the CA, update its Secret');
         return database.metadata;
       },

@@ -16,6 +16,7 @@ import {
   migrateState,
   type State,
 } from '../../mongodb/plan/index.ts';
+import { refuseWatched } from '../admission/watched.ts';
 import type { ApiDeps } from '../deps.ts';
 
 export interface Connection {
@@ -37,6 +38,7 @@ export async function connectionOf(
   object: StoredObject,
   user: string | undefined,
 ): Promise<Connection> {
+  refuseWatched(object);
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const stored = await deps.store.loadState(object.metadata.uid);
   const state =

@@ -33,10 +33,11 @@ export function checkPrimaries(
 const isPrimary = (fleet: Fleet, n: number): boolean => fleet.nodes[n]?.role === 'PRIMARY';
 
 function stepDownText(fleet: Fleet, n: number): string {
-  const { key, paused } = fleet.setOf(n)?.spec ?? {};
+  const { key, paused, watched } = fleet.setOf(n)?.spec ?? {};
   const { name, note } = fleet.nodes[n] ?? {};
   if (!isPrimary(fleet, n))
     return `the state of ${name} is unknown and it may be the primary of ${key}; wait for its agent to report, or request the lock without step-down`;
+  if (watched) return `${name} is primary of ${key}, which Belay only watches: run rs.stepDown() on it`;
   return paused === true
     ? `${name} is primary of ${key}, which is paused: run rs.stepDown(), or set spec.paused to false`
     : `${name} is primary of ${key} and must step down first${note === undefined ? '' : ` (${note})`}`;

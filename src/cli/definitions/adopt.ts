@@ -1,0 +1,26 @@
+import type { Command } from 'commander';
+import { examples, flag, type MakeVerb, text } from './options.ts';
+
+export function adoptCommand(program: Command, verb: MakeVerb): Command {
+  return examples(
+    verb(
+      program,
+      'adopt <name>',
+      'print the document that adopts or watches a running replica set',
+      async (c, o, [name = '']) =>
+        (await import('../commands/adopt.ts')).discover(c, name, {
+          watch: flag(o, 'watch'),
+          keyfile: text(o, 'keyfile'),
+          certificate: text(o, 'certificate'),
+          dryRun: flag(o, 'dryRun'),
+        }),
+    )
+      .option('--keyfile <file>', "a copy of the members' keyfile")
+      .option('--certificate <file>', 'key and certificate for the new members, if the set uses TLS')
+      .option('--watch', 'only watch the set, with a clusterMonitor login')
+      .option('--dry-run', 'do not store the Secrets that the document refers to'),
+    'export BELAY_ADOPT_URI=mongodb://db1:27017,db2:27017/   # or enter it at the prompt',
+    'belay adopt orders --keyfile mongodb.key > orders.yaml',
+    'belay adopt orders --watch | belay apply -f -',
+  );
+}

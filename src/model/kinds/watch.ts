@@ -1,0 +1,59 @@
+/** A replica set that Belay only observes. */
+import { z } from 'zod';
+import { equalValues } from '../../base/equal.ts';
+import type { Problem } from '../../base/error.ts';
+import { type DeepReadonly, nameText } from '../fields.ts';
+import { isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
+
+/** The keys of the Secret that `spec.watch.secretRef` names. */
+export const WATCH_KEYS = { uri: 'connectionString', caPem: 'ca.crt', clientPem: 'client.pem' } as const;
+
+export const watchSchema = z.strictObject({
+  secretRef: z
+    .strictObject({ name: nameText('orders-watch').describe('Name of the secret.') })
+    .describe(
+      'Secret with the key connectionString, for a user with the role clusterMonitor. Optional keys: ca.crt, and client.pem with a client key and certificate.',
+    ),
+  hosts: z
+    .record(z.string(), nameText('db1'))
+    .optional()
+    .describe(
+      "Host names for maintenance locks, by a member's hostname or host:port. Defaults to the Host with that address, or else the hostname.",
+    ),
+});
+export type WatchSpec = DeepReadonly<z.output<typeof watchSchema>>;
+
+export const isWatched = (database: { readonly spec?: unknown } | null | undefined): boolean =>
+  isMap(mapAt(database, 'spec')['watch']);
+
+export const watchedText = (name: string): string =>
+  `${name} is only watched, so Belay cannot change it or log in for you; to manage it, run belay adopt ${name}`;
+
+/** The fields that mean something for a watched replica set. */
+const WATCHED_FIELDS = ['type', 'members', 'replicaSetName', 'version', 'watch', 'maintenance', 'timing'];
+
+/** `defaults` is a spec without optional fields, with its defaults filled in. */
+export function watchProblems(spec: Loose, defaults: Loose): readonly Problem[] {
+  const paths = [
+    ...Object.keys(spec).flatMap((field) => (WATCHED_FIELDS.includes(field) ? [] : [[field]])),
+    ['maintenance', 'windows'],
+    ['maintenance', 'autoReplaceAfter'],
+  ];
+  return paths
+    .filter((path) => valueAt(spec, path) !== undefined)
+    .filter((path) => !equalValues(valueAt(spec, path), valueAt(defaults, path)))
+    .map((path) => ({
+      path: `spec.${path.join('.')}`,
+      message: 'cannot be combined with spec.watch: Belay does not change a watched replica set',
+    }));
+}
+
+/** For a change from or to a watched database. Without `spec.adoption`, Belay would create an empty one in its place. */
+export function watchChangeProblems(before: Loose, next: Loose): readonly Problem[] {
+  const name = textAt(before, 'metadata', 'name');
+  if (!isWatched(before))
+    return [{ path: 'spec.watch', message: 'cannot be added to a database that Belay manages' }];
+  if (next['watch'] !== undefined || next['adoption'] !== undefined) return [];
+  const message = `can only be replaced by spec.adoption: run belay adopt ${name}; to stop watching, delete ${name}, which leaves the replica set as it is`;
+  return [{ path: 'spec.watch', message }];
+}

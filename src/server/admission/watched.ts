@@ -1,0 +1,20 @@
+/** Refuses whatever would change a watched replica set, or needs credentials for it. */
+import { BelayError } from '../../base/error.ts';
+import type { Store, StoredObject } from '../../engine/store.ts';
+import { DEFAULT_NAMESPACE } from '../../model/index.ts';
+import { isWatched, watchedText } from '../../model/kinds/watch.ts';
+import { textAt } from '../../model/paths.ts';
+
+export function refuseWatched(database: StoredObject | null): void {
+  if (database !== null && isWatched(database))
+    throw new BelayError('Refused', watchedText(database.metadata.name), { retry: 'never' });
+}
+
+/** For users, backups, restores and drills. */
+export async function refuseWatchedTarget(store: Store, document: unknown): Promise<void> {
+  const name = textAt(document, 'spec', 'mongodbResourceRef', 'name');
+  const namespace =
+    textAt(document, 'spec', 'mongodbResourceRef', 'namespace') ||
+    (textAt(document, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE);
+  if (name !== undefined) refuseWatched(await store.get({ kind: 'MongoDB', namespace, name }));
+}

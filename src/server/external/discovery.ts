@@ -1,0 +1,131 @@
+/** Discovers an external replica set, and stores the Secrets that its document refers to. The set is not changed. */
+import { hostPort } from '../../base/address.ts';
+import { BelayError } from '../../base/error.ts';
+import { Secret } from '../../base/secret.ts';
+import { sharedHosts } from '../../channel/dedicatedHosts.ts';
+import { parseKeyfile } from '../../model/keyfile.ts';
+import { isWatched, WATCH_KEYS } from '../../model/kinds/watch.ts';
+import { booleanAt, textAt } from '../../model/paths.ts';
+import { namedSecret } from '../../mongodb/effects/names.ts';
+import { verifyChain } from '../../mongodb/effects/tls/chain.ts';
+import { secretNames } from '../../mongodb/plan/discovery/document.ts';
+import { discoveryReport } from '../../mongodb/plan/discovery/report.ts';
+import { blocker, type DiscoveryInput } from '../../mongodb/plan/discovery/types.ts';
+import { knownStatus } from '../../mongodb/plan/index.ts';
+import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../protocol/discovery.ts';
+import { applySecret } from '../admission/secretDocuments.ts';
+import type { ApiDeps } from '../deps.ts';
+import { parseAccess } from './access.ts';
+import { surveyServers } from './survey.ts';
+
+type Values = Readonly<Record<string, Secret<string>>>;
+
+const hidden = (text: string | undefined): Secret<string> | null =>
+  text === undefined ? null : new Secret(text);
+
+const invalidField = (path: string, message: string): BelayError =>
+  new BelayError('Invalid', 'the request has 1 problem', { retry: 'never', problems: [{ path, message }] });
+
+export async function discover(
+  deps: ApiDeps,
+  namespace: string,
+  request: DiscoveryRequest,
+): Promise<DiscoveryReport> {
+  const { name, watch } = request;
+  const [caPem, clientPem] = [hidden(request.caPem), hidden(request.clientPem)];
+  const uri = new Secret(request.connectionString);
+  const access = parseAccess({ uri, caPem, clientPem });
+  if (!access.ok) throw invalidField('connectionString', access.error);
+  for (const field of ['keyfile', 'certificatePem'] as const)
+    if (watch && request[field] !== undefined)
+      throw invalidField(field, 'is not needed to watch a set; omit it');
+  const key = keyOf(request);
+  const certificate = await certificateOf(deps, request);
+  const names = secretNames(name);
+  const stored = await deps.secrets.get(namedSecret(namespace, names.certificate, 'tls.crt'));
+  const report = discoveryReport({
+    name,
+    namespace,
+    watch,
+    servers: await surveyServers(access.value, key),
+    expectedSet: access.value.replicaSet,
+    hasKey: key !== null,
+    hasCertificate: certificate !== null || stored !== null,
+    hosts: hostsOf(deps),
+    ownerOf: ownersOf(deps, namespace, name),
+  });
+  const findings = [...(await nameBlockers(deps, namespace, name, report)), ...report.findings];
+  if (!request.saveSecrets || findings.some(({ level }) => level === 'blocker'))
+    return { ...report, findings, secrets: [] };
+  const secrets: Readonly<Record<string, Values>> = {
+    ...(watch && {
+      [names.watch]: {
+        [WATCH_KEYS.uri]: uri,
+        ...(caPem && { [WATCH_KEYS.caPem]: caPem }),
+        ...(clientPem && { [WATCH_KEYS.clientPem]: clientPem }),
+      },
+    }),
+    ...(key && { [names.keyfile]: { keyfile: key } }),
+    ...(certificate && { [names.certificate]: certificate }),
+  };
+  for (const [secret, values] of Object.entries(secrets))
+    await applySecret(deps, { namespace, name: secret, values }, { dryRun: false, by: null });
+  return { ...report, findings, secrets: Object.keys(secrets) };
+}
+
+/** Of two keys the last, which a rotation would keep. */
+function keyOf({ keyfile }: DiscoveryRequest): Secret<string> | null {
+  if (keyfile === undefined) return null;
+  const keys = parseKeyfile(keyfile);
+  if (!keys.ok) throw invalidField('keyfile', keys.error);
+  return hidden(keys.value.at(-1));
+}
+
+async function certificateOf(
+  { clock }: ApiDeps,
+  { certificatePem, caPem }: DiscoveryRequest,
+): Promise<Values | null> {
+  if (certificatePem === undefined) return null;
+  if (caPem === undefined) throw invalidField('certificatePem', 'needs its CA: set tlsCAFile or caPem');
+  const blocks = certificatePem.split(/(?=-----BEGIN )/);
+  const part = (label: RegExp): Secret<string> =>
+    new Secret(blocks.filter((block) => label.test(block)).join(''));
+  const [certificate, key] = [part(/^-----BEGIN CERTIFICATE-/), part(/^-----BEGIN [A-Z ]{0,20}PRIVATE KEY-/)];
+  const ca = new Secret(caPem);
+  const chain = await verifyChain({ certificate, key, ca }, clock.now());
+  if (!chain.ok) throw invalidField('certificatePem', `is not usable: ${chain.error}`);
+  return { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': ca };
+}
+
+const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
+  sharedHosts(agents).flatMap(({ connected, facts: { name, address, diskFreeBytes } }) => {
+    const host = informer.get({ kind: 'Host', namespace: 'default', name });
+    return connected && !booleanAt(host, 'spec', 'unschedulable')
+      ? { name, address, freeBytes: diskFreeBytes }
+      : [];
+  });
+
+/** A watched database of this name does not count: its document is being renewed or replaced. */
+function ownersOf({ informer }: ApiDeps, namespace: string, name: string): DiscoveryInput['ownerOf'] {
+  const owners = new Map<string, string>();
+  for (const database of informer.all('MongoDB')) {
+    const id = `${database.metadata.namespace}/${database.metadata.name}`;
+    if (isWatched(database) && id === `${namespace}/${name}`) continue;
+    for (const { host = '', port = 0 } of knownStatus(database.status)?.members ?? [])
+      owners.set(hostPort(host, port), id);
+  }
+  return (host) => owners.get(host);
+}
+
+/** Another database must not lose its name or its Secrets. */
+async function nameBlockers(
+  { store }: ApiDeps,
+  namespace: string,
+  name: string,
+  { replicaSet }: Pick<DiscoveryReport, 'replicaSet'>,
+): Promise<readonly Finding[]> {
+  const existing = await store.get({ kind: 'MongoDB', namespace, name });
+  const setName = textAt(existing, 'spec', 'replicaSetName') ?? name;
+  if (existing === null || (isWatched(existing) && setName === (replicaSet?.name ?? setName))) return [];
+  return [blocker('NameTaken', `the database ${namespace}/${name} already exists`, 'choose another name')];
+}

@@ -1,0 +1,185 @@
+/** Reads the state of a watched replica set. Every command only reads, and needs no more than clusterMonitor. */
+import { BSON, type Document, type MongoClient } from 'mongodb';
+import { type LagMemory, settleLag } from '../../agent/database/lag.ts';
+import { knownPrimary, readHello, readStatus, replicaSetIdOf } from '../../agent/database/reading.ts';
+import { ReplicationMonitor } from '../../agent/database/replication.ts';
+import { readActivity, readOplog } from '../../agent/monitor/measure.ts';
+import type { Clock } from '../../base/clock.ts';
+import { SECOND } from '../../base/units.ts';
+import type { MemberStatistics } from '../../channel/monitor.ts';
+import type { Reading, WatchObservation } from '../../mongodb/plan/watch/health.ts';
+import type { PeerFacts, ReplSetConfig } from '../../protocol/facts.ts';
+import {
+  type Access,
+  adminCommand,
+  closeMember,
+  connectMember,
+  describeFailure,
+  openMember,
+} from './access.ts';
+
+export const plainConfig = (reply: Document): ReplSetConfig =>
+  BSON.EJSON.serialize(reply['config'], { relaxed: true }) as ReplSetConfig;
+
+/** One connection to one process. A failure discards it, with everything remembered about the process. */
+class Connection {
+  readonly client: MongoClient;
+  readonly #connected: Promise<unknown>;
+  readonly #clock: Clock;
+  readonly #replication = new ReplicationMonitor();
+  readonly #lags = new Map<string, LagMemory>();
+  #process: { readonly version: string; readonly startedAt: number } | undefined;
+
+  constructor(client: MongoClient, clock: Clock) {
+    this.client = client;
+    this.#clock = clock;
+    this.#connected = connectMember(client);
+  }
+
+  async read(setName: string, fresh: boolean): Promise<Reading> {
+    await this.#connected;
+    const ask = (db: string, command: Document): Promise<Document> => this.client.db(db).command(command);
+    const hello = readHello(await ask('admin', { hello: 1 }));
+    if (hello.setName !== setName)
+      throw new Error(
+        hello.setName === null
+          ? 'it is not a member of a replica set'
+          : `it belongs to the replica set ${hello.setName}, not ${setName}`,
+      );
+    if (hello.state === 'ARBITER') return { kind: 'arbiter' };
+    const reply = await ask('admin', { replSetGetStatus: 1 });
+    const config = plainConfig(await ask('admin', { replSetGetConfig: 1 }));
+    const fcv = await ask('admin', { getParameter: 1, featureCompatibilityVersion: 1 });
+    if (fresh) this.#replication.invalidate();
+    const now = this.#clock.now();
+    const replication = await this.#replication.read(ask, { status: reply, config, isShard: false, now });
+    const { version, startedAt } = await this.#identify(reply);
+    const status = readStatus(reply);
+    const database = {
+      kind: 'reachable',
+      binaryVersion: version,
+      featureCompatibilityVersion: fcv['featureCompatibilityVersion']?.version ?? null,
+      initiated: true,
+      setName,
+      replicaSetId: replicaSetIdOf(config),
+      state: status.state,
+      term: status.term,
+      writablePrimary: hello.writablePrimary && status.state === 'PRIMARY',
+      primary: knownPrimary(hello, status),
+      peers: status.peers.map((peer) => this.#settled(peer, now)),
+      config,
+      initialSyncPercent: status.initialSyncPercent,
+      authenticated: true,
+      usersExist: true,
+      replication,
+    } as const;
+    return { kind: 'data', database, startedAt };
+  }
+
+  /** The uptime has whole seconds, so the start time is replaced only if it has clearly moved. */
+  async #identify(status: Document): Promise<{ readonly version: string; readonly startedAt: number }> {
+    const uptime = Number(status['members']?.find((member: Document) => member['self'])?.uptime ?? 0);
+    const startedAt = Number(status['date']) - uptime * SECOND;
+    if (this.#process === undefined || Math.abs(this.#process.startedAt - startedAt) > 2 * SECOND)
+      this.#process = { version: (await adminCommand(this.client, { buildInfo: 1 }))['version'], startedAt };
+    return this.#process;
+  }
+
+  #settled(peer: PeerFacts, now: number): PeerFacts {
+    const before = this.#lags.get(peer.host);
+    // A first reading has nothing to wait for: a lock may depend on it.
+    const memory =
+      before === undefined
+        ? { shown: peer.lagMillis, doubtSince: null }
+        : settleLag(before, peer.lagMillis, now);
+    this.#lags.set(peer.host, memory);
+    return { ...peer, lagMillis: memory.shown };
+  }
+}
+
+export class SetProbe {
+  readonly #access: Access;
+  readonly #setName: string;
+  readonly #clock: Clock;
+  readonly #connections = new Map<string, Connection>();
+  #config: ReplSetConfig | null = null;
+
+  constructor(access: Access, setName: string, clock: Clock) {
+    this.#access = access;
+    this.#setName = setName;
+    this.#clock = clock;
+  }
+
+  /** `known` are members from an earlier status; the seeds may all have left. `fresh` repeats the slower checks too. */
+  async observe(known: readonly string[], fresh: boolean): Promise<WatchObservation> {
+    const readings = new Map<string, Reading>();
+    const readAll = (hosts: readonly string[]): Promise<unknown> =>
+      Promise.all(
+        [...new Set(hosts)]
+          .filter((host) => !readings.has(host))
+          .map(async (host) => readings.set(host, await this.#read(host, fresh))),
+      );
+    const before = hostsOf(this.#config);
+    await readAll(before ?? [...this.#access.seeds, ...known]);
+    this.#config = newestConfig(readings);
+    // An arbiter among the seeds has refused the login, and is now asked without one.
+    for (const { host, arbiterOnly } of this.#config?.members ?? [])
+      if (arbiterOnly && before === undefined) readings.delete(host);
+    await readAll(hostsOf(this.#config) ?? []);
+    const config = newestConfig(readings);
+    this.#config = config;
+    for (const host of this.#connections.keys()) if (!hostsOf(config)?.includes(host)) this.#discard(host);
+    return { config, readings: new Map([...readings].sort(([a], [b]) => a.localeCompare(b))) };
+  }
+
+  async #read(host: string, fresh: boolean): Promise<Reading> {
+    let connection = this.#connections.get(host);
+    try {
+      const isArbiter = this.#config?.members.some((row) => row.host === host && row.arbiterOnly);
+      const credentials = isArbiter ? null : this.#access.credentials;
+      connection ??= new Connection(openMember(this.#access, host, credentials), this.#clock);
+      this.#connections.set(host, connection);
+      return await connection.read(this.#setName, fresh);
+    } catch (error) {
+      if (this.#connections.get(host) === connection) this.#discard(host);
+      const { cause, message } = describeFailure(error);
+      return { kind: 'failed', message, ...(cause === 'refused' && { refused: true }) };
+    }
+  }
+
+  /** Of a member that the last observation reached. */
+  async statistics(host: string): Promise<MemberStatistics | undefined> {
+    const client = this.#connections.get(host)?.client;
+    if (client === undefined) return undefined;
+    return Promise.all([readActivity(client), readOplog(client)]).then(
+      ([{ operations, connections }, oplog]) => ({ serviceId: '', operations, connections, ...oplog }),
+      () => undefined,
+    );
+  }
+
+  #discard(host: string): void {
+    const connection = this.#connections.get(host);
+    this.#connections.delete(host);
+    if (connection !== undefined) closeMember(connection.client);
+  }
+
+  close(): void {
+    for (const host of this.#connections.keys()) this.#discard(host);
+  }
+}
+
+const hostsOf = (config: ReplSetConfig | null): readonly string[] | undefined =>
+  config?.members.map(({ host }) => host);
+
+/** That of the primary of the newest term, or else the highest version. */
+function newestConfig(readings: ReadonlyMap<string, Reading>): ReplSetConfig | null {
+  const [newest] = [...readings.values()]
+    .flatMap((reading) => (reading.kind === 'data' ? reading.database : []))
+    .sort(
+      (a, b) =>
+        (b.term ?? 0) - (a.term ?? 0) ||
+        Number(b.writablePrimary) - Number(a.writablePrimary) ||
+        (b.config?.version ?? 0) - (a.config?.version ?? 0),
+    );
+  return newest?.config ?? null;
+}
