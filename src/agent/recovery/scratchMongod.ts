@@ -45,7 +45,7 @@ type Parameters = Readonly<Record<string, boolean>>;
 
 export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
   join(directory, 'data');
-const configPathOf = (directory: string): string => join(directory, 'mongod.conf');
+const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
 
 function configOf({ options }: RecoveryContext, parameters: Parameters): unknown {
   const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
