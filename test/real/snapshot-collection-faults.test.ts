@@ -8,7 +8,12 @@ import { Database } from '../support/database.ts';
 import { killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { range, restoreDocument, untilRestore } from '../support/restores.ts';
-import { passwordSecret, snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import {
+  passwordSecret,
+  snapshotPolicy,
+  spareDirectories,
+  startWithPassword,
+} from '../support/snapshotRestores.ts';
 import { kill, type Stack } from '../support/stack.ts';
 
 const COUNT = 4_000;
@@ -40,10 +45,13 @@ afterAll(async () => {
 });
 
 const eventually = <T>(read: () => T) => expect.poll(read, { timeout: stack.patience, interval: 20 });
-const temporary = (): Promise<unknown[]> => shop.listCollections({ name: /^belay/ }, { nameOnly: true }).toArray();
+const temporary = (): Promise<unknown[]> =>
+  shop.listCollections({ name: /^belay/ }, { nameOnly: true }).toArray();
 const exists = (name: string): Promise<boolean> => shop.listCollections({ name }).hasNext();
 const request = (name: string): Promise<unknown> =>
-  stack.apply(restoreDocument(db, name, { backup: 'first', namespaces: ['shop.log'], restoreAs: `shop.${name}` }));
+  stack.apply(
+    restoreDocument(db, name, { backup: 'first', namespaces: ['shop.log'], restoreAs: `shop.${name}` }),
+  );
 
 /** Returns with the agent stopped in the middle of the copy. */
 async function interruptCopy(name: string): Promise<number> {
@@ -114,7 +122,9 @@ test('deleting the Restore removes the unfinished copy', async () => {
 test('the copy survives a failover', async () => {
   await db.ready();
   const pid = await interruptCopy('failover');
-  await db.command({ replSetStepDown: 30, secondaryCatchUpPeriodSecs: 25 }).finally(() => kill(pid, 'SIGCONT'));
+  await db
+    .command({ replSetStepDown: 30, secondaryCatchUpPeriodSecs: 25 })
+    .finally(() => kill(pid, 'SIGCONT'));
   await expectRestored('failover');
 });
 

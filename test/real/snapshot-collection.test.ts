@@ -6,7 +6,12 @@ import { type RecordedState, recordState } from '../support/comparison/state.ts'
 import { Workload } from '../support/comparison/workload.ts';
 import { Database } from '../support/database.ts';
 import { ONE_MEMBER, range, untilRestore } from '../support/restores.ts';
-import { nextBackup, snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import {
+  nextBackup,
+  snapshotPolicy,
+  spareDirectories,
+  startWithPassword,
+} from '../support/snapshotRestores.ts';
 import type { Stack } from '../support/stack.ts';
 
 const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
@@ -67,7 +72,9 @@ test('the copy has the documents, options and indexes of that time, and the data
   const restore = command('shop.orders', 'shop.orders_old');
   expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepareCopy.*copyCollection/s);
   await db.underWrites(() => stack.run(...restore, '--name', 'back'));
-  expect((await untilRestore(stack, 'back')).message).toMatch(/101 documents .*index at_1 had expireAfterSeconds/);
+  expect((await untilRestore(stack, 'back')).message).toMatch(
+    /101 documents .*index at_1 had expireAfterSeconds/,
+  );
   const expected = only(before, 'shop.orders');
   expect(only(await recordState(client), 'shop.orders_old')).toEqual({
     ...expected,

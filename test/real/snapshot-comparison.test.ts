@@ -10,7 +10,12 @@ import { initialSyncs, nextBackup, snapshotPolicy, startWithPassword } from '../
 import type { Stack } from '../support/stack.ts';
 
 const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
-const SPEC = { ...ONE_MEMBER, version, resources: { memory: '4Gi' }, security: { tls: { mode: 'requireTLS' } } };
+const SPEC = {
+  ...ONE_MEMBER,
+  version,
+  resources: { memory: '4Gi' },
+  security: { tls: { mode: 'requireTLS' } },
+};
 /** The workload writes more than the oplog's size. The retention keeps the source's entries until they are saved. */
 const SMALL_OPLOG = { replication: { oplogSizeMB: 10 }, storage: { oplogMinRetentionHours: 1 } };
 let stack: Stack;
@@ -31,11 +36,17 @@ async function momentOfUnfinishedWork(): Promise<Moment> {
   await source.commandOn(locked, { fsync: 1, lock: true }, login);
   const build = db.collection('indexed').createIndex({ n: 1 });
   const started = { 'o.startIndexBuild': 'indexed' };
-  await stack.until(async () => (await client.db('local').collection('oplog.rs').findOne(started)) !== null, 'the build');
+  await stack.until(
+    async () => (await client.db('local').collection('oplog.rs').findOne(started)) !== null,
+    'the build',
+  );
   const time = await client.withSession(async (session) => {
     session.startTransaction();
     // Small documents fill an oplog entry to more than 16 MB.
-    await db.collection('large').insertMany(range(40_000).map(() => ({ text: 'x'.repeat(400) })), { session });
+    await db.collection('large').insertMany(
+      range(40_000).map(() => ({ text: 'x'.repeat(400) })),
+      { session },
+    );
     const second = Math.ceil(Date.now() / 1000) * 1000;
     await stack.until(() => Date.now() > second, 'the next second');
     await source.commandOn(locked, { fsyncUnlock: 1 }, login);
@@ -62,7 +73,10 @@ beforeAll(async () => {
   client = await stack.connect('source', 'backup');
   workload = new Workload(client, SEED);
   await workload.round();
-  await client.db('shop').collection('barrier').insertOne({}, { writeConcern: { w: 3 } });
+  await client
+    .db('shop')
+    .collection('barrier')
+    .insertOne({}, { writeConcern: { w: 3 } });
   moments.snapshot = await workload.moment();
   await backups.take('idle', { type: 'snapshot' });
   await workload.round(async (done) => {

@@ -159,7 +159,12 @@ export class Database {
   }
 
   /** An admin command on one member, as clusterAdmin, optionally with credentials fetched earlier. */
-  async commandOn(member: MemberRow, command: Document, login?: Login): Promise<Document> {
+  async commandOn(
+    member: MemberRow,
+    command: Document,
+    login?: Login,
+    database = 'admin',
+  ): Promise<Document> {
     const { connectionString, tls, caPem } = login ?? (await this.login());
     const credentials = connectionString.slice(0, connectionString.indexOf('@'));
     const client = new MongoClient(`${credentials}@${member.host}:${member.port}/admin`, {
@@ -168,7 +173,7 @@ export class Database {
       ...(tls ? { tls, ca: caPem } : {}),
     });
     return client
-      .db('admin')
+      .db(database)
       .command(command)
       .finally(() => client.close());
   }

@@ -154,6 +154,8 @@ async function buildCopy(
   await write(to.db, { create: publicName(to.name), ...to.options });
   const uuid = (await find(to.db, to.name))?.uuid ?? '';
   const collectionUUID = new UUID(uuid);
+  // A new time series collection gets an index that the source may lack.
+  await write(to.db, { dropIndexes: to.name, index: '*', collectionUUID });
   const source = from.db.collection(from.name);
   const { size } = await from.db.command({ collStats: from.name });
   const insert = {

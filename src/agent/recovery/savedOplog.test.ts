@@ -17,7 +17,8 @@ beforeEach(() => {
 });
 afterEach(() => directory.remove());
 
-const keyOf = (from: number, to: number): string => `pbmPitr/rs/19700101/197001010000${from}-1.197001010000${to}-1.oplog`;
+const keyOf = (from: number, to: number): string =>
+  `pbmPitr/rs/19700101/197001010000${from}-1.197001010000${to}-1.oplog`;
 
 async function save(...chunks: readonly (readonly Entry[])[]): Promise<void> {
   for (const chunk of chunks) {
@@ -32,8 +33,10 @@ async function save(...chunks: readonly (readonly Entry[])[]): Promise<void> {
 /** The seconds of the entries after a snapshot that ends in second 11. */
 async function read(target: number, term = 1n): Promise<readonly number[]> {
   const range = { replicaSet: 'rs', last: { ts: (11n << 32n) + term, term }, time: target * SECOND };
-  const entries = await Array.fromAsync(savedEntries(files, range, () => {}));
-  return entries.map((entry) => Number(entry.uint64('ts') >> 32n));
+  const seconds: number[] = [];
+  for await (const entry of savedEntries(files, range, () => {}))
+    seconds.push(Number(entry.uint64('ts') >> 32n));
+  return seconds;
 }
 
 test('each entry before the target second is read once, across elections', async () => {
@@ -64,6 +67,9 @@ test('a time that the snapshot has passed is refused', async () => {
 
 test('a chunk that lost whole entries is noticed by its recorded size', async () => {
   await save([10, 11, 20]);
-  await files.write(OPLOG_CHECK_FILE, JSON.stringify({ checked: {}, breaks: [], sizes: [[keyOf(10, 20), 999]] }));
+  await files.write(
+    OPLOG_CHECK_FILE,
+    JSON.stringify({ checked: {}, breaks: [], sizes: [[keyOf(10, 20), 999]] }),
+  );
   await expect(read(15)).rejects.toThrow('is missing or damaged');
 });

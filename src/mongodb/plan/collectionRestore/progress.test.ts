@@ -32,7 +32,14 @@ class Fixture extends BackupFixture {
     super();
     const source = { ...LOGICAL, snapshot: { id: 'abc', filesBytes: GIB } };
     const names = { uid: 'r', name: 'back', namespaces: ['shop.a'], restoreAs: 'shop.b' };
-    this.request = { ...names, source, time: null, createdAt: this.now, startWithinMillis: MINUTE, ...change };
+    this.request = {
+      ...names,
+      source,
+      time: null,
+      createdAt: this.now,
+      startWithinMillis: MINUTE,
+      ...change,
+    };
     this.observed = { members: this.scene().observed.members, collectionRestores: [this.request] };
     this.facts(ALL, { recoveries: [], volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB } });
   }
@@ -49,7 +56,9 @@ class Fixture extends BackupFixture {
 
   report(index: number, report: Partial<RecoveryReport>): void {
     const job = { requestId: requestIdOf('r'), kind: 'collection', stage: 'copy', state: 'failed' } as const;
-    this.facts([index], { recoveries: [{ ...job, message: 'text', doneBytes: 1, totalBytes: 2, ...report }] });
+    this.facts([index], {
+      recoveries: [{ ...job, message: 'text', doneBytes: 1, totalBytes: 2, ...report }],
+    });
   }
 
   next(): readonly string[] {
@@ -71,7 +80,10 @@ test('a secondary copies the collection beside other work, and its job is remove
   expect(f.next()).toEqual([]);
   expect(f.status).toMatchObject({ state: 'Running', stage: 'copyCollection', progress: { doneBytes: 1 } });
   f.report(1, { state: 'succeeded', warnings: ['no TTL'] });
-  expect(f.status).toMatchObject({ state: 'Succeeded', message: expect.stringMatching(/nightly.*; no TTL$/) });
+  expect(f.status).toMatchObject({
+    state: 'Succeeded',
+    message: expect.stringMatching(/nightly.*; no TTL$/),
+  });
   expect(f.next()).toEqual(['removeCollectionJob 1']);
   f.observed = { ...f.observed, collectionRestores: [] };
   expect(f.scene().state.collectionRestore).toBeUndefined();
