@@ -83,8 +83,7 @@ export class Notifier implements Reconciler {
     const { engine, store, clock } = this.#deps;
     const fence = engine.leases.fence(uid);
     const destination = engine.informer.byUid(uid);
-    // The lease may be renewed late, in which case nothing else queues the destination again.
-    if (fence === null) return this.#owned.has(uid) ? clock.now() + PACE : null;
+    if (fence === null) return null;
     if (destination === null) {
       this.#owned.delete(uid);
       const state = await store.loadState(uid);
