@@ -9,7 +9,7 @@ import { usageProblem } from './support/markdown.ts';
 
 /** Subcommands whose objects have no namespace. Every other one, present or future, needs it. */
 const GLOBAL =
-  /^(host|maintenance|install|agent|server|state|api-key|complete|token|\w+ (host|maintenancetask)s?)\b/;
+  /^(host|maintenance|install|agent|server|state|api-key|complete|notifications|setup|token|\w+ (host|maintenancetask)s?)\b/;
 
 /** Commands that lack a namespace or a token's scope, or that do not quote a task's name, which can be any text. */
 function unscopedCommands(source: string): string[] {
@@ -22,7 +22,7 @@ function unscopedCommands(source: string): string[] {
   return [
     ...written.filter((words) => !GLOBAL.test(words) || /^(token create|maintenance)/.test(words)),
     // Without a database, `rotate ca` means the control plane.
-    ...formatted.filter((words) => !GLOBAL.test(words) && words !== 'rotate ca ...flags'),
+    ...formatted.filter((words) => !GLOBAL.test(words) && !/^rotate ca( \.\.\.flags)?$/.test(words)),
   ];
 }
 

@@ -1,5 +1,6 @@
 import { Group, Loader } from '@mantine/core';
 import type { ReactNode } from 'react';
+import { stringify } from 'yaml';
 import { formatDuration } from '../../base/units.ts';
 import type { Plan, PlanStep, VotesRow } from '../../protocol/responses.ts';
 import { words } from '../ui/format.ts';
@@ -49,7 +50,7 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
 );
 
 const shown = (value: unknown): string =>
-  value === null ? 'not set' : typeof value === 'string' ? value : JSON.stringify(value);
+  value === null ? 'not set' : typeof value === 'string' ? value : stringify(value).trimEnd();
 
 export const Changes = ({ plan }: { plan: Plan }): ReactNode =>
   plan.changes.length > 0 && (

@@ -53,6 +53,7 @@ function RoleFields({
           />
           <TextInput
             label="On database"
+            withAsterisk={false}
             required
             value={db}
             onChange={({ target }) => set(index, { name, db: target.value })}
