@@ -17,6 +17,7 @@ import { systemClock } from './clock.ts';
 import { containerMemory } from './config/containerMemory.ts';
 import { Preflights } from './config/preflight.ts';
 import { Tunnels } from './database/tunnels.ts';
+import { ExternalSets } from './external/externalSets.ts';
 import { type Executables, openExecutables } from './host/executables.ts';
 import { fenceFiles } from './host/fenceFiles.ts';
 import { readHostFacts } from './host/hostFacts.ts';
@@ -268,12 +269,16 @@ class Agent implements LocalAgent {
       scratch: this.#layout.trash,
       clock: this.#clock,
     });
+    const external = new ExternalSets(this.#clock);
+    this.#cancels.push(() => external.close());
     return {
       storage: (command, timeoutMillis, signal) =>
         runStorageCommand(command, timeoutMillis, signal, {
           restic: () => this.#restic(),
           scratch: this.#layout.trash,
         }),
+      inspectExternal: (request) => external.inspect(request),
+      runExternal: (request, timeoutMillis, signal) => external.run(request, timeoutMillis, signal),
       preflight: (inputs) => preflights.ask(inputs),
       publish: async (serviceId, snapshot, { unlessPrimary = false }) => {
         const member = this.#member(serviceId);

@@ -2,6 +2,7 @@ import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { RouteRequest } from '../protocol/exposure.ts';
+import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -63,6 +64,13 @@ export interface Agents {
     command: StorageCommand,
     options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
   ): Promise<StorageResult>;
+  /** Connects from the host to the members of a replica set under adoption. */
+  inspectExternal?(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]>;
+  runExternal?(
+    host: string,
+    request: ExternalCommand,
+    options: { readonly timeoutMillis: Millis; readonly fence: Fence },
+  ): Promise<CommandOutcome>;
   /** Reads samples or logs. Validate the result with `monitorResults`. */
   monitor?(host: string, query: MonitorQuery): Promise<unknown>;
   tunnel?(host: string, request: TunnelRequest): Promise<TunnelReply>;

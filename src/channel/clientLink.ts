@@ -238,6 +238,12 @@ export class ControlPlaneLink {
         this.#flushMember(ask.serviceId);
         return facts;
       }
+      case 'inspectExternal':
+        return handlers.inspectExternal?.(ask.request);
+      case 'runExternal':
+        return fences.pass(ask.fence, async (signal) =>
+          handlers.runExternal?.(ask.request, ask.timeoutMillis, signal),
+        );
       case 'monitor':
         return handlers.monitor?.(ask.query);
       case 'tunnel':

@@ -3,6 +3,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
+import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -29,6 +30,8 @@ export interface AgentHandlers {
   /** Resolves when the operation is journalled; it continues in the background. */
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;
+  inspectExternal?(request: InspectRequest): Promise<readonly ExternalMemberFacts[]>;
+  runExternal?(request: ExternalCommand, timeoutMillis: Millis, signal: AbortSignal): Promise<CommandOutcome>;
   storage?(command: StorageCommand, timeoutMillis: Millis, signal?: AbortSignal): Promise<StorageResult>;
   preflight?(inputs: ConfigInputs): Promise<OperationFacts>;
   /** Renews and stores the certificate and trust bundle. */

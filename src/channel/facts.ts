@@ -58,7 +58,7 @@ const config = object({
   members: list(object({ _id: number, host: text, priority: number, votes: z.literal([0, 1]) }), 50),
 });
 
-const database = union<DatabaseFacts>('kind', {
+export const database = union<DatabaseFacts>('kind', {
   unreachable: object({ message: text }),
   reachable: object({
     binaryVersion: text,

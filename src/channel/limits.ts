@@ -30,6 +30,8 @@ export const MAX_REQUESTS = 512;
 export const EFFECT_TIMEOUT: Millis = 15 * SECOND;
 /** Timeout of read-only requests. */
 export const LOOK_TIMEOUT: Millis = 4 * SECOND;
+/** An inspection connects to the seeds and then to the other members, any of which may not respond. */
+export const INSPECTION_TIMEOUT: Millis = 18 * SECOND;
 /** Added to a command's timeout for network latency. */
 export const RESPONSE_GRACE: Millis = 2 * SECOND;
 /** Fraction of the lifetime that is left when a certificate is renewed. */

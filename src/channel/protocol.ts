@@ -11,10 +11,12 @@ import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import { isCidr } from '../model/network.ts';
+import type { ExternalCommand, InspectRequest } from '../protocol/external.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../protocol/facts.ts';
 import type { ConfigInputs, MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
 import type { StorageCommand } from '../protocol/pbm.ts';
 import type { HostOperation, Precondition } from './agents.ts';
+import { externalTls, inspectRequest } from './external.ts';
 import { type MemberItem, owner } from './facts.ts';
 import { type MonitorQuery, monitorQuery } from './monitor.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
@@ -104,6 +106,13 @@ export type AgentAsk =
       readonly fence?: Fence;
     }
   | { readonly method: 'observe'; readonly serviceId: string }
+  | { readonly method: 'inspectExternal'; readonly request: InspectRequest }
+  | {
+      readonly method: 'runExternal';
+      readonly request: ExternalCommand;
+      readonly timeoutMillis: Millis;
+      readonly fence: Fence;
+    }
   | { readonly method: 'services' }
   | { readonly method: 'certificateFile'; readonly path: string }
   | { readonly method: 'monitor'; readonly query: MonitorQuery }
@@ -302,6 +311,16 @@ const ask = union<AgentAsk, 'method'>('method', {
   preflight: object({ inputs: snapshotInputs }),
   storage: object({ command: storageCommand, timeoutMillis: number, fence: fence.exactOptional() }),
   observe: object({ serviceId: text }),
+  inspectExternal: object({ request: inspectRequest }),
+  runExternal: object({
+    request: object({
+      host: text,
+      tls: externalTls,
+      command: command as z.ZodType<ExternalCommand['command']>,
+    }),
+    timeoutMillis: number,
+    fence,
+  }),
   services: object({}),
   certificateFile: object({ path: text }),
   monitor: object({ query: monitorQuery }),

@@ -12,6 +12,7 @@ import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -29,11 +30,13 @@ import type {
   MemberReport,
   Precondition,
 } from './agents.ts';
+import { inspectedMembers } from './external.ts';
 import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
   CLOSE,
   EFFECT_TIMEOUT,
   HELLO_TIMEOUT,
+  INSPECTION_TIMEOUT,
   LOOK_TIMEOUT,
   MAX_MESSAGE,
   PING_GROUPS,
@@ -200,6 +203,24 @@ class ChannelServer implements AgentServer {
       await this.#ask(host, { method: 'storage', command, ...options }, limits),
       'result',
     );
+  }
+
+  async inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
+    const limits = { timeoutMillis: INSPECTION_TIMEOUT, unanswered: 'later' } as const;
+    return decode(
+      inspectedMembers,
+      await this.#ask(host, { method: 'inspectExternal', request }, limits),
+      'result',
+    );
+  }
+
+  async runExternal(
+    host: string,
+    request: ExternalCommand,
+    options: { readonly timeoutMillis: Millis; readonly fence: Fence },
+  ): Promise<CommandOutcome> {
+    const ask: AgentAsk = { method: 'runExternal', request, ...options };
+    return readOutcome(await this.#effect(host, ask, options.timeoutMillis + RESPONSE_GRACE));
   }
 
   observe(ref: MemberRef): Promise<MemberFacts> {

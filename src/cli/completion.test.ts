@@ -124,7 +124,8 @@ test('every command that a message advises exists, with its options', () => {
       const unknown = [...advice.matchAll(/ (--?[a-z][a-z-]*)/g)]
         .map(([, o = '']) => o)
         .filter((o) => o !== '--help' && !options.includes(o));
-      const groupAlone = verb !== undefined && verb.commands.length > 0 && below === undefined;
+      const isGroup = verb !== undefined && verb.commands.length > 0 && verb.registeredArguments.length === 0;
+      const groupAlone = isGroup && below === undefined;
       if (verb === undefined || groupAlone || unknown.length > 0)
         wrong.push(`${file.replace(/^.*\/src\//, '')}: belay ${advice}`);
       checked++;

@@ -3,6 +3,7 @@
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { accessCommands, signInFlags } from './access/definitions.ts';
+import { addAdoptionCommands } from './adoption/definitions.ts';
 import { backupCommands, restoreCommands } from './backup/definitions.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import { definePodAgent } from './daemons/podAgent.ts';
@@ -97,7 +98,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   lookVerbs(program, verb);
   program.commandsGroup('Change:');
   changeVerbs(program, verb);
-  adoptCommand(program, verb);
+  addAdoptionCommands(adoptCommand(program, verb), verb);
   program.commandsGroup('Operate:');
   operationVerbs(program, verb);
   notificationCommands(program, verb);

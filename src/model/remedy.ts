@@ -21,6 +21,8 @@ type Action =
   | { readonly action: 'CancelOperation'; readonly operation: string }
   | { readonly action: 'CancelBackup'; readonly backup: string }
   | { readonly action: 'RaiseFCV' }
+  | { readonly action: 'AbortAdoption' }
+  | { readonly action: 'ResumeAdoption' }
   | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
 
 /** The description is an imperative clause that starts with its condition, if any, and contains no command. */
@@ -45,6 +47,8 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   CancelOperation: 0,
   CancelBackup: 0,
   RaiseFCV: 0,
+  AbortAdoption: 0,
+  ResumeAdoption: 0,
   DeleteDatabase: 4,
 };
 
@@ -123,6 +127,10 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'backup', 'cancel', remedy.backup);
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
+    case 'AbortAdoption':
+      return belay(namespace, 'adopt', 'abort', name);
+    case 'ResumeAdoption':
+      return belay(namespace, 'adopt', 'resume', name);
     case 'DeleteDatabase':
       return belay(namespace, 'delete', 'mongodb', name, ...(remedy.keepBackups ? ['--keep-backups'] : []));
   }
@@ -135,6 +143,8 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
   switch (remedy.action) {
     case 'Manual':
     case 'AddHost':
+    case 'AbortAdoption':
+    case 'ResumeAdoption':
       return null;
     case 'EditSpec':
     case 'FreeDisk':

@@ -1,7 +1,16 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
 import type { CommandOutcome, Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { type ClientPool, codeOf, dropClient, endpointOf, openClient, refusal } from '../database/mongo.ts';
+import {
+  type ClientPool,
+  codeOf,
+  dropClient,
+  type Endpoint,
+  endpointOf,
+  openClient,
+  type PeerEndpoint,
+  refusal,
+} from '../database/mongo.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 export interface CommandContext {
@@ -17,19 +26,24 @@ export interface CommandContext {
 export type Done = Extract<CommandOutcome, { kind: 'done' }>;
 export const done = (result: Readonly<Record<string, unknown>> = {}): Done => ({ kind: 'done', result });
 
-type Asking = Omit<CommandContext, 'ownsPort'>;
+/** To the agent's own member, or to a member of a replica set under adoption. */
+export type Connection = Pick<CommandContext, 'clients' | 'signal'> &
+  (Pick<CommandContext, 'snapshot'> | { readonly peer: PeerEndpoint });
+
+const targetOf = (connection: Connection): Endpoint | PeerEndpoint =>
+  'peer' in connection ? connection.peer : endpointOf(connection.snapshot);
 
 /** The admin database under a login; null: the localhost exception. */
-export function admin(context: Asking, login: Login | null): Db {
+export function admin(context: Connection, login: Login | null): Db {
   context.signal.throwIfAborted();
-  return context.clients.get(endpointOf(context.snapshot), login).db('admin');
+  return context.clients.get(targetOf(context), login).db('admin');
 }
 
 /** The member's hello; needs no login. */
-export const hello = (context: Asking): Promise<Document> => admin(context, null).command({ hello: 1 });
+export const hello = (context: Connection): Promise<Document> => admin(context, null).command({ hello: 1 });
 
 /** Only a writable primary takes writes; asked first, so that a secondary's answer is never mistaken. */
-export async function notPrimary(context: CommandContext): Promise<Refusal | null> {
+export async function notPrimary(context: Connection): Promise<Refusal | null> {
   const { isWritablePrimary, primary } = await hello(context);
   if (isWritablePrimary === true) return null;
   const where = typeof primary === 'string' ? `; the primary is ${primary}` : '';
@@ -37,8 +51,8 @@ export async function notPrimary(context: CommandContext): Promise<Refusal | nul
 }
 
 /** Tries a login on a connection of its own: a pooled one would not ask again. */
-export async function tryLogin(context: CommandContext, login: Login): Promise<Done | Refusal> {
-  const client: MongoClient = openClient(endpointOf(context.snapshot), login);
+export async function tryLogin(context: Connection, login: Login): Promise<Done | Refusal> {
+  const client: MongoClient = openClient(targetOf(context), login);
   try {
     context.signal.throwIfAborted();
     await client.db('admin').command({ connectionStatus: 1 });

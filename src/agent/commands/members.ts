@@ -5,7 +5,7 @@ import { BSON, type Db, type Document } from 'mongodb';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
 import { codeOf, mayHaveHappened, refusal } from '../database/mongo.ts';
-import { admin, type CommandContext, done, hello } from './context.ts';
+import { admin, type CommandContext, type Connection, done, hello } from './context.ts';
 import { whenStale } from './refusals.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
@@ -18,7 +18,7 @@ export const plain = <T>(document: Document): T => BSON.EJSON.serialize(document
  * decides (a reconfig that "failed to propagate" is installed). Brings back the term the server gave it: a new primary writes
  * the configuration it had under its own.
  */
-export async function reconfig(context: CommandContext, command: Of<'reconfig'>): Promise<CommandOutcome> {
+export async function reconfig(context: Connection, command: Of<'reconfig'>): Promise<CommandOutcome> {
   const stored = (): Promise<ReplSetConfig | null> =>
     installed(admin(context, command.as), command.config, command.force === true);
   const before = await stored();
@@ -81,7 +81,7 @@ export async function leads(context: Omit<CommandContext, 'ownsPort'>): Promise<
 }
 
 /** Hands the primary over. A member that is no primary (any more) is done. Never forced: smart never becomes force. */
-export async function stepDown(context: CommandContext, command: Of<'stepDown'>): Promise<CommandOutcome> {
+export async function stepDown(context: Connection, command: Of<'stepDown'>): Promise<CommandOutcome> {
   if ((await hello(context))['isWritablePrimary'] !== true) return done({ already: true });
   try {
     await admin(context, command.as).command({

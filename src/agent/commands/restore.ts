@@ -3,7 +3,7 @@ import type { Db, Document } from 'mongodb';
 import { SECOND } from '../../base/units.ts';
 import type { CommandOutcome, Login, MemberCommand } from '../../protocol/goalConfig.ts';
 import { internalLogin } from '../database/mongo.ts';
-import { admin, type CommandContext, done, notPrimary, unless } from './context.ts';
+import { admin, type CommandContext, type Connection, done, notPrimary, unless } from './context.ts';
 import { reconcileUsers } from './users.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
@@ -60,7 +60,7 @@ export async function setWriteBlock(
 }
 
 export async function setDefaultConcerns(
-  context: CommandContext,
+  context: Connection,
   { as, concerns }: Of<'setDefaultConcerns'>,
 ): Promise<CommandOutcome> {
   // Explicit, because the default may need a member that is down.

@@ -11,7 +11,7 @@ import type {
   MemberCommand,
 } from '../../protocol/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../database/mongo.ts';
-import { admin, type CommandContext, done, notPrimary, tryLogin, unless } from './context.ts';
+import { admin, type Connection, done, notPrimary, tryLogin, unless } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 const UNAUTHORIZED = 13;
@@ -29,7 +29,7 @@ const loginOf = (user: ManagedUser): Login | null =>
  * Creates the first user. When the exception is closed or the user exists, a login with this very credential decides: it
  * works after a lost answer, and if it does not, somebody else made the users.
  */
-export async function createFirstUser(context: CommandContext, user: ManagedUser): Promise<CommandOutcome> {
+export async function createFirstUser(context: Connection, user: ManagedUser): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
   const login = loginOf(user);
@@ -63,7 +63,7 @@ type Reconcile = Extract<MemberCommand, { kind: 'reconcileUsers' }>;
  * Makes users and roles equal to the wanted ones. Roles and system users are written only if they differ; users with
  * `options` are always written. Users and roles that the command does not name are never touched.
  */
-export async function reconcileUsers(context: CommandContext, command: Reconcile): Promise<CommandOutcome> {
+export async function reconcileUsers(context: Connection, command: Reconcile): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
   if (command.users.some((user) => credentialsOf(user) === null))
@@ -103,7 +103,7 @@ const key = (named: { readonly db: string; readonly user?: string; readonly role
 
 /** Returns the first rejection. A rejected role does not hold up other roles or the system users. */
 async function reconcileRoles(
-  context: CommandContext,
+  context: Connection,
   db: Db,
   command: Reconcile,
   changes: Changes,
@@ -133,7 +133,7 @@ async function reconcileRoles(
 }
 
 async function reconcileRole(
-  context: CommandContext,
+  context: Connection,
   db: Db,
   role: ManagedRole,
   changes: Changes,
@@ -207,7 +207,7 @@ async function usersPresent(db: Db, users: readonly ManagedUser[]): Promise<Read
 }
 
 async function reconcileUser(
-  context: CommandContext,
+  context: Connection,
   db: Db,
   user: ManagedUser,
   found: Document | null,
@@ -246,7 +246,7 @@ const credentialsOf = ({ scramCredentials }: ManagedUser): Document | null | und
 
 /** No user management command accepts precomputed credentials. */
 async function storeCredentials(
-  context: CommandContext,
+  context: Connection,
   db: Db,
   user: ManagedUser,
   changes: Changes,
@@ -262,7 +262,7 @@ async function storeCredentials(
 }
 
 /** Only a clear "wrong password" is drift; when a login cannot be tried, nothing is written. */
-async function passwordFits(context: CommandContext, user: ManagedUser, as: Login): Promise<boolean> {
+async function passwordFits(context: Connection, user: ManagedUser, as: Login): Promise<boolean> {
   const login = loginOf(user);
   if (!login) return true;
   const own = user.user === as.user && user.db === as.db;
@@ -279,7 +279,7 @@ class LoginNotTried extends Error {
 }
 
 async function dropUser(
-  context: CommandContext,
+  context: Connection,
   db: Db,
   user: { readonly user: string; readonly db: string },
   changes: Changes,

@@ -33,7 +33,7 @@ export const endpointOf = (snapshot: MemberGoalConfig): Endpoint => ({
 });
 
 /** Another member of the replica set, as `host:port`. */
-interface PeerEndpoint extends Tls {
+export interface PeerEndpoint extends Tls {
   readonly peer: string;
 }
 
@@ -150,6 +150,9 @@ interface Kept {
   cancel: () => void;
 }
 
+const keyOf = (endpoint: Endpoint | PeerEndpoint, login: Login | null): string =>
+  JSON.stringify([endpoint, login && [login.user, login.db, login.password.reveal()]]);
+
 /** One member's clients by login, reused and closed when idle. */
 export class ClientPool {
   readonly #clock: Clock;
@@ -159,13 +162,17 @@ export class ClientPool {
     this.#clock = clock;
   }
 
-  get(endpoint: Endpoint, login: Login | null): MongoClient {
-    const key = JSON.stringify([endpoint, login && [login.user, login.db, login.password.reveal()]]);
+  get(endpoint: Endpoint | PeerEndpoint, login: Login | null): MongoClient {
+    const key = keyOf(endpoint, login);
     const kept = this.#kept.get(key) ?? { client: openClient(endpoint, login), cancel: () => {} };
     this.#kept.set(key, kept);
     kept.cancel();
     kept.cancel = this.#clock.at(this.#clock.now() + CLIENT_IDLE, () => this.#drop(key));
     return kept.client;
+  }
+
+  discard(endpoint: Endpoint | PeerEndpoint, login: Login | null): void {
+    this.#drop(keyOf(endpoint, login));
   }
 
   /** The process ended or changed its mode: nothing of the old connections is any use. */

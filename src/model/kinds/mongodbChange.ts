@@ -175,11 +175,16 @@ function sizeText(bytes: number): string {
   return `${size}${units[unit]}`;
 }
 
+/** The version must be corrected before the first member is created. */
+const awaitsAdoption = (before: Loose): boolean =>
+  textAt(before, 'status', 'adoption', 'stage') === 'Checking' &&
+  listAt(before, 'status', 'members').every((member) => textAt(member, 'stage') === 'planned');
+
 function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found): void {
   const [was, is] = [textAt(old, 'version'), textAt(next, 'version')];
   if (was === undefined || is === undefined || was === is || resolveVersion(is).kind === 'refused') return;
   // No member exists while the stored version is still a series.
-  if (resolveVersion(was).kind === 'series') return;
+  if (resolveVersion(was).kind === 'series' || awaitsAdoption(before)) return;
   const [from, to] = [seriesOf(was), seriesOf(is)];
   if (from === undefined || to === undefined) return;
   const path = 'spec.version';

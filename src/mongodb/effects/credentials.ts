@@ -34,6 +34,7 @@ import {
   stagedCertificateSecret,
   stagedPasswords,
   systemPasswordSecret,
+  userPrefixSecret,
 } from './names.ts';
 import { type SystemUsername, USER_ADMIN } from './users.ts';
 
@@ -120,7 +121,19 @@ export class Credentials {
   }
 
   async login(uid: string, user: SystemUsername = USER_ADMIN): Promise<Login> {
-    return { user, db: 'admin', password: await this.#existing(systemPasswordSecret(uid, user)) };
+    const [name, password] = await Promise.all([
+      this.#username(uid, user),
+      this.#existing(systemPasswordSecret(uid, user)),
+    ]);
+    return { user: name, db: 'admin', password };
+  }
+
+  setUserPrefix(uid: string, prefix: string): Promise<void> {
+    return this.#secrets.put(userPrefixSecret(uid), new Secret(prefix));
+  }
+
+  async #username(uid: string, user: SystemUsername): Promise<string> {
+    return ((await this.#secrets.get(userPrefixSecret(uid)))?.reveal() ?? '') + user;
   }
 
   /** Generates new passwords once, and stores them beside the current ones. */
@@ -131,7 +144,7 @@ export class Credentials {
   /** Null if no password is staged. */
   async stagedLogin(uid: string, user: SystemUsername): Promise<Login | null> {
     const password = await this.#secrets.get(stagedPasswords(uid) + user);
-    return password === null ? null : { user, db: 'admin', password };
+    return password === null ? null : { user: await this.#username(uid, user), db: 'admin', password };
   }
 
   /** Makes the staged passwords current, after every replica set has them. Idempotent. */

@@ -4,6 +4,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
+import { ADOPTION_EFFECTS } from './adoption/steps.ts';
 import { BACKUP_EFFECTS } from './backup/steps.ts';
 import { COLLECTION_RESTORE_EFFECTS } from './collectionRestore.ts';
 import type { Effect } from './effect.ts';
@@ -25,6 +26,7 @@ import { EFFECT_LIMIT, within } from './within.ts';
 const EFFECTS: EffectTable<Step> = {
   ...PROVISIONING_EFFECTS,
   ...BOOTSTRAP_EFFECTS,
+  ...ADOPTION_EFFECTS,
   ...BACKUP_EFFECTS,
   ...MEMBERSHIP_EFFECTS,
   ...ROLLOUT_EFFECTS,

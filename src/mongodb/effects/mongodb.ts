@@ -93,7 +93,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     cachedInputs: (cluster) => cachedInputs(deps, cluster),
     observe: (cluster, fresh) => observe(deps, cluster, fresh),
     look: async (cluster, pending) => ({
-      ...(await observe(deps, cluster, false, true)),
+      ...(await observe(deps, cluster, false, true, pending)),
       ...(pending && (await deps.certificates.observe(cluster, true, pending))),
     }),
     advance: (cluster, observation, now) => {

@@ -32,6 +32,8 @@ export const importedKeySecret = (uid: string): string => `clusters/${uid}/impor
 /** HMAC key behind the owner markers and the rotated keyfile keys. It never leaves the control plane. */
 export const ownerKeySecret = (uid: string): string => `clusters/${uid}/owner-key`;
 export const systemPasswordSecret = (uid: string, user: string): string => `clusters/${uid}/users/${user}`;
+/** The prefix of the system users' names, if they have one. */
+export const userPrefixSecret = (uid: string): string => `clusters/${uid}/user-prefix`;
 /** Prefix of the passwords staged during a rotation. */
 export const stagedPasswords = (uid: string): string => `clusters/${uid}/next-users/`;
 

@@ -10,6 +10,8 @@ import type { Subject } from '../../engine/provider.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
+import type { Secrets } from '../../security/types.ts';
+import { isAdopting } from '../plan/adoption/state.ts';
 import {
   activeOverride,
   type Desired,
@@ -21,6 +23,7 @@ import {
   type StepDownRequest,
 } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
+import { observeAdoption } from './adoption/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
 import { isDeclaredLost } from './lostHosts.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
@@ -62,8 +65,14 @@ export async function observe(
   cluster: Cluster,
   fresh: boolean,
   everywhere = false,
+  pending?: Secrets,
 ): Promise<Observation> {
   const { object, state } = cluster;
+  // First, because it takes longest and the cached reports must not be older.
+  const read = (name: string) => (pending ? pending.get(name) : deps.userSecrets.password(name));
+  const reports = (): Observed['members'] => state.members.map((member) => readMember(deps.agents, member));
+  const adoption =
+    isAdopting(state) && (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere));
   // A preview must not start an installation.
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();
@@ -78,8 +87,9 @@ export async function observe(
     at,
     ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
     ...(await deps.certificates.observe(cluster, everywhere)),
-    members: state.members.map((member) => readMember(deps.agents, member)),
+    members: reports(),
     ...platform,
+    ...adoption,
     preflights,
     users: users.flatMap(plannedUser),
     userObjects: users,
@@ -110,7 +120,7 @@ export function reconnectDeadline(deps: ObserveDeps, { state }: Cluster): Millis
 export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
-  if (preflightsNeeded(state, cluster.desired).length > 0) return null;
+  if (preflightsNeeded(state, cluster.desired).length > 0 || isAdopting(state)) return null;
   const certificates = deps.certificates.cached(cluster);
   if (certificates === undefined) return null;
   const parts: unknown[] = [certificates];

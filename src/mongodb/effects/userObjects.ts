@@ -2,12 +2,14 @@
  * Indexes and validates MongoDBUsers, and manages their connection string secrets. The planner gets only a keyed
  * fingerprint of each password.
  */
+
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../base/secret.ts';
 import { type Informer, keyOf, type ObjectChanged } from '../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../model/index.ts';
 import type { Secrets } from '../../security/types.ts';
+import { systemPrefix } from '../plan/adoption/state.ts';
 import type { Desired, DesiredUser, State } from '../plan/index.ts';
 import { userConnectionString } from './connection.ts';
 import { newPassword } from './credentials.ts';
@@ -253,7 +255,7 @@ export async function userObjects(
   index: UserIndex,
   secrets: UserSecrets,
   cluster: StoredObject,
-  state: Pick<State, 'users'>,
+  state: Pick<State, 'users' | 'adoption'>,
   fresh: boolean,
 ): Promise<readonly UserObject[]> {
   const objects = [...index.of(cluster.metadata)].sort(byAge);
@@ -264,7 +266,7 @@ export async function userObjects(
     const name = `${spec.db}.${spec.username}`;
     const other = seen.get(name);
     const refused =
-      refusal(spec, other) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
+      refusal(spec, other, state) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
     if (other === undefined) seen.set(name, object);
     const desired = await secrets.desired(object, fresh);
     const ownedRows = desired.deleting ? await secrets.ownedRows(object) : [];
@@ -278,8 +280,15 @@ function byAge({ metadata: a }: StoredObject, { metadata: b }: StoredObject): nu
   return a.uid < b.uid ? -1 : a.uid > b.uid ? 1 : 0;
 }
 
-function refusal(spec: UserSpec, other: StoredObject | undefined): UserObject['refused'] {
-  if (spec.db === 'admin' && (SYSTEM_USERNAMES as readonly string[]).includes(spec.username)) {
+function refusal(
+  spec: UserSpec,
+  other: StoredObject | undefined,
+  state: Pick<State, 'adoption'>,
+): UserObject['refused'] {
+  if (
+    spec.db === 'admin' &&
+    SYSTEM_USERNAMES.some((user) => [user, systemPrefix(state) + user].includes(spec.username))
+  ) {
     return { reason: 'ReservedName', message: `${spec.username} in admin is a Belay system user` };
   }
   if (other === undefined) return null;

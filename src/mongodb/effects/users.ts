@@ -68,8 +68,12 @@ const SYSTEM_ROLES: readonly ManagedRole[] = [
   },
 ];
 
-export const managedRoles = (desired: Pick<Desired, 'roles'>): readonly ManagedRole[] => [
-  ...SYSTEM_ROLES,
+/** An adopted database may have its own roles of the same names. */
+const prefixed = <R extends RoleRef>(ref: R, prefix: string): R =>
+  SYSTEM_ROLES.some(({ role }) => role === ref.role) ? { ...ref, role: prefix + ref.role } : ref;
+
+export const managedRoles = (desired: Pick<Desired, 'roles'>, prefix = ''): readonly ManagedRole[] => [
+  ...SYSTEM_ROLES.map((role) => prefixed(role, prefix)),
   // Roles in a cycle come last, for the server to reject.
   ...new Set([...inheritanceOrder(desired.roles), ...desired.roles]),
 ];
@@ -83,9 +87,14 @@ export function removedRoles(usersHash: string | null, desired: Pick<Desired, 'r
     .map(({ role, db }) => ({ role, db }));
 }
 
-export const systemUser = (user: SystemUsername, version: string, password: Secret<string>): ManagedUser => ({
-  user,
+export const systemUser = (
+  user: SystemUsername,
+  version: string,
+  password: Secret<string>,
+  prefix = '',
+): ManagedUser => ({
+  user: prefix + user,
   db: 'admin',
   password,
-  roles: systemRoles(user, version),
+  roles: systemRoles(user, version).map((role) => prefixed(role, prefix)),
 });

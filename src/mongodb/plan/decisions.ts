@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import type { Remedy } from '../../model/remedy.ts';
+import type { AdoptionStep } from './adoption/types.ts';
 import type { BackupPlan, BackupStep } from './backup/types.ts';
 import type { BootstrapStep } from './bootstrap/types.ts';
 import type { CollectionRestoreStep } from './collectionRestore/types.ts';
@@ -21,6 +22,7 @@ import type { UserStep } from './users/types.ts';
 export type Step =
   | ProvisioningStep
   | BootstrapStep
+  | AdoptionStep
   | BackupStep
   | MembershipStep
   | RolloutStep
@@ -39,6 +41,8 @@ export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>
 export type Reason =
   | 'Creating'
   | 'Adopting'
+  | 'TakingOver'
+  | 'AbortingAdoption'
   | 'Backup'
   | 'Bootstrapping'
   | 'UsersMissing'
@@ -119,6 +123,11 @@ export type BlockReason =
   | 'OwnershipConflict'
   | 'ForeignData'
   | 'SplitIdentity'
+  | 'CannotAdopt'
+  | 'CannotAbort'
+  | 'AdoptionAborted'
+  | 'MembersUnreachable'
+  | 'ConfigurationConflict'
   | 'CredentialRepairRequired'
   | 'ProcessFailing'
   | 'SnapshotRejected'

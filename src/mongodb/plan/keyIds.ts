@@ -23,3 +23,6 @@ export function keysIn(fingerprint: string): readonly string[] {
   const json = /^\{.*\}/s.exec(fingerprint)?.[0] ?? '{}';
   return (JSON.parse(json) as { readonly keys?: readonly string[] }).keys ?? [ORIGINAL_KEY];
 }
+
+/** The members of an adopted replica set share the imported key with the external members. */
+export const ADOPTION_KEYFILE: KeyfileState = { keys: [IMPORTED_KEY, ORIGINAL_KEY], hold: true };

@@ -4,11 +4,8 @@
  */
 import { equalValues } from '../../base/equal.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from './interpret.ts';
-import { IMPORTED_KEY, type KeyfileState, keysIn, keysOf, ORIGINAL_KEY } from './keyIds.ts';
+import { IMPORTED_KEY, keysIn, keysOf } from './keyIds.ts';
 import type { Observed, State } from './types.ts';
-
-/** The members of an adopted replica set share the imported key with the external members. */
-export const ADOPTION_KEYFILE: KeyfileState = { keys: [IMPORTED_KEY, ORIGINAL_KEY], hold: true };
 
 /** Lets the rollout remove the imported key. No external member may remain. */
 export const releaseImportedKey = (state: State): State => withKeys(state, keysOf(state));

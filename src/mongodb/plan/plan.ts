@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedy.ts';
+import { planAdoptionChecks, planTakeover } from './adoption/planner.ts';
 import { explain } from './advice/explain.ts';
 import { planBackupCleanup } from './backup/cleanup.ts';
 import { planBackups } from './backup/plan.ts';
@@ -56,6 +57,7 @@ interface ConcurrentPlanner {
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
 const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['pending', planPending],
+  ['adoption checks', planAdoptionChecks],
   ['backup cleanup', planBackupCleanup],
   ['routes', planRoutes],
   ['deletion', planDeletion],
@@ -81,6 +83,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['repairs during bootstrap', planRepairsDuringBootstrap],
   ['changes before bootstrap', planChangedBeforeBootstrap],
   ['starting', planStarting],
+  ['takeover', planTakeover],
   ['initiate', planInitiate],
   ['first user', planFirstUser],
   ['system users', planSystemUsers],

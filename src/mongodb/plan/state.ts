@@ -2,11 +2,14 @@
  * Basic updates of a cluster's persisted state, all of which preserve unknown keys. See `steps.ts` for updates from
  * steps, and `advance` for updates from observations.
  */
+
 import { backoff } from '../../base/backoff.ts';
 import { check } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
+import { NEW_ADOPTION } from './adoption/state.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
+import { ADOPTION_KEYFILE } from './keyIds.ts';
 import { RETRY_CAP } from './limits.ts';
 import { type Group, groupsOf, memberName, processOf } from './topology.ts';
 import type {
@@ -41,6 +44,7 @@ export function initialState(desired: Desired): State {
     balancer: null,
     operation: null,
     ended: [],
+    ...(desired.adoption && { adoption: NEW_ADOPTION, keyfile: ADOPTION_KEYFILE }),
   };
 }
 

@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../model/meta.ts';
+import { adoptionStatus, adoptionWarnings } from './adoption/status.ts';
 import { blockedCondition, remediesStatus } from './advice/status.ts';
 import { driftWarnings, stalledDefaultWrites } from './availability/status.ts';
 import { snapshotMember } from './backup/state.ts';
@@ -89,6 +90,7 @@ export function status(input: StatusInput): MongoDBStatus {
     conditions: conditions(input, phase, all),
     warnings: [
       ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
+      ...adoptionWarnings(input),
       ...placementWarnings(input),
       ...driftWarnings(state, all),
       ...overcommitWarnings(all, input.observed),
@@ -118,6 +120,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...waitsStatus({ ...input, all }),
     ...remediesStatus({ ...input, all }, phase),
     ...dataAccessStatus(input),
+    ...adoptionStatus(input),
     ...backupSummary({ ...input, all }, plan),
   };
 }

@@ -1,6 +1,7 @@
 /** The table of all step kinds, and the rules that apply to every step. */
 
 import type { Millis } from '../../base/units.ts';
+import { ADOPTION_STEPS } from './adoption/steps.ts';
 import { BACKUP_STEPS } from './backup/steps.ts';
 import { BOOTSTRAP_STEPS } from './bootstrap/steps.ts';
 import { COLLECTION_RESTORE_STEPS } from './collectionRestore/steps.ts';
@@ -24,6 +25,7 @@ import { USER_STEPS } from './users/steps.ts';
 export const STEPS: StepTable<Step> = {
   ...PROVISIONING_STEPS,
   ...BOOTSTRAP_STEPS,
+  ...ADOPTION_STEPS,
   ...BACKUP_STEPS,
   ...MEMBERSHIP_STEPS,
   ...ROLLOUT_STEPS,

@@ -12,6 +12,7 @@ import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
+import type { AdoptionState, ObservedAdoption } from './adoption/types.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from './backup/types.ts';
 import type { ReplicaSetState } from './bootstrap/types.ts';
 import type { CollectionRequest, CollectionRestoreState } from './collectionRestore/types.ts';
@@ -340,6 +341,8 @@ export interface State extends ExposureState {
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
   readonly collectionRestore?: CollectionRestoreState;
+  /** Present if the replica set existed before the database. */
+  readonly adoption?: AdoptionState;
   /** Unknown keys are preserved on every save. */
   readonly [foreign: string]: unknown;
 }
@@ -387,6 +390,8 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  /** The progress is in `State.adoption`. */
+  | { readonly kind: 'Adoption' }
   /** `sentAt`: when the last attempt began. */
   | { readonly kind: 'Switchover'; readonly sentAt: Millis | null; readonly attempts: number }
   | { readonly kind: 'RotateKeyfile' }
@@ -493,6 +498,8 @@ export interface Observed {
   readonly authority: CaInfo | null;
   /** Present while the spec or a member uses supplied certificates. */
   readonly certificates?: ObservedCertificates;
+  /** Present until an adoption has ended. */
+  readonly adoption?: ObservedAdoption;
   readonly capabilities: Capabilities;
   /**
    * The platform's pure placement function. A member missing from the result gets its host and address during

@@ -3,6 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
+import { updateAdoption } from './adoption/update.ts';
 import { updateBackups } from './backup/update.ts';
 import { trackCollectionRestores } from './collectionRestore/progress.ts';
 import { goalOf } from './configInputs.ts';
@@ -91,6 +92,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateStages(next, desired, observed, now);
   next = updateReplicaSets(next, observed);
   next = updateRepairs(next, desired, observed, now);
+  next = updateAdoption(next, desired, observed, now);
   if (!isSwitchingData(next)) next = updateReplacements(next, observed);
   next = updateKeyfile(next, observed);
   next = updateGoal(next, desired, observed);

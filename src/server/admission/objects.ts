@@ -17,6 +17,7 @@ import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
+import { refuseStrandingDeletion } from './adoption.ts';
 import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { diskWarnings } from './disks.ts';
@@ -440,6 +441,7 @@ export async function deleteObject(
         };
     await refuseInUse(deps, key);
     refuseRunningRestore(object);
+    await refuseStrandingDeletion(deps, object, options.keepVolumes);
     if (await droppedTask(deps, object, options.by)) return null;
     return replaced(deps, object, change);
   });

@@ -6,7 +6,7 @@ import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
 import { userConnectionString, withCredentials } from '../../mongodb/effects/connection.ts';
-import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import { systemPasswordSecret, userPrefixSecret } from '../../mongodb/effects/names.ts';
 import { suppliedCaPem } from '../../mongodb/effects/tls/supplied.ts';
 import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/userObjects.ts';
 import {
@@ -102,7 +102,12 @@ export async function findLogin(deps: ApiDeps, cluster: StoredObject, user: stri
     };
   }
   if ((SYSTEM_USERNAMES as readonly string[]).includes(user)) {
-    return { username: user, db: 'admin', password: await deps.secrets.get(systemPasswordSecret(uid, user)) };
+    const prefix = (await deps.secrets.get(userPrefixSecret(uid)))?.reveal() ?? '';
+    return {
+      username: prefix + user,
+      db: 'admin',
+      password: await deps.secrets.get(systemPasswordSecret(uid, user)),
+    };
   }
   const known = [...own.map((o) => o.metadata.name), ...SYSTEM_USERNAMES].join(', ');
   throw new BelayError('NotFound', `${name} has no user ${user}`, { retry: 'never', fix: `users: ${known}` });

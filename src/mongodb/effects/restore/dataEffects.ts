@@ -1,20 +1,15 @@
 /** Effects that start members on their data directories and make that data usable. */
-import { SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { systemPrefix } from '../../plan/adoption/state.ts';
 import { configServerList } from '../../plan/configInputs.ts';
-import {
-  type Desired,
-  type MemberCommand,
-  type MemberState,
-  oldestVersion,
-  type State,
-} from '../../plan/index.ts';
+import type { Desired, MemberCommand, MemberState, State } from '../../plan/index.ts';
 import type { DataStep } from '../../plan/restore/types.ts';
 import { isRouter } from '../../plan/topology.ts';
 import type { Effect } from '../effect.ts';
 import { command } from '../steps/commands.ts';
 import { type MemberSettings, publish } from '../steps/memberConfigs.ts';
+import { systemUsers } from '../steps/systemUsers.ts';
 import { done, type EffectTable, member, type Work } from '../steps/work.ts';
-import { managedRoles, systemUser } from '../users.ts';
+import { managedRoles } from '../users.ts';
 import { PREPARATION_EFFECTS } from './preparationEffects.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
@@ -80,13 +75,9 @@ export const setUsers = (
 ): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
 
 export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
-  const { state, desired, credentials } = work;
-  const users = await Promise.all(
-    SYSTEM_USERNAMES.map(async (name) =>
-      systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
-    ),
-  );
-  const effect = await setUsers(work, via, { roles: managedRoles(desired), users });
+  const { state, desired } = work;
+  const users = await systemUsers(work);
+  const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
   // The users are set even if a declared role is invalid, which the user planner reports.
   return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
 }

@@ -2,6 +2,7 @@ import { asBelayError, BelayError, check } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { type PbmJob, type PbmStorage, type StorageResult, storageLocation } from '../../../protocol/pbm.ts';
+import { systemPrefix } from '../../plan/adoption/state.ts';
 import { viewsOfSet } from '../../plan/cluster.ts';
 import type { StepOf } from '../../plan/decisions.ts';
 import { oldestVersion, views } from '../../plan/index.ts';
@@ -72,7 +73,10 @@ const setWriteBlock = (blocked: boolean): StepEffect<StageStep> =>
   stage((work, via) => commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked })));
 
 const suspendUsers = stage(async (work, via, restore) => {
-  const except = [...SYSTEM_USERNAMES, recoveryUserOf(restore)];
+  const except = [
+    ...SYSTEM_USERNAMES.map((user) => systemPrefix(work.state) + user),
+    recoveryUserOf(restore),
+  ];
   const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
   if (!restore.routersStopped) await invalidateRouterCaches(work, via);
   return effect;
@@ -106,7 +110,12 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   createRecoveryUser: stage(async (work, via, restore) => {
     const user = recoveryUserOf(restore);
     const password = await work.credentials.ensurePassword(recoverySecret(work.state, user));
-    const backup = systemUser('backup', oldestVersion(work.state, work.desired), password);
+    const backup = systemUser(
+      'backup',
+      oldestVersion(work.state, work.desired),
+      password,
+      systemPrefix(work.state),
+    );
     return setUsers(work, via, { users: [{ ...backup, user }] });
   }),
   stopPitr,

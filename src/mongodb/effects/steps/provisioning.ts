@@ -1,10 +1,15 @@
 import type { ProvisioningStep } from '../../plan/provisioning/types.ts';
+import { prepareAdoption } from '../adoption/steps.ts';
 import { deploy, growVolume, importMember, resize } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';
 import { done, type EffectTable } from './work.ts';
 
 export const PROVISIONING_EFFECTS: EffectTable<ProvisioningStep> = {
-  ensureCredentials: ({ credentials, state }) => credentials.ensure(state.uid).then(() => done({})),
+  ensureCredentials: async (work) => {
+    await work.credentials.ensure(work.state.uid);
+    if (work.state.adoption !== undefined) await prepareAdoption(work);
+    return done({});
+  },
   import: (work, step) => importMember(work, step.member, step.placement),
   // The owner marker was verified during observation.
   adopt: () => done({}),

@@ -1,7 +1,14 @@
 /** Effects on the system users in the database. */
 
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
-import { type MemberCommand, oldestVersion, type Step, systemUsersHash } from '../../plan/index.ts';
+import { systemPrefix } from '../../plan/adoption/state.ts';
+import {
+  type ManagedUser,
+  type MemberCommand,
+  oldestVersion,
+  type Step,
+  systemUsersHash,
+} from '../../plan/index.ts';
 import type { Effect } from '../effect.ts';
 import { stagedPasswords } from '../names.ts';
 import { managedRoles, removedRoles, type SystemUsername, systemUser, USER_ADMIN } from '../users.ts';
@@ -15,19 +22,24 @@ export async function createFirstUser(work: Work, via: string): Promise<Effect> 
   return command(work, via, { kind: 'createFirstUser', user });
 }
 
+export function systemUsers({ desired, state, credentials }: Work): Promise<readonly ManagedUser[]> {
+  return Promise.all(
+    SYSTEM_USERNAMES.map(async (name) => {
+      const { password } = await credentials.login(state.uid, name);
+      return systemUser(name, oldestVersion(state, desired), password, systemPrefix(state));
+    }),
+  );
+}
+
 export async function reconcileSystemUsers(work: Work, via: string): Promise<Effect> {
   const { desired, state, credentials } = work;
-  const users = await Promise.all(
-    SYSTEM_USERNAMES.map(async (name) =>
-      systemUser(name, oldestVersion(state, desired), (await credentials.login(state.uid, name)).password),
-    ),
-  );
+  const users = await systemUsers(work);
   const as = await credentials.login(state.uid);
   const set = state.replicaSets.find(({ name }) => name === member(work, via).replicaSet);
   const what: MemberCommand = {
     kind: 'reconcileUsers',
     as,
-    roles: managedRoles(desired),
+    roles: managedRoles(desired, systemPrefix(state)),
     dropRoles: removedRoles(set?.usersHash ?? null, desired),
     users,
     drop: [],
@@ -52,7 +64,7 @@ export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotat
       const user = name as SystemUsername;
       const next =
         (await credentials.stagedLogin(state.uid, user)) ?? (await credentials.login(state.uid, user));
-      return systemUser(user, version, next.password);
+      return systemUser(user, version, next.password, systemPrefix(state));
     }),
   );
   const effect = await commandAs(work, step.via, USER_ADMIN, (as) => ({

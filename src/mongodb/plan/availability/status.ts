@@ -1,6 +1,7 @@
 /** Reports the live settings that affect availability, and those that differ from the spec. */
 
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { isAdopting } from '../adoption/state.ts';
 import { snapshotMember } from '../backup/state.ts';
 import { latestConfigOf, type MemberView, replicaSetOf } from '../interpret.ts';
 import { memberHost } from '../topology.ts';
@@ -74,7 +75,7 @@ export function driftWarnings(state: State, all: readonly MemberView[]): readonl
 
 function unmanagedWarnings(state: State, view: MemberView, all: readonly MemberView[]): readonly string[] {
   // A member that is being provisioned again cannot be matched to its entry until it has an address.
-  if (all.some((v) => memberHost(v.member) === null)) return [];
+  if (isAdopting(state) || all.some((v) => memberHost(v.member) === null)) return [];
   return unmanaged(view, all)
     .filter(({ name }) => !state.retired?.some((member) => memberHost(member) === name))
     .map(({ name, arbiter, votes, healthy }) => {

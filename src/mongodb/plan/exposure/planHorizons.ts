@@ -1,4 +1,5 @@
 import { editSpec } from '../../../model/remedy.ts';
+import { isAdopting } from '../adoption/state.ts';
 import { stable } from '../configInputs.ts';
 import type { Step } from '../decisions.ts';
 import { configOf, isConfigStale, primaryOf } from '../interpret.ts';
@@ -11,6 +12,8 @@ export const planHorizons: Planner = (input) => {
   const { state, all } = input;
   const [set] = state.replicaSets;
   if (state.horizonNames === undefined || set?.role !== 'replicaSet' || set.stage !== 'ready') return null;
+  // Every member needs the same horizons, and an external one has none.
+  if (isAdopting(state)) return null;
   const [config, primary] = [configOf(all), primaryOf(all)];
   // The membership and health planners report these waits.
   if (config === null || primary === null || isConfigStale(set, all)) return null;

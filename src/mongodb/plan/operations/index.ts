@@ -4,6 +4,8 @@ import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
+import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from '../adoption/operations.ts';
+import { adoptionObstacle } from '../adoption/state.ts';
 import { blockText } from '../advice/explain.ts';
 import { resumeText } from '../advice/scope.ts';
 import { isHealthy, views } from '../interpret.ts';
@@ -54,6 +56,9 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   ForceReconfig: FORCE_RECONFIG,
   Suspend: SUSPEND,
   Resume: RESUME,
+  FinishAdoption: FINISH_ADOPTION,
+  AbortAdoption: ABORT_ADOPTION,
+  ResumeAdoption: RESUME_ADOPTION,
   StartBalancer: START_BALANCER,
   StopBalancer: STOP_BALANCER,
 };
@@ -89,8 +94,12 @@ export function operationRefusal(input: Omit<PlannerInput, 'all'>, request: Oper
   const full = { ...input, all: views(input.state, input.observed) };
   const rule = ruleFor(full, request);
   if (rule === undefined) return 'is not supported in this version of Belay';
-  return rule.refuse(full, request);
+  const shared = AFTER_ADOPTION.has(spec.type) ? adoptionObstacle(input.state, input.desired) : null;
+  return shared ?? rule.refuse(full, request);
 }
+
+/** These would shut out the external members, or stop the members that they depend on. */
+const AFTER_ADOPTION: ReadonlySet<OperationType> = new Set(['RotateKeyfile', 'RaiseFCV', 'Suspend']);
 
 /**
  * Why a new operation would have no effect, or null. Checked only at admission: one that reverts an earlier operation

@@ -1,6 +1,8 @@
 /** Checks a request, and decides how it replaces the data and how it keeps the previous data. */
+
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
+import { adoptionObstacle } from '../adoption/state.ts';
 import { viewsOfSet } from '../cluster.ts';
 import { type MemberView, majority } from '../interpret.ts';
 import { pbmRestoreRefusal } from '../pbmVersions.ts';
@@ -28,6 +30,8 @@ export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
+  const adopting = adoptionObstacle(input.state, input.desired);
+  if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
   const resolved = resolveUndo(input, request);
   const { source } = resolved;
   const problems = restoreProblems(resolved, input.desired, input.state);

@@ -1,0 +1,244 @@
+/** Inspects and changes a replica set over the network, for an adoption. */
+import type { Db, Document } from 'mongodb';
+import type { Clock } from '../../base/clock.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import type {
+  ExternalCommand,
+  ExternalMemberFacts,
+  InspectRequest,
+  SetDetails,
+} from '../../protocol/external.ts';
+import type { DatabaseFacts, ReplSetConfig } from '../../protocol/facts.ts';
+import type { CommandOutcome } from '../../protocol/goalConfig.ts';
+import { bounded } from '../clock.ts';
+import { type Connection, unless } from '../commands/context.ts';
+import { plain, reconfig, stepDown } from '../commands/members.ts';
+import { setDefaultConcerns } from '../commands/restore.ts';
+import { reconcileUsers } from '../commands/users.ts';
+import { ClientPool, codeOf, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
+import { probe } from '../database/peers.ts';
+import { readHello, readStatus, replicaSetIdOf } from '../database/reading.ts';
+import { ReplicationMonitor } from '../database/replication.ts';
+import { readClients } from './clients.ts';
+
+const MEMBER_TIMEOUT: Millis = 6 * SECOND;
+const UNAUTHORIZED = 13;
+const AUTHENTICATION_FAILED = 18;
+/** The member is uninitiated, or has been removed. */
+const NO_CONFIGURATION = [93, 94, 13436];
+
+type Report = Omit<ExternalMemberFacts, 'host'>;
+
+const unreachable = (message: string, problem?: Report['problem']): Report => ({
+  database: { kind: 'unreachable', message },
+  ...(problem && { problem }),
+});
+
+const endpointOf = (peer: string, tls: InspectRequest['tls']): PeerEndpoint =>
+  tls === undefined ? { peer, caPem: null } : { peer, caPem: tls.caPem, clientPem: tls.clientPem.reveal() };
+
+export class ExternalSets {
+  readonly #clock: Clock;
+  readonly #clients: ClientPool;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#clients = new ClientPool(clock);
+  }
+
+  close(): void {
+    this.#clients.clear();
+  }
+
+  async inspect(request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
+    const given = await this.#inspectAll(request, request.hosts);
+    if (request.depth === 'connection' || request.depth === 'clients') return given;
+    const listed = given.flatMap(({ database }) =>
+      database.kind === 'reachable' ? (database.config?.members ?? []) : [],
+    );
+    const others = new Set(listed.map(({ host }) => host).filter((host) => !request.hosts.includes(host)));
+    return [...given, ...(await this.#inspectAll(request, [...others]))];
+  }
+
+  async run(
+    { host, tls, command }: ExternalCommand,
+    timeoutMillis: Millis,
+    signal: AbortSignal,
+  ): Promise<CommandOutcome> {
+    const [clients, expired] = [new ClientPool(this.#clock), new AbortController()];
+    const connection = {
+      peer: endpointOf(host, tls),
+      clients,
+      signal: AbortSignal.any([signal, expired.signal]),
+    };
+    const attempt = dispatch(connection, command).catch(
+      (failure: unknown): CommandOutcome =>
+        mayHaveHappened(failure) || signal.aborted
+          ? { kind: 'unknown', message: refusal(failure).message }
+          : refusal(failure),
+    );
+    try {
+      return await bounded(this.#clock, attempt, timeoutMillis);
+    } catch {
+      return { kind: 'unknown', message: `${command.kind} timed out after ${timeoutMillis} ms` };
+    } finally {
+      expired.abort();
+      clients.clear();
+    }
+  }
+
+  async #inspectAll(
+    request: InspectRequest,
+    hosts: readonly string[],
+  ): Promise<readonly ExternalMemberFacts[]> {
+    const inspectOne = async (host: string): Promise<readonly ExternalMemberFacts[]> => {
+      const failure = await probe(host);
+      if (failure === null && request.depth === 'connection') return [];
+      if (failure === null) return [{ host, ...(await this.#inspectMember(request, host)) }];
+      const reason = failure.slice(failure.indexOf(': ') + 2);
+      return [{ host, ...unreachable(reason, reason.includes('getaddrinfo') ? 'unresolved' : undefined) }];
+    };
+    return (await Promise.all(hosts.map(inspectOne))).flat();
+  }
+
+  async #inspectMember({ login, tls, depth }: InspectRequest, host: string): Promise<Report> {
+    const endpoint = endpointOf(host, tls);
+    const attempt = (): Promise<Report> => readMember(this.#clients.get(endpoint, login).db('admin'), depth);
+    const read = attempt().catch((failure: unknown) => {
+      if (codeOf(failure) === AUTHENTICATION_FAILED)
+        return explainRejection(this.#clients.get(endpoint, null).db('admin'));
+      // The connection may be from before a restart, or from when the member was an arbiter.
+      if (codeOf(failure) !== UNAUTHORIZED && !mayHaveHappened(failure)) throw failure;
+      this.#clients.discard(endpoint, login);
+      return attempt();
+    });
+    try {
+      return await bounded(this.#clock, read, MEMBER_TIMEOUT);
+    } catch (failure) {
+      // A client whose first connection failed never recovers.
+      for (const as of [login, null]) this.#clients.discard(endpoint, as);
+      return unreachable(refusal(failure).message);
+    }
+  }
+}
+
+function dispatch(connection: Connection, command: ExternalCommand['command']): Promise<CommandOutcome> {
+  switch (command.kind) {
+    case 'reconfig':
+      return reconfig(connection, command);
+    case 'stepDown':
+      return stepDown(connection, command);
+    case 'reconcileUsers':
+      return reconcileUsers(connection, command);
+    case 'setDefaultConcerns':
+      return setDefaultConcerns(connection, command);
+  }
+}
+
+function wrongTopology(hello: Document): Report | null {
+  if (hello['msg'] === 'isdbgrid' || hello['configsvr'] !== undefined)
+    return unreachable('it belongs to a sharded cluster', 'sharded');
+  return readHello(hello).initiated === null ? unreachable('it is a standalone server', 'standalone') : null;
+}
+
+async function explainRejection(anonymous: Db): Promise<Report> {
+  const topology = wrongTopology(await anonymous.command({ hello: 1 }));
+  if (topology !== null) return topology;
+  return (await unless([UNAUTHORIZED], anonymous.command({ getCmdLineOpts: 1 }))) === null
+    ? unreachable('it rejects the key', 'keyRejected')
+    : unreachable('it runs without authentication', 'noAuthentication');
+}
+
+async function readMember(admin: Db, depth: InspectRequest['depth']): Promise<Report> {
+  const hello = await admin.command({ hello: 1 });
+  const topology = wrongTopology(hello);
+  if (topology !== null) return topology;
+  if (hello['arbiterOnly'] === true) return { database: arbiterOf(hello) };
+  const database = await readDatabase(admin, hello);
+  if (depth === 'clients') return { database, clients: await readClients(admin, hello['localTime']) };
+  if (depth !== 'details' || !database.writablePrimary) return { database };
+  const { parsed } = await admin.command({ getCmdLineOpts: 1 });
+  if (parsed?.sharding?.clusterRole !== undefined)
+    return unreachable('it belongs to a sharded cluster', 'sharded');
+  return { database, details: await readDetails(admin) };
+}
+
+/** The driver does not authenticate to an arbiter, so only its hello is available. */
+function arbiterOf(reply: Document): DatabaseFacts {
+  const { initiated, setName, state, primary } = readHello(reply);
+  return {
+    kind: 'reachable',
+    binaryVersion: '',
+    featureCompatibilityVersion: null,
+    initiated,
+    setName,
+    replicaSetId: null,
+    state,
+    term: null,
+    writablePrimary: false,
+    primary,
+    peers: [],
+    config: null,
+    initialSyncPercent: null,
+    authenticated: null,
+    usersExist: null,
+  };
+}
+
+async function readDatabase(admin: Db, reply: Document): Promise<DatabaseFacts & { kind: 'reachable' }> {
+  const hello = readHello(reply);
+  const build = await admin.command({ buildInfo: 1 });
+  const statusReply = await unless(NO_CONFIGURATION, admin.command({ replSetGetStatus: 1 }));
+  const configReply = statusReply && (await unless(NO_CONFIGURATION, admin.command({ replSetGetConfig: 1 })));
+  const status = statusReply && readStatus(statusReply);
+  const config = configReply && plain<ReplSetConfig>(configReply['config']);
+  const ask = (name: string, command: Document): Promise<Document> => admin.client.db(name).command(command);
+  const replication =
+    statusReply &&
+    (await new ReplicationMonitor().read(ask, {
+      status: statusReply,
+      config,
+      isShard: false,
+      now: reply['localTime'].getTime(),
+    }));
+  return {
+    kind: 'reachable',
+    binaryVersion: String(build['psmdbVersion'] ?? build['version']),
+    featureCompatibilityVersion: null,
+    initiated: hello.initiated,
+    setName: hello.setName,
+    replicaSetId: config && replicaSetIdOf(config),
+    state: status?.state ?? hello.state,
+    term: status?.term ?? null,
+    writablePrimary: hello.writablePrimary && status?.state === 'PRIMARY',
+    primary: hello.primary,
+    peers: status?.peers ?? [],
+    config,
+    ...(status?.tooStale && { tooStale: true }),
+    ...(replication && { replication }),
+    initialSyncPercent: status?.initialSyncPercent ?? null,
+    authenticated: true,
+    usersExist: null,
+  };
+}
+
+const USERS_BY_MODE = [
+  ['SCRAM-SHA-1', { db: { $ne: '$external' }, 'credentials.SCRAM-SHA-256': { $exists: false } }],
+  ['X509', { db: '$external' }],
+] as const;
+
+async function readDetails(admin: Db): Promise<SetDetails> {
+  const { tlsMode = 'disabled' } = await admin.command({ getParameter: 1, tlsMode: 1 });
+  const { databases } = await admin.admin().listDatabases();
+  const requiredModes = await Promise.all(
+    USERS_BY_MODE.map(async ([mode, filter]) => {
+      const found = await admin.collection('system.users').findOne(filter, { projection: { _id: 1 } });
+      return found === null ? [] : [{ mode, user: String(found._id) }];
+    }),
+  );
+  return {
+    tlsMode,
+    dataBytes: databases.reduce((sum, db) => sum + (db.name === 'local' ? 0 : (db.sizeOnDisk ?? 0)), 0),
+    requiredModes: requiredModes.flat(),
+  };
+}

@@ -1,0 +1,132 @@
+import { equalValues } from '../../../base/equal.ts';
+import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
+import { type GuardInput, type Refusal, refuse } from '../guard.ts';
+import { views } from '../interpret.ts';
+import { type Model, updateDatabases, withObserved, withSetConfig } from '../preview/model.ts';
+import { healthyPeer } from '../preview/recovery.ts';
+import { withReplicaSet } from '../state.ts';
+import {
+  NO_CONFLICTS,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  replicaSetTarget,
+  type StepTable,
+  unchanged,
+} from '../stepDefinition.ts';
+import { memberHost } from '../topology.ts';
+import type { State } from '../types.ts';
+import { availabilityWith, fingerprintOf, heartbeatOf, rowOf, sharedSetOf } from './sharedSet.ts';
+import { isAdoptionAt, withAdoption } from './state.ts';
+import { nextOfAdoption } from './takeover.ts';
+import type { AdoptionState, AdoptionStep } from './types.ts';
+
+type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
+
+/** The steps check availability themselves, because the maintenance service knows only the managed members. */
+const COMMON = {
+  target: replicaSetTarget,
+  guard: guardPlanned,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};
+
+export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
+  addSystemUsers: {
+    ...COMMON,
+    onIntent: (state, step) => withChangeSent(state, step, { users: 'unknown' }),
+    onSuccess: (state) => withAdoption(state, { users: 'created' }),
+  },
+  dropSystemUsers: {
+    ...COMMON,
+    onIntent: (state) => withAdoption(state, { users: 'unknown' }),
+    onSuccess: (state) => withAdoption(state, { users: 'absent' }),
+  },
+  setWriteConcern: {
+    ...COMMON,
+    onIntent: (state, step) => withChangeSent(state, step, {}),
+    predict: (model, { w }) =>
+      predictSet(model, {
+        replication: { ...sharedSetOf(model)?.database.replication, defaultWriteConcern: w },
+      }),
+    describe: () => ({ impact: `${NO_IMPACT}; an explicit default can be changed, but not unset` }),
+  },
+  changeMembers: {
+    ...COMMON,
+    onIntent: (state, step) => {
+      const sent = new Set([...(state.adoption?.sent ?? []), fingerprintOf(step.config.members)]);
+      return withChangeSent(state, step, { sent: [...sent] });
+    },
+    predict: (model, { config }) => predictSet(model, { config }),
+    describe: ({ copies }) => ({ impact: NO_IMPACT, copies }),
+  },
+  movePrimary: {
+    ...COMMON,
+    predict: (model) => predictSet(model, { primary: successor(model) }),
+    describe: () => ({ impact: 'writes pause for an election' }),
+  },
+};
+
+/** From the first change on, the replica set counts as initiated, and a deletion has to give it back. */
+const withChangeSent = (state: State, { replicaSet }: AdoptionStep, change: Partial<AdoptionState>): State =>
+  withReplicaSet(
+    withAdoption(state, isAdoptionAt(state, 'Checking') ? { ...change, stage: 'Moving' } : change),
+    replicaSet,
+    { initiating: true },
+  );
+
+/** A fresh inspection must lead to the same step. */
+function guardPlanned(step: AdoptionStep, input: GuardInput): Refusal | null {
+  const next = nextOfAdoption({ ...input, all: views(input.state, input.observed) });
+  return next !== 'done' && next.kind === 'act' && equalValues(next.steps[0], step)
+    ? null
+    : refuse('Stale', 'the replica set has changed');
+}
+
+function successor(model: Model): string | null {
+  const set = sharedSetOf(model);
+  if (set === null) return null;
+  const priority = (host: string): number => rowOf(set, host)?.priority ?? 0;
+  const { electable } = availabilityWith(set, set.config.members);
+  return (
+    electable.filter((host) => host !== set.primary).sort((a, b) => priority(b) - priority(a))[0] ?? null
+  );
+}
+
+/** Every member that responds reports the change. Initial sync finishes at once. */
+function predictSet(
+  model: Model,
+  change: Partial<Pick<Reachable, 'config' | 'primary' | 'replication'>>,
+): Model {
+  const set = sharedSetOf(model);
+  if (set === null || model.observed.adoption === undefined) return model;
+  const shared = { ...set.database, ...change };
+  const config = shared.config as ReplSetConfig;
+  const responds = (host: string): boolean => set.reports.has(host) || set.managed.has(host);
+  const peers = config.members.map(({ _id, host, arbiterOnly }) => {
+    const peer = healthyPeer(_id, host, host === shared.primary);
+    if (!responds(host)) return heartbeatOf(set, host) ?? { ...peer, state: 'DOWN' as const, healthy: false };
+    return arbiterOnly ? { ...peer, state: 'ARBITER' as const } : peer;
+  });
+  const reportOf = (host: string | null, binaryVersion: string): Reachable => ({
+    ...shared,
+    binaryVersion,
+    peers,
+    state: peers.find((peer) => peer.host === host)?.state ?? 'REMOVED',
+    writablePrimary: host === shared.primary,
+  });
+  const hosts = new Set([...set.reports.keys(), ...config.members.map(({ host }) => host).filter(responds)]);
+  const members = [...hosts].map((host) => ({
+    host,
+    database: reportOf(host, set.reports.get(host)?.binaryVersion ?? model.desired.version),
+  }));
+  const joined = model.state.members.filter((member) => hosts.has(memberHost(member) ?? ''));
+  const next = withObserved(withSetConfig(model, config), {
+    adoption: { ...model.observed.adoption, members },
+  });
+  return updateDatabases(next, joined, (own, member) => reportOf(memberHost(member), own.binaryVersion));
+}

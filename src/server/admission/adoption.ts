@@ -1,0 +1,24 @@
+/** Deleting a half-adopted database gives its replica set back, which must be possible. */
+import { BelayError } from '../../base/error.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import { mapAt } from '../../model/paths.ts';
+import { abortRefusal } from '../../mongodb/plan/adoption/operations.ts';
+import { adoptionObstacle, sharesReplicaSet } from '../../mongodb/plan/adoption/state.ts';
+import type { ApiDeps } from '../deps.ts';
+import { sceneOf } from './operationDocuments.ts';
+
+export async function refuseStrandingDeletion(
+  deps: ApiDeps,
+  object: StoredObject,
+  keepVolumes: boolean,
+): Promise<void> {
+  const { kind, metadata } = object;
+  if (kind !== 'MongoDB' || metadata.deletionTimestamp !== null || !('adoption' in mapAt(object, 'spec')))
+    return;
+  const scene = await sceneOf(deps, object);
+  if (!sharesReplicaSet(scene.state)) return;
+  const refusal = keepVolumes ? adoptionObstacle(scene.state, scene.desired) : abortRefusal(scene);
+  const verb = keepVolumes ? 'suspended' : 'deleted, which would abort its adoption';
+  if (refusal !== null)
+    throw new BelayError('Refused', `${metadata.name} cannot be ${verb}: ${refusal}`, { retry: 'never' });
+}
