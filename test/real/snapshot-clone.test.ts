@@ -1,10 +1,10 @@
 /** A snapshot on S3 in other databases: a drill, its upgraded source, and a new installation. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { applyS3Storage } from '../support/backups.ts';
+import { applyS3Storage, Backups } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
-import { contents, insert, range, restore, timeBetweenMarks } from '../support/restores.ts';
+import { contents, insert, range, restore, timeBetweenMarks, untilRestore } from '../support/restores.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 import { ENCRYPTION, nextBackup, passwordSecret, snapshotPolicy } from '../support/snapshotRestores.ts';
 import { Stack } from '../support/stack.ts';
@@ -58,6 +58,18 @@ test('after an upgrade and new passwords, it is restored in place with its own F
   await restore(db, 'back', { backup, pointInTime: time });
   expect(await contents(db)).toEqual(AT_TIME);
   expect(await db.fcvs()).toEqual(['7.0']);
+});
+
+test('the oplog is saved on the new history, and does not extend the old one', async () => {
+  const restoredAt = Date.parse((await untilRestore(stack, 'back')).finishedAt ?? '');
+  const base = await nextBackup(db, restoredAt - 1000);
+  await db.withClient((client) => client.db('shop').dropCollection('marks'));
+  await insert(db, 'shop.later', [1]);
+  const later = await timeBetweenMarks(db, base);
+  const { restorableUntil = '' } = await new Backups(db).finished(backup);
+  expect(Date.parse(restorableUntil)).toBeLessThanOrEqual(restoredAt);
+  await stack.run('restore', 'create', 'orders', '--time', later, '--yes');
+  expect(await contents(db)).toEqual({ ...AT_TIME, 'shop.later': [1] });
 });
 
 test('a new installation recovers it with only the bucket and the password', async () => {

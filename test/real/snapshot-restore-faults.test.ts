@@ -69,7 +69,8 @@ test('a missing password is refused, and a wrong one fails before the data is to
       ...document,
       spec: { ...spec, encryption: { passwordSecretKeyRef: { name: 'none' } } },
     });
-    await expect(request('missing')).rejects.toThrow(/Secret default\/none/);
+    const missing = await stack.belay(['restore', 'create', 'orders', '--backup', 'first', '--yes']);
+    expect(missing.err).toContain('Secret default/none');
     await stack.apply({ ...document, spec });
     await stack.apply(passwordSecret());
   }));

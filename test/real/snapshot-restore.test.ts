@@ -1,10 +1,9 @@
 /** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Backups } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
-import { contents, insert, range, timeBetweenMarks, untilRestore } from '../support/restores.ts';
+import { contents, insert, range, timeBetweenMarks } from '../support/restores.ts';
 import { initialSyncs, nextBackup, snapshotPolicy, startWithPassword } from '../support/snapshotRestores.ts';
 import type { Stack } from '../support/stack.ts';
 
@@ -40,20 +39,12 @@ async function expectServing(marks: readonly number[]): Promise<void> {
   expect(await initialSyncs(db)).toEqual([0, 0, 0]);
 }
 
-test('every member is seeded to a point in time, and the oplog is saved on the new history', async () => {
+test('every member is seeded to a point in time', async () => {
   const time = await timeBetweenMarks(db, base);
   const restore = ['restore', 'create', 'orders', '--time', time];
   expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepareData.*openSnapshot/s);
   expect(await stack.run(...restore, '--name', 'back', '--yes')).not.toContain('warning');
   await expectServing([1]);
-
-  const restoredAt = Date.parse((await untilRestore(stack, 'back')).finishedAt ?? '');
-  const renewed = await nextBackup(db, Date.parse(time));
-  const backups = new Backups(db);
-  expect(await backups.until(renewed, ({ restorableUntil }) => restorableUntil !== undefined)).toMatchObject({
-    snapshot: { id: expect.any(String) },
-  });
-  expect(Date.parse((await backups.finished(base)).restorableUntil ?? '')).toBeLessThanOrEqual(restoredAt);
 });
 
 test('the restore is undone', async () => {
