@@ -81,7 +81,7 @@ test('a damaged pack fails before the data is touched', () =>
     const [pack = ''] = packs.sort((a, b) => statSync(b).size - statSync(a).size);
     const content = readFileSync(pack);
     chmodSync(pack, 0o600);
-    writeFileSync(pack, Buffer.from(content).fill(0, 0, content.length / 2));
+    writeFileSync(pack, Buffer.from(content).fill(0, 0, content.length >> 1));
     await request('damaged');
     const status = await untilRestore(stack, 'damaged');
     writeFileSync(pack, content);
@@ -126,6 +126,7 @@ test('a restore survives the death of restic, the agent and the control plane', 
   kill(first);
   const second = await stopRestic(first);
   await restartAgent();
+  kill(second, 'SIGCONT');
   await stopRestic(second).then((pid) => kill(pid, 'SIGCONT'));
   await crashControlPlane(stack);
   await untilRestore(stack, 'survivor', ({ stage, finishedAt }) => stage === 'openSnapshot' || !!finishedAt);
