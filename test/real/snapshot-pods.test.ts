@@ -1,4 +1,4 @@
-/** Snapshot restores of two members in pods, without Kubernetes. The tests build on each other. */
+/** Snapshot restores of three members in pods, without Kubernetes. The tests build on each other. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Secret } from '../../src/base/secret.ts';
@@ -13,7 +13,7 @@ import { PodSite, type TestPod } from '../support/pods.ts';
 import { ENCRYPTION, PASSWORD } from '../support/snapshotRestores.ts';
 
 const WAIT = { timeout: 200_000, interval: 200 };
-const HOSTS = ['127.0.0.24', '127.0.0.25'];
+const HOSTS = ['127.0.0.24', '127.0.0.25', '127.0.0.26'];
 const mongodbResourceRef = { name: 'orders' };
 const site = new PodSite();
 let project: string;
@@ -74,8 +74,7 @@ beforeAll(async () => {
     members: HOSTS.length,
     version: MONGODB_8,
     platform: 'kubernetes',
-    security: { tls: { enabled: false } },
-    maintenance: { interruption: 'Allowed' },
+    security: { tls: { mode: 'disabled' } },
     backup: { storage: 'disk' },
     kubernetes: { project, groups: [{ replicaSet: 'orders', processes }] },
   });
@@ -86,7 +85,7 @@ beforeAll(async () => {
 });
 afterAll(() => site.close());
 
-test('both pods are seeded from the snapshot', async () => {
+test('all pods are seeded from the snapshot', async () => {
   expect(await mark('b')).toEqual(['a', 'b']);
   await restore('back');
   expect(await mark('c')).toEqual(['a', 'c']);
