@@ -78,12 +78,12 @@ test('with a snapshot schedule, the base of point-in-time recovery is a snapshot
 });
 
 test('the member has a maintenance lock only under fsyncLock, and majority writes continue', async () => {
-  const held = async (): Promise<string> => stack.run('maintenance', 'locks', '-o', 'json');
+  const held = async (): Promise<string> => stack.run('maintenance', 'nodes', '-o', 'json');
   await addBlobs(1);
   await database.underWrites(async (writer) => {
     const created = stack.run('backup', 'create', 'orders', '--type', 'snapshot', '--name', 'second');
     const firstPass = await suspendRestic(stack, '--force');
-    expect(await held()).not.toContain('fsyncLock');
+    expect(await held()).not.toContain('for a snapshot');
     kill(firstPass, 'SIGCONT');
     const lockedPass = await suspendRestic(stack, LOCKED_PASS);
     expect(await held()).toContain('fsyncLock for a snapshot');
@@ -97,7 +97,7 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
     kill(lockedPass, 'SIGCONT');
     expect(await created).toContain('Succeeded');
   });
-  expect(await held()).not.toContain('fsyncLock');
+  expect(await held()).not.toContain('for a snapshot');
   expect(await lockedMembers()).toBe(0);
   second = await backups.finished('second');
   const first = await backups.finished(base);
