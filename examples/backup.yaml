@@ -1,5 +1,13 @@
-# A server with nightly backups, point-in-time recovery and a weekly restore drill.
+# A server with nightly snapshots, point-in-time recovery and a weekly restore drill.
 # With several hosts, use S3 or a directory that all of them mount.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: snapshot-password
+stringData:
+  # Choose your own, and keep a copy: no snapshot can be restored without it.
+  password: replace-this-password
+---
 apiVersion: belay.dev/v1
 kind: BackupStorage
 metadata:
@@ -7,6 +15,9 @@ metadata:
 spec:
   type: Filesystem
   path: /var/tmp/belay-backups
+  encryption:
+    passwordSecretKeyRef:
+      name: snapshot-password
 ---
 apiVersion: belay.dev/v1
 kind: MongoDB
@@ -24,6 +35,7 @@ spec:
     schedules:
       - name: nightly
         cron: "0 2 * * *"
+        type: snapshot
         keep: 7
     pitr:
       enabled: true

@@ -205,6 +205,7 @@ test('backups are configured and one is taken', async () => {
   await sees('Change orders');
   await link('Backups').click();
   await button('Back up now').click();
+  await button('Start backup').click();
   await sees('Succeeded', row('on request'));
 });
 

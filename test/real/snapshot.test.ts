@@ -17,13 +17,7 @@ import { Database } from '../support/database.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
 import { resticBuild } from '../support/restic.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
-import {
-  applyPassword,
-  ENCRYPTION,
-  LOCKED_PASS,
-  PASSWORD,
-  suspendRestic,
-} from '../support/snapshots.ts';
+import { applyPassword, ENCRYPTION, LOCKED_PASS, PASSWORD, suspendRestic } from '../support/snapshots.ts';
 import { commandOf, freePorts, kill, LONG, ROOT, Stack } from '../support/stack.ts';
 
 vi.setConfig({ testTimeout: 2 * LONG, hookTimeout: 4 * LONG });

@@ -42,9 +42,10 @@ export function backupCommands(program: Command, add: MakeVerb): void {
     waiting(add(backup, 'create <database>', 'back up a database', run('createBackup')))
       .option('--name <name>', 'name of the Backup (default: generated)')
       .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
-      .option('--type <type>', 'logical or physical (default: logical)')
+      .option('--type <type>', 'snapshot, logical or physical (default: logical)')
       .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
       .option('--expire-after <duration>', 'delete the backup after this time, such as 30d'),
+    'belay backup create orders --type snapshot',
     'belay backup create orders --name before-migration --expire-after 30d',
   );
   add(backup, 'list [database]', 'list backups, oldest first', run('listBackups'))

@@ -9,7 +9,7 @@ import {
   SECOND,
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
-import { listAt, numberAt, textAt } from '../../model/paths.ts';
+import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { rangeNote } from '../../mongodb/plan/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { age } from '../display/output.ts';
@@ -42,6 +42,10 @@ const amount =
     const value = numberAt(status, name);
     return value === undefined ? undefined : format(value);
   };
+const ofSnapshot =
+  (name: string, format: (value: number) => string): Read =>
+  (object, now) =>
+    amount(name, format)({ ...object, status: mapAt(object.status, 'snapshot') }, now);
 const between =
   (first: string, last: string, format: (from: string, to: string) => string): Read =>
   ({ status }) => {
@@ -136,11 +140,16 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
     Restorable: restorable,
     'Range ended': field('rangeEndReason'),
     Size: size,
+    'Restored size': ofSnapshot('restoredBytes', formatBytes),
+    Member: ({ status }) => textAt(status, 'snapshot', 'member'),
+    'Under lock': ofSnapshot('lockedMillis', formatDuration),
     Version: field('mongodbVersion'),
     FCV: field('featureCompatibilityVersion'),
     'Replica sets': ({ status }) => listAt(status, 'replicaSets').join(', '),
     Location: field('destination'),
-    'PBM name': field('pbmName'),
+    'PBM name': (object, now) =>
+      object.spec['type'] === 'snapshot' ? undefined : field('pbmName')(object, now),
+    'restic ID': ({ status }) => textAt(status, 'snapshot', 'id'),
   },
   Restore: {
     ...PROGRESS,

@@ -64,7 +64,10 @@ function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): rea
       storages.some(
         (storage) =>
           storage.metadata.namespace === metadata.namespace &&
-          textAt(storage.spec, 'credentialsSecretRef', 'name') === metadata.name,
+          [
+            textAt(storage.spec, 'credentialsSecretRef', 'name'),
+            textAt(storage.spec, 'encryption', 'passwordSecretKeyRef', 'name'),
+          ].includes(metadata.name),
       ),
   );
   return [...storages, ...credentials];

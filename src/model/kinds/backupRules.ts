@@ -5,6 +5,7 @@ import { distributionOf } from '../catalog.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
+import { SHARDED_SNAPSHOT } from './snapshotRules.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };
 
@@ -20,6 +21,9 @@ export function backupPolicyProblems(spec: Loose): readonly Problem[] {
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
     if (message !== null && textAt(schedule, 'type') === 'physical')
       problems.push({ path: `spec.backup.schedules[${index}].type`, message });
+  for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
+    if (spec['type'] === 'ShardedCluster' && textAt(schedule, 'type') === 'snapshot')
+      problems.push({ path: `spec.backup.schedules[${index}].type`, message: SHARDED_SNAPSHOT });
   const drill = parseCron(textAt(spec, 'backup', 'drill', 'cron') ?? '');
   if (drill.ok && neverComes(drill.value))
     problems.push({
@@ -36,9 +40,11 @@ export function backupRules(document: Loose): Found {
   const own = textAt(document, 'metadata', 'namespace') ?? 'default';
   const named = textAt(document, 'spec', 'mongodbResourceRef', 'namespace') ?? own;
   const message = `must be the namespace of the Backup; create the Backup in ${named}`;
+  const spec = mapAt(document, 'spec');
+  const ignored = spec['type'] === 'snapshot' && spec['compression'] !== undefined;
   return {
     problems: named === own ? [] : [{ path: 'spec.mongodbResourceRef.namespace', message }],
-    warnings: [],
+    warnings: ignored ? [{ path: 'spec.compression', message: 'has no effect on a snapshot' }] : [],
   };
 }
 
@@ -74,6 +80,17 @@ export function backupStorageRules(document: Loose): Found {
     found.warnings.push({
       path: 'spec.caBundle',
       message: 'has no effect, because no certificate is checked',
+    });
+  if (spec['encryption'] !== undefined && /^https?:\/\/[^/]+\/+[^/]/i.test(textAt(spec, 'endpointUrl') ?? ''))
+    found.problems.push({
+      path: 'spec.endpointUrl',
+      message: 'must be a URL without a path when spec.encryption is set, because restic supports no other',
+    });
+  if (spec['encryption'] !== undefined && spec['serverSideEncryption'] !== undefined)
+    found.warnings.push({
+      path: 'spec.serverSideEncryption',
+      message:
+        'does not apply to the data of snapshots, which restic encrypts; a bucket that requires it refuses them',
     });
   const encryption = mapAt(spec, 'serverSideEncryption');
   if (encryption['algorithm'] === 'AES256' && encryption['kmsKeyId'] !== undefined)

@@ -160,6 +160,13 @@ const backupSummarySchema = z.strictObject({
     })
     .optional()
     .describe('The newest backup that can be restored.'),
+  lastSnapshot: z
+    .strictObject({
+      addedBytes: z.number().describe('Bytes that it added to the storage.'),
+      lockedMillis: z.number().describe('Time for which its member was under fsyncLock, in milliseconds.'),
+    })
+    .optional()
+    .describe('The newest snapshot that can be restored.'),
   restorable: z
     .array(
       z.strictObject({

@@ -17,7 +17,15 @@ import { refuse, type Scope } from './scope.ts';
 const DELETE_FILES_ANNOTATION = 'belay.dev/delete-files';
 
 /** Status fields that the control plane removes again. */
-const TRANSIENT = ['stage', 'restorableUntil', 'currentMember', 'releasedPod', 'attempts', 'nextTryAt'];
+const TRANSIENT = [
+  'stage',
+  'progress',
+  'restorableUntil',
+  'currentMember',
+  'releasedPod',
+  'attempts',
+  'nextTryAt',
+];
 
 const savedRef = ({ status }: KubeObject): ProjectRef | undefined =>
   status?.['projectRef'] as ProjectRef | undefined;
@@ -61,7 +69,9 @@ export async function publishStorage(scope: Scope, project: Project, name: strin
     accessKeyId: await scope.value('Secret', scope.namespace, ref.name, ref.accessKeyIdKey),
     secretAccessKey: await scope.value('Secret', scope.namespace, ref.name, ref.secretAccessKeyKey),
   };
-  return scope.asLeader(project).putStorage(name, { spec, credentials });
+  const key = spec.encryption?.passwordSecretKeyRef;
+  const password = key && (await scope.value('Secret', scope.namespace, key.name, key.key));
+  return scope.asLeader(project).putStorage(name, { spec, credentials, ...(key && { password }) });
 }
 
 export async function reconcileStorage(scope: Scope): Promise<Outcome> {

@@ -4,6 +4,7 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
+import { noPasswordText, SHARDED_SNAPSHOT } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
 import {
   backupStatusOf,
@@ -14,6 +15,7 @@ import {
   isBackupOf,
   storageNamesOf,
 } from '../../mongodb/effects/backup/objects.ts';
+import { passwordSecretOf } from '../../mongodb/effects/backup/storages.ts';
 import { isUnfinished, timeOf } from '../../mongodb/plan/backup/catalog.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -67,7 +69,7 @@ export async function backupProblems(
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const database = await store.get({ kind: 'MongoDB', namespace: key.namespace, name });
   if (database === null) return [];
-  const { version, backup } = database.spec as MongoDBSpec;
+  const { version, backup, type } = database.spec as MongoDBSpec;
   if (backup?.enabled !== true)
     return [
       {
@@ -75,8 +77,41 @@ export async function backupProblems(
         message: `backups of ${name} are not enabled; set its spec.backup first`,
       },
     ];
-  const message = spec['type'] === 'physical' ? physicalBackupProblem(version) : null;
+  const storage = {
+    kind: 'BackupStorage',
+    namespace: key.namespace,
+    name: textAt(spec, 'storage') ?? backup.storage,
+  };
+  const message =
+    spec['type'] === 'snapshot'
+      ? snapshotProblem(type, await store.get(storage))
+      : spec['type'] === 'physical'
+        ? physicalBackupProblem(version)
+        : null;
   return message === null ? [] : [{ path: 'spec.type', message }];
+}
+
+function snapshotProblem(type: MongoDBSpec['type'], storage: StoredObject | null): string | null {
+  if (type === 'ShardedCluster') return SHARDED_SNAPSHOT;
+  return storage !== null && passwordSecretOf(storage) === null
+    ? noPasswordText(storage.metadata.name)
+    : null;
+}
+
+/** Describes a snapshot whose password is in a matching sealed secret; null if there is none. */
+export async function snapshotUsing(
+  store: Store,
+  namespace: string,
+  matches: (secret: string) => boolean,
+): Promise<string | null> {
+  for (const storage of await listAll(store, { kind: 'BackupStorage', namespace })) {
+    const secret = passwordSecretOf(storage);
+    const backups = secret !== null && matches(secret) ? await backupsOn(store, storage.metadata) : [];
+    const found = backups.find((backup) => backupStatusOf(backup).snapshot !== undefined);
+    if (found !== undefined)
+      return `snapshot ${found.metadata.name} on BackupStorage ${storage.metadata.name}`;
+  }
+  return null;
 }
 
 function caProblems(bundle = ''): readonly Problem[] {
@@ -137,6 +172,12 @@ export async function backupWarnings(
         path,
         message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
       });
+  const schedules = policy?.enabled === true ? policy.schedules : [];
+  for (const [i, { type, storage: name = policy?.storage ?? '' }] of schedules.entries()) {
+    const storage = type === 'snapshot' ? await store.get({ kind: 'BackupStorage', namespace, name }) : null;
+    if (storage !== null && passwordSecretOf(storage) === null)
+      warnings.push({ path: `spec.backup.schedules[${i}].type`, message: noPasswordText(name) });
+  }
   return warnings;
 }
 

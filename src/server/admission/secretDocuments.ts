@@ -6,6 +6,7 @@ import { userSpec } from '../../mongodb/effects/userObjects.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Json } from '../rest/routes.ts';
+import { snapshotUsing } from './backups.ts';
 
 type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
 
@@ -35,7 +36,7 @@ export function secretProblems(secret: SecretDocument): readonly Problem[] {
   return problems;
 }
 
-/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret. */
+/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret or the password of a snapshot. */
 export async function applySecret(
   deps: SecretDeps,
   secret: SecretDocument,
@@ -57,14 +58,21 @@ export async function applySecret(
   const dropped = known.filter((key) => !Object.hasOwn(values, key) && !published.includes(key));
   const outcome =
     known.length === 0 ? 'created' : changed.length + dropped.length > 0 ? 'configured' : 'unchanged';
-  if (dryRun || outcome === 'unchanged') return { outcome, warnings: [] };
+  const lost = [...changed, ...dropped]
+    .filter((key) => known.includes(key))
+    .map((key) => namedSecret(namespace, name, key));
+  const snapshot =
+    lost.length === 0 ? null : await snapshotUsing(deps.store, namespace, (one) => lost.includes(one));
+  const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add`;
+  const warnings = snapshot === null ? [] : [{ path: 'data', message }];
+  if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
   for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));
   for (const key of dropped.length === 0 ? changed : await changedKeys(deps, secret)) {
     const value = values[key];
     if (value !== undefined) await deps.secrets.put(namedSecret(namespace, name, key), value);
   }
-  return { outcome, warnings: [] };
+  return { outcome, warnings };
 }
 
 async function changedKeys(deps: SecretDeps, secret: SecretDocument): Promise<readonly string[]> {
@@ -101,7 +109,14 @@ export async function readSecret(deps: SecretDeps, namespace: string, name: stri
 export async function removeSecret(deps: SecretDeps, namespace: string, name: string): Promise<void> {
   await readSecret(deps, namespace, name);
   await refuseOwned(deps, namespace, name, await keysOf(deps, namespace, name), 'deleted');
-  await deps.secrets.delete(namedSecretPrefix(namespace, name));
+  const prefix = namedSecretPrefix(namespace, name);
+  const snapshot = await snapshotUsing(deps.store, namespace, (one) => one.startsWith(prefix));
+  if (snapshot !== null)
+    throw new BelayError('Refused', `secret ${namespace}/${name} holds the password of ${snapshot}`, {
+      retry: 'never',
+      fix: 'delete the snapshots first, or remove spec.encryption from the BackupStorage',
+    });
+  await deps.secrets.delete(prefix);
 }
 
 async function keysOf(deps: SecretDeps, namespace: string, name: string): Promise<readonly string[]> {

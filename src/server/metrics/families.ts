@@ -109,6 +109,16 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
       backup?.pitr === 'Disabled' ? undefined : timestamp(backup?.restorable.at(-1)?.to),
   },
   {
+    name: 'belay_snapshot_added_bytes',
+    help: 'Bytes that the newest restorable snapshot added to the storage',
+    value: ({ status }) => status.backup?.lastSnapshot?.addedBytes,
+  },
+  {
+    name: 'belay_snapshot_locked_seconds',
+    help: 'Time for which that snapshot kept its member under fsyncLock',
+    value: ({ status }) => seconds(status.backup?.lastSnapshot?.lockedMillis),
+  },
+  {
     name: 'belay_drill_last_success_timestamp_seconds',
     help: 'When a drill last proved a restore',
     value: ({ status }) => timestamp(status.drills?.lastProven?.at),

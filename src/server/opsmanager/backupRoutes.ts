@@ -27,6 +27,8 @@ import { CONTENT_ROUTES, importNamed } from './storageContents.ts';
 const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
 const storageSchema = jobSchema.extend({
   credentials: z.strictObject({ accessKeyId: someText(), secretAccessKey: someText() }).optional(),
+  /** Of the snapshots. */
+  password: someText().optional(),
 });
 /** Strict, so that a misspelt option deletes no files. */
 const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
@@ -120,26 +122,37 @@ const credentialsName = (call: ProjectCall): string =>
   `storage-${derivedId(call.project.orgId, nameOf(call))}`;
 
 async function applyStorage(call: ProjectCall): Promise<Json | null> {
-  const { spec: given, credentials } = parse(storageSchema, call.body);
+  const { spec: given, credentials, password } = parse(storageSchema, call.body);
   const name = credentialsName(call);
   if (credentials === undefined && given['credentialsSecretRef'] !== undefined)
     throw invalidRequest([
       { path: 'credentials', message: 'is required instead of spec.credentialsSecretRef' },
     ]);
-  if (credentials === undefined) return applyWithHostAccess(call, given);
-  const spec = { ...given, credentialsSecretRef: { name } };
-  await apply(call, 'BackupStorage', spec, true);
-  const values = {
-    accessKeyId: secret(credentials.accessKeyId),
-    secretAccessKey: secret(credentials.secretAccessKey),
+  if (password === undefined && given['encryption'] !== undefined)
+    throw invalidRequest([{ path: 'password', message: 'is required instead of spec.encryption' }]);
+  const spec = {
+    ...given,
+    ...(credentials && { credentialsSecretRef: { name } }),
+    ...(password && { encryption: { passwordSecretKeyRef: { name } } }),
   };
+  const values = Object.entries({ ...credentials, ...(password && { password }) });
+  const applySpec = (): Promise<Json | null> =>
+    credentials === undefined ? applyWithHostAccess(call, spec) : apply(call, 'BackupStorage', spec);
+  if (values.length === 0) return applySpec();
+  // The secret is stored only for a spec that is accepted.
+  await (credentials === undefined ? applySpec() : apply(call, 'BackupStorage', spec, true));
+  const { changed } = call.audit;
   const { outcome } = await applySecret(
     call.deps,
-    { namespace: call.project.namespace, name, values },
+    {
+      namespace: call.project.namespace,
+      name,
+      values: Object.fromEntries(values.map(([key, value]) => [key, secret(value)])),
+    },
     { dryRun: false, by: null },
   );
-  const object = await apply(call, 'BackupStorage', spec);
-  call.audit.changed ||= outcome !== 'unchanged';
+  const object = await applySpec();
+  call.audit.changed ||= outcome !== 'unchanged' || changed === true;
   return object;
 }
 

@@ -32,6 +32,7 @@ import {
   State,
   Table,
 } from '../ui/parts.tsx';
+import { CreateBackup } from './CreateBackup.tsx';
 import { Recovery } from './Recovery.tsx';
 import { Schedules } from './Schedules.tsx';
 import { Storages } from './Storages.tsx';
@@ -68,7 +69,7 @@ export function Backups({ database }: DatabaseProps): ReactNode {
           (spec.backup || items.length > 0) && (
             <>
               <Recovery database={database} backups={items} drills={drills} />
-              <Snapshots database={database} backups={items} />
+              <BackupList database={database} backups={items} />
               <History database={database} drills={drills} />
             </>
           )
@@ -93,15 +94,15 @@ function Summary({ database }: DatabaseProps): ReactNode {
       {backup?.lastSuccessful === undefined && (
         <Notice tone="warn" title="This database has no usable backup">
           {backup?.running
-            ? 'A snapshot is being taken.'
-            : 'Its data cannot be restored until a snapshot succeeds.'}
+            ? 'A backup is being taken.'
+            : 'Its data cannot be restored until a backup succeeds.'}
         </Notice>
       )}
       <div className="stats">
-        <Stat label="Last snapshot">
+        <Stat label="Last backup">
           <Ago time={backup?.lastSuccessful?.restoreTo} otherwise="None" />
         </Stat>
-        <Stat label="Next snapshot">
+        <Stat label="Next backup">
           <Ago time={backup?.schedules.map(({ next }) => next).sort()[0]} otherwise="On request" />
         </Stat>
         <Stat label="Oplog backup">{words(backup?.pitr ?? 'Unknown')}</Stat>
@@ -116,37 +117,28 @@ function Summary({ database }: DatabaseProps): ReactNode {
   );
 }
 
-function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
+function BackupList({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
   const { operate } = useRights(database);
   const [deleting, setDeleting] = useState<Backup['metadata']>();
-  const create = useAction(() =>
-    request(
-      'POST',
-      collectionPath('backups', database.metadata.namespace),
-      jobOf('Backup', database.metadata),
-    ),
-  );
+  const [creating, setCreating] = useState(false);
   const cancel = useAction(({ metadata }: Backup) =>
     request('POST', `${objectPath('backups', metadata)}/cancel`),
   );
   return (
     <Card
-      title="Snapshots"
+      title="Backups"
       actions={
         operate &&
-        database.spec.backup && (
-          <SmallButton loading={create.isPending} onClick={() => create.mutate()}>
-            Back up now
-          </SmallButton>
-        )
+        database.spec.backup && <SmallButton onClick={() => setCreating(true)}>Back up now</SmallButton>
       }
     >
-      <Failure error={create.error ?? cancel.error} />
+      <Failure error={cancel.error} />
+      {creating && <CreateBackup database={database} onClose={() => setCreating(false)} />}
       <Table
         rows={backups}
         rowKey={byUid}
         pageSize={10}
-        empty={<Empty title="No snapshots yet" />}
+        empty={<Empty title="No backups yet" />}
         columns={{
           Name: ({ metadata, spec, status }) => (
             <>
@@ -169,7 +161,20 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
           ),
           'Data as of (UTC)': ({ status }) =>
             status?.restoreTo ? <time>{utc(status.restoreTo)}</time> : '–',
-          Size: ({ status }) => (status?.sizeBytes === undefined ? '–' : formatBytes(status.sizeBytes)),
+          Size: ({ status }) =>
+            status?.snapshot ? (
+              <>
+                {formatBytes(status.snapshot.restoredBytes)}
+                <div className="muted small">
+                  {formatBytes(status.snapshot.addedBytes)} added; {status.snapshot.member} was locked for{' '}
+                  {formatDuration(status.snapshot.lockedMillis)}
+                </div>
+              </>
+            ) : status?.sizeBytes === undefined ? (
+              '–'
+            ) : (
+              formatBytes(status.sizeBytes)
+            ),
           Storage: ({ status }) => status?.storage ?? '–',
           Actions:
             operate &&
@@ -185,8 +190,8 @@ function Snapshots({ database, backups }: DatabaseProps & { backups: readonly Ba
       />
       {deleting && (
         <FormDialog
-          title={`Delete snapshot of ${database.metadata.namespace}/${database.metadata.name}`}
-          submit="Delete snapshot"
+          title={`Delete backup of ${database.metadata.namespace}/${database.metadata.name}`}
+          submit="Delete backup"
           confirm={deleting.name}
           action={() => deleteObject('backups', deleting)}
           onClose={() => setDeleting(undefined)}

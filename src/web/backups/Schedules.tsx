@@ -15,7 +15,7 @@ const PRESETS = [
   { name: 'hourly', cron: '0 * * * *', keep: 24, text: 'Every hour' },
   { name: 'monthly', cron: '0 4 1 * *', keep: 12, text: 'Monthly on the 1st at 04:00 UTC' },
 ] as const;
-const TYPES: Readonly<Record<string, string>> = {
+export const BACKUP_METHODS: Readonly<Record<string, string>> = {
   snapshot: 'An incremental copy of the data files.',
   logical: 'A dump of every document.',
   physical: 'A full copy of the data files; Percona Server only.',
@@ -60,7 +60,7 @@ export function ScheduleFields({
       },
     });
     const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
-    const types = Object.keys(TYPES)
+    const types = Object.keys(BACKUP_METHODS)
       .filter((value) => value === type || value !== 'snapshot' || !sharded)
       .map((value) => ({
         value,
@@ -93,7 +93,13 @@ export function ScheduleFields({
           placeholder="7"
           {...bind('keep', Number)}
         />
-        <NativeSelect label="Method" description={TYPES[type]} data={types} {...bind('type')} value={type} />
+        <NativeSelect
+          label="Method"
+          description={BACKUP_METHODS[type]}
+          data={types}
+          {...bind('type')}
+          value={type}
+        />
         <SmallButton onClick={() => set({ [PATH]: schedules.filter((_, i) => i !== index) })}>
           Remove schedule
         </SmallButton>

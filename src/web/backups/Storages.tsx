@@ -26,6 +26,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
     name = '',
     accessKeyId,
     secretAccessKey,
+    password,
     ...fields
   }: Readonly<Record<string, string>>): Promise<void> => {
     if (Boolean(accessKeyId) !== Boolean(secretAccessKey))
@@ -35,16 +36,20 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
     const storage = documentOf(
       'BackupStorage',
       { namespace, name },
-      { ...given, ...(accessKeyId && { credentialsSecretRef: { name: secret.name } }) },
+      {
+        ...given,
+        ...(accessKeyId && { credentialsSecretRef: { name: secret.name } }),
+        ...(password && { encryption: { passwordSecretKeyRef: { name: secret.name } } }),
+      },
     );
     // Validated first, so that a refused storage leaves no secret behind.
     await request('POST', `${path}?dryRun=validate`, storage);
-    if (accessKeyId)
+    if (accessKeyId || password)
       await request('PUT', objectPath('secrets', secret), {
         apiVersion: 'v1',
         kind: 'Secret',
         metadata: secret,
-        stringData: { accessKeyId, secretAccessKey },
+        stringData: { ...(accessKeyId && { accessKeyId, secretAccessKey }), ...(password && { password }) },
       });
     await request('POST', path, storage);
   };
@@ -135,6 +140,13 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
               required
             />
           )}
+          <TextInput
+            name="password"
+            label="Password for snapshots"
+            description="Snapshots need it, and cannot be restored without it. Keep a copy outside Belay."
+            type="password"
+            autoComplete="new-password"
+          />
         </FormDialog>
       )}
     </Card>

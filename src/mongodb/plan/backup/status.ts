@@ -97,6 +97,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const running = activeBackup(input, plan.backup?.steps ?? []);
   if (input.desired.backup === undefined && running === null) return {};
   const last = goodBackups(input).at(-1);
+  const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
   const member = snapshotMember(input.state);
   return {
     backup: {
@@ -105,6 +106,9 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(last?.status.restoreTo === undefined
         ? {}
         : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
+      ...(snapshot && {
+        lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
+      }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
