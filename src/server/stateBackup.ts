@@ -1,4 +1,5 @@
 /** Backup and restore of the control plane's own state. A backup is a SQLite store; its secrets stay encrypted. */
+
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, link, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -9,6 +10,7 @@ import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
 import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
 import type { MongoDBSpec } from '../model/index.ts';
+import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/restore/objects.ts';
 import type { State } from '../mongodb/plan/index.ts';
@@ -218,7 +220,7 @@ async function openBackup(file: string, temporary: string): Promise<string> {
 
 /** The specs may be older than the running databases, and operations that were queued have probably run. */
 async function pauseDatabases(store: Store, copiedAt: Millis): Promise<Omit<Restored, 'createdAt'>> {
-  const databases = await listAll(store, 'MongoDB');
+  const databases = (await listAll(store, 'MongoDB')).filter((database) => !isWatched(database));
   const started = new Set<string | undefined>();
   for (const database of databases) {
     await store.update(keyOf(database), { spec: { ...(database.spec as MongoDBSpec), paused: true } });

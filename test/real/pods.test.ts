@@ -9,6 +9,7 @@ import { KEPT_ANNOTATION, systemPasswordSecret } from '../../src/mongodb/effects
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { admitted, clusterKey, conditionOf, create, statusOf } from '../support/effects/rig.ts';
 import { freePort } from '../support/engine/freePort.ts';
+import { keysBelow } from '../support/keyfiles.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { PodSite, type TestPod } from '../support/pods.ts';
 import { MajorityWriter } from '../support/writer.ts';
@@ -137,6 +138,20 @@ test('a member is resynced on its own volume', async () => {
     votes: 1,
     startedAt: expect.not.stringMatching(startedAt!),
   });
+});
+
+test('the keyfile is rotated within the pods', async () => {
+  const keys = (): readonly string[] => [...new Set(pods.flatMap((pod) => keysBelow(pod.dataDir)))];
+  const before = keys();
+  const operation = { kind: 'Operation', namespace: 'default', name: 'keyfile' };
+  const request = { type: 'RotateKeyfile', mongodbResourceRef: { name: 'orders' } };
+  await plane().store.create({ ...operation, spec: request });
+  await expect
+    .poll(() => plane().store.get(operation), WAIT)
+    .toMatchObject({ status: { state: 'Succeeded' } });
+  await reaches('Ready');
+  expect(keys()).toHaveLength(1);
+  expect(keys()).not.toEqual(before);
 });
 
 test('B2.2 a new certificate file is awaited, validated and loaded without a restart', async () => {

@@ -39,7 +39,7 @@ const status = async (): Promise<MongoDBStatus> => (await stack.status('orders')
 
 /** Null if the lock is granted, otherwise the reply. Only a task with a name takes it. */
 async function refusal(hosts: readonly string[], fields: Document = {}): Promise<string | null> {
-  const route = `/api/v1/maintenance/${fields['name'] === undefined ? 'check' : 'tasks'}`;
+  const route = `/api/v1/maintenance/${fields['name'] === undefined ? 'explain' : 'tasks'}`;
   const task = JSON.stringify(await stack.server.api.request('POST', route, { body: { hosts, ...fields } }));
   return task.includes('"state":"pending"') ? task : null;
 }
@@ -106,7 +106,7 @@ test('everything that would change it is refused, and Belay has only read', asyn
     expect((await stack.belay([...words, 'orders'])).err, words.join(' ')).toContain('only watched');
   await expect(stack.apply(user('orders'))).rejects.toThrow('only watched');
   const commands = set.members
-    .flatMap((member) => set.log(member).trim().split('\n'))
+    .flatMap((member) => set.log(member).match(/^\{.*\}$/gm) ?? [])
     .map((line) => JSON.parse(line).attr)
     .filter((entry) => entry?.appName === 'belay-watch' && entry.command !== undefined)
     .map(({ command }) => Object.keys(command)[0] ?? '');

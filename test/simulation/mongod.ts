@@ -25,6 +25,7 @@ import type { TlsMode } from '../../src/model/index.ts';
 import { seriesOf } from '../../src/model/index.ts';
 import { type Change, type DataFolder, type Entry, logView } from './data.ts';
 import type { Fabric } from './fabric.ts';
+import { shareKey } from './keyfile.ts';
 import { majorOf } from './majorOf.ts';
 import type { Router } from './router.ts';
 import type { Timeline } from './timeline.ts';
@@ -436,7 +437,7 @@ export class Mongod {
     return (
       to.phase === 'listening' &&
       speaks(this.options.tlsMode, to.options.tlsMode) &&
-      this.options.keyFile === to.options.keyFile &&
+      shareKey(this.options.keyFile, to.options.keyFile) &&
       this.#connects(to)
     );
   }
@@ -450,7 +451,7 @@ export class Mongod {
       return;
     }
     if (!this.#connects(target)) return;
-    if (this.options.keyFile !== target.options.keyFile) {
+    if (!shareKey(this.options.keyFile, target.options.keyFile)) {
       this.#later(1, () => ({ kind: 'reply', token, reply: NOT_LET_IN }));
       return;
     }

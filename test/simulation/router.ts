@@ -7,6 +7,7 @@ import { compareConfigs } from '../../simulator/src/member/config.ts';
 import type { Millis } from '../../src/base/units.ts';
 import { chunkOf, routeOf, takes } from './chunks.ts';
 import type { Change } from './data.ts';
+import { shareKey } from './keyfile.ts';
 import { majorOf } from './majorOf.ts';
 import {
   type Answer,
@@ -134,7 +135,7 @@ export class Router {
   #uses(to: Mongod): boolean {
     const { fabric, walls } = this.#near;
     const { place, tlsMode, keyFile } = this.options;
-    if (to.phase !== 'listening' || keyFile !== to.options.keyFile) return false;
+    if (to.phase !== 'listening' || !shareKey(keyFile, to.options.keyFile)) return false;
     if (!speaks(tlsMode, to.options.tlsMode) || !fabric.reaches(place, to.options.place)) return false;
     for (const wall of walls) if (wall(this.host, to.host)) return false;
     return true;

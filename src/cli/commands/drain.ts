@@ -92,7 +92,7 @@ async function residentsOf(context: Context, host: ApiObject): Promise<readonly 
   for (const namespace of new Set(namespaces))
     for (const { metadata, status } of await listAll(context.client, objectPath('mongodb', namespace)))
       for (const member of listAt(status, 'members'))
-        if (textAt(member, 'hostName') === host.metadata.name)
+        if (textAt(member, 'hostName') === host.metadata.name && !booleanAt(member, 'external'))
           add(namespace, metadata.name, textAt(member, 'name'));
   return [...residents.values()];
 }

@@ -9,7 +9,11 @@ export interface Answers<T> {
   readonly missing: readonly MissingMember[];
 }
 
-export function refOf({ name, hostName, serviceId, stage }: MemberStatus): MemberRef {
+export function refOf({ name, hostName, serviceId, stage, external }: MemberStatus): MemberRef {
+  if (external)
+    throw new BelayError('Refused', `member ${name} is only watched, and has no agent to ask`, {
+      retry: 'never',
+    });
   if (hostName !== undefined && serviceId !== undefined) return { host: hostName, serviceId };
   throw new BelayError('NotReady', `member ${name} is ${stage === 'suspended' ? stage : 'not provisioned'}`);
 }

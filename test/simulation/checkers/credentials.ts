@@ -7,6 +7,7 @@
  */
 
 import type { StoredObject } from '../../../src/engine/store.ts';
+import { shareKey } from '../keyfile.ts';
 import { type Mongod, speaks } from '../mongod.ts';
 import type { Router } from '../router.ts';
 import type { Checker } from '../stage.ts';
@@ -46,7 +47,7 @@ function everyPair({ narrator }: World, running: readonly (Mongod | Router)[]): 
   for (const a of running) {
     for (const b of running) {
       if (a === b || b.kind === 'router') continue;
-      if (a.options.keyFile !== b.options.keyFile)
+      if (!shareKey(a.options.keyFile, b.options.keyFile))
         narrator.fail('S12', `${a.host} and ${b.host} have different keyfiles`);
       if (!speaks(a.options.tlsMode, b.options.tlsMode))
         narrator.fail(
