@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { type Db, MongoClient } from 'mongodb';
+import { managedKey } from '../src/model/managedKeys.ts';
 import { freePort } from '../test/support/engine/freePort.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../test/support/mongodb.ts';
 
@@ -107,7 +108,7 @@ for (const name of [...new Set(findings.map((one) => one.name))].sort()) {
   // A parameter that a later series fixes at startup was never really read again.
   const lastFixed = all.findLast((one) => !one.settable)?.series ?? '';
   const first = series[series.indexOf(lastFixed) + 1];
-  if (first === undefined || crashing.has(name)) continue;
+  if (first === undefined || crashing.has(name) || managedKey(`setParameter.${name}`)) continue;
   if (lastFixed !== '') since[name] = first;
   // A default that has held across series is unlikely to differ in a patch release.
   const stable = series.length > 1 && all.every((one) => one.value === all[0]?.value) && !COMPUTED.test(name);

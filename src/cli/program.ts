@@ -41,6 +41,16 @@ const fileOption = (): Option =>
     .argParser(collect)
     .default([], 'none');
 
+const JSONPATH = /^jsonpath(=|$)/;
+
+function outputOption(): Option {
+  const option = new Option('-o, --output <format>', 'output format, or jsonpath=TEMPLATE').choices([
+    ...OUTPUTS,
+  ]);
+  const choose = option.parseArg;
+  return option.argParser((value: string) => (JSONPATH.test(value) ? value : choose?.(value, value)));
+}
+
 const COMMON = 'Common options:';
 
 /** Given before the verb they count for it too, as kubectl's users expect. */
@@ -48,7 +58,7 @@ function withGlobals(command: Command): Command {
   return command
     .optionsGroup(COMMON)
     .option('-n, --namespace <name>', 'namespace (default: BELAY_NAMESPACE, or "default")')
-    .addOption(new Option('-o, --output <format>', 'output format').choices([...OUTPUTS]))
+    .addOption(outputOption())
     .option('--server <url>', 'control plane URL (default: BELAY_SERVER, or the one started by belay up)')
     .option('--token <token>', 'API token (prefer BELAY_TOKEN: flags are visible in the process list)')
     .option('--ca-file <file>', 'CA certificate to verify the control plane (default: BELAY_CA_FILE)')
@@ -90,7 +100,13 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
         .flat()
         .filter((word) => word !== undefined) as string[];
       if (options['output'] === 'name') refuseNameless(command);
-      await action(makeContext(options as GlobalOptions, io), options, words);
+      let context = makeContext(options as GlobalOptions, io);
+      if (JSONPATH.test(context.output))
+        context = (await import('./display/jsonpath.ts')).withJsonpath(
+          context,
+          context.output.replace(JSONPATH, ''),
+        );
+      await action(context, options, words);
     });
     return command;
   };
@@ -183,8 +199,9 @@ const HELP: Partial<Help> = {
 };
 
 const FOOTER = `
-All commands accept -n NAMESPACE, -o table|wide|json|yaml|name, --server URL, --token TOKEN, --ca-file FILE,
---no-color and -q, before or after the command. To get started: belay demo   or   belay up`;
+All commands accept -n NAMESPACE, -o table|wide|json|yaml|name|jsonpath=TEMPLATE, --server URL, --token TOKEN,
+--ca-file FILE, --no-color and -q, before or after the command.
+To get started: belay demo   or   belay up`;
 
 // ── look ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -203,6 +220,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     'belay get mongodb -o wide',
     'belay get mongodb orders -w',
     'belay get mongodb/orders -o yaml',
+    "belay get mongodb orders -o jsonpath='{.status.primary}'",
     'belay get all -A',
   );
   verb(
@@ -282,6 +300,12 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
       .option('--timeout <duration>', 'timeout for --wait, per object (default: 5m)', parseTimeout),
     'belay apply -f orders.yaml --wait',
     'belay apply -f clusters/ --dry-run',
+  );
+  examples(
+    verb(program, 'edit <kind> [name]', 'change an object in your editor', async (c, o, words) =>
+      (await import('./commands/edit.ts')).edit(c, words, { yes: flag(o, 'yes') }),
+    ).option('-y, --yes', 'skip the confirmation prompt for a disruptive change'),
+    'belay edit mongodb orders',
   );
   verb(program, 'plan', 'preview the steps that apply would run', async (c, o) =>
     (await import('./commands/plan.ts')).plan(c, files(o)),

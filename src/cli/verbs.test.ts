@@ -171,7 +171,7 @@ test('plan prints every step and exits 10, 0 when there is nothing to do, 4 when
   const file = cli.file('orders.yaml', ORDERS_YAML);
   const fresh = await cli.belay(['plan', '-f', file]);
   expect(fresh.code).toBe(10);
-  expect(fresh.out).toMatch(/^MongoDB default\/orders {3}new\n\n 1 {2}ensureCredentials/);
+  expect(fresh.out).toMatch(/^MongoDB default\/orders {3}new\n\n 1 {2}generate credentials/);
   expect(fresh.out).toMatch(/\n\d+ steps, nothing goes down\.\nNo time estimate/);
   expect(JSON.parse((await cli.belay(['plan', '-f', file, '-o', 'json'])).out)).toMatchObject({
     converges: true,
@@ -211,7 +211,7 @@ test('wait ends as soon as it holds, and shows who is where on the way', async (
   await cli.api.clock.advance(5 * SECOND);
   const { code, out, err } = await waiting;
   expect({ code, out }).toEqual({ code: 0, out: 'mongodb/orders Ready\n' });
-  expect(err).toContain('orders-0   ✔ imported  ✔ deployed  ✔ running   PRIMARY    lag –');
+  expect(err).toContain('orders-0   ✔ provisioned  ✔ deployed  ✔ running   PRIMARY    lag –');
   expect(err).toContain('✔ users 5/5');
   expect(err).not.toContain('\u001b');
   expect(new Set(err.split('\n')).size).toBeGreaterThan(3);

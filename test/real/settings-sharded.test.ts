@@ -11,7 +11,12 @@ test.each([MONGODB_6, MONGODB_8_3])(
     const stack = await Stack.start();
     onTestFinished(() => stack.stop());
     const counts = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
-    const db = await Database.create(stack, 'events', { type: 'ShardedCluster', version, ...counts });
+    const db = await Database.create(stack, 'events', {
+      type: 'ShardedCluster',
+      version,
+      maintenance: { interruption: 'Allowed' },
+      ...counts,
+    });
     const pids = stack.mongods();
     const common = {
       'operationProfiling.slowOpThresholdMs': 42,

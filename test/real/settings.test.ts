@@ -31,7 +31,7 @@ beforeAll(async () => {
 afterAll(() => stack?.stop());
 
 async function settingsOf(member: MemberRow): Promise<readonly unknown[]> {
-  const profile = await db.commandOn(member, { profile: -1 }, await db.login('orders-app'));
+  const profile = await db.commandOn(member, { profile: -1 });
   const parameters = await db.commandOn(member, { getParameter: '*' });
   const status = await db.commandOn(member, { serverStatus: 1 });
   return [
@@ -52,7 +52,9 @@ async function expectOnAll(expected: readonly unknown[]): Promise<void> {
 }
 
 const files = (): readonly Fields[] =>
-  stack.mongods().map((pid) => parse(readFileSync(commandOf(pid).at(-1) ?? '', 'utf8')));
+  stack
+    .mongods()
+    .map((pid) => parse(readFileSync(commandOf(pid).find((word) => word.endsWith('.conf')) ?? '', 'utf8')));
 const term = async (): Promise<number> => (await db.command({ replSetGetStatus: 1 }))['term'];
 const primary = async (): Promise<string> => (await db.member({ state: 'PRIMARY' })).name;
 

@@ -18,6 +18,7 @@ import { readProfile, removeProfile, writeProfile } from '../connection/profile.
 import { type Context, kindOf } from '../context.ts';
 import { untilSignal } from '../daemons/signals.ts';
 import { type Local, offerProfile, simulatedBuilds, startLocal } from '../daemons/up.ts';
+import { milestones } from '../display/milestones.ts';
 import { type Terminal, terminalOf } from '../display/output.ts';
 import { follow } from '../display/progress.ts';
 import { statusOf } from '../display/rows.ts';
@@ -146,12 +147,18 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
     const { namespace, name } = metadata;
     const what = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
     terminal.err(`  applied               ${path.relative(process.cwd(), file)} → MongoDB ${what}\n`);
-    const ready = await follow(context, {
+    const printed = new Set<string>();
+    const ready = await follow(terminal.errIsTty ? context : { ...context, quiet: true }, {
       kind: await kindOf('mongodb'),
       namespace,
       name,
       timeoutMillis: READY_WITHIN + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
-      reached: (object) => isReady(object, options),
+      reached: (object) => {
+        const lines = object === null || terminal.errIsTty ? [] : milestones(object);
+        for (const line of lines) if (!printed.has(line)) terminal.err(line);
+        for (const line of lines) printed.add(line);
+        return isReady(object, options);
+      },
       goal: `${name} to be Ready`,
     });
     terminal.err(`  ${'─'.repeat(58)}`);

@@ -1,5 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import { stepName } from '../../mongodb/plan/stepNames.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
@@ -121,13 +122,16 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   for (const { path, from, to } of answer.changes)
     lines.push(`  ${path.padEnd(widest)}   ${shown(from)} → ${shown(to)}`);
   if (!quiet) for (const { path, message } of answer.warnings) lines.push(`  warning  ${path}  ${message}`);
-  const steps = answer.steps.map((s) => ({ ...s, at: s.targets.join(', ') }));
+  const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));
   const targets = Math.min(TARGETS_WIDTH, Math.max(0, ...steps.map((s) => s.at.length)));
+  // A new database has nothing that could go down.
+  const impactText = ({ impact }: (typeof steps)[number]): readonly string[] =>
+    from === null && answer.kind === 'MongoDB' && impact === 'nothing goes down' ? [] : [impact];
   if (steps.length > 0) lines.push('');
   for (const s of steps)
     lines.push(
-      `${String(s.number).padStart(2)}  ${s.verb.padEnd(verb)}  ${s.at.padEnd(targets)}   ${[s.detail, ...votesText(s), s.impact, ...expectedText(s)].join('   ')}`,
+      `${String(s.number).padStart(2)}  ${s.verb.padEnd(verb)}  ${s.at.padEnd(targets)}   ${[s.detail, ...votesText(s), ...impactText(s), ...expectedText(s)].join('   ')}`,
     );
   lines.push(...ending(answer));
   return lines.map(inLine).join('\n');
@@ -175,7 +179,7 @@ const sizeText = ({ bytes }: { readonly bytes?: number }): string =>
 function durationLines(steps: readonly StepRow[]): readonly string[] {
   const judged = steps.filter((s) => s.expected !== undefined);
   if (judged.length === 0) return [];
-  const unknown = [...new Set(judged.filter((s) => s.expected === null).map((s) => s.verb))];
+  const unknown = [...new Set(judged.filter((s) => s.expected === null).map((s) => stepName(s.verb)))];
   const known = judged.flatMap((s) => s.expected?.millis ?? []);
   const total = formatDuration(known.reduce((sum, millis) => sum + millis, 0));
   if (known.length === 0) return ['No time estimate: these steps have not run on this database before.'];

@@ -9,15 +9,15 @@ import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from './output.ts';
 import { lag, type MemberRow, type SetRow, statusOf } from './rows.ts';
 
-/** How far a member of each stage has come: 0 imported, 1 deployed. Stages after that run. */
+/** How far a member of each stage has come: 0 provisioned, 1 deployed. Stages after that run. */
 const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
 
-/** One line for a member: `orders-1  ✔ imported  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
+/** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
 export function memberLine(member: MemberRow, width: number): string {
   const reached = REACHED[member.stage ?? 'planned'] ?? 1;
   const mark = (done: boolean, text: string): string => `${done ? '✔' : '·'} ${text}`;
   const running = member.state !== undefined && member.state !== 'DOWN';
-  const steps = [mark(reached >= 0, 'imported'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
+  const steps = [mark(reached >= 0, 'provisioned'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
   const state = (member.state ?? '').padEnd(9);
   return `  ${member.name.padEnd(width)}   ${steps.join('  ')}   ${state}  ${tailOf(member)}`.trimEnd();
 }

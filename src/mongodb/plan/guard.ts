@@ -1,4 +1,5 @@
 /** Guards that several features share. A guard uses the planner's own predicates, and refuses when a fact is unknown. */
+
 import type { Millis } from '../../base/units.ts';
 import { upgradeStep } from '../../model/index.ts';
 import { type Cluster, findView, viewsOfSet } from './cluster.ts';
@@ -15,6 +16,7 @@ import {
   views,
 } from './interpret.ts';
 import { isRuntimeBeingDeleted, memberOf, pendingOf } from './state.ts';
+import { stepText } from './stepNames.ts';
 import { newestRunOf } from './versions.ts';
 
 /** Why a step may not run now. The next reconcile plans again. */
@@ -61,7 +63,7 @@ export function guardMemberIdle(
     return refuse('Stale', 'deletion or suspension has been requested');
   const pending = pendingOf(state, member);
   return pending !== null && pending.stepId !== stepId
-    ? refuse('OperationPending', `${pending.action} of ${member} is in progress`)
+    ? refuse('OperationPending', `${stepText(pending.action, member)} is in progress`)
     : null;
 }
 

@@ -40,7 +40,7 @@ test('A3.1 STK-04 a snapshot that could not be given is tried again after a wait
   set.state = applyOutcome(startStep(set.state, step, 's1', set.now), step, 's1', failed, set.now);
   expect(acts(set)).toEqual([]);
   const waits = plan(set.reading(), set.desired, set.state, set.now).waits.map((w) => w.detail);
-  expect(waits).toEqual(['reload of orders-2 failed once: it is gone']);
+  expect(waits).toEqual(['restart of orders-2 failed once: it is gone']);
   set.desired = desired(slow(2, 3));
   expect(set.pass()).toBe('reload orders-2');
   expect(set.toTheEnd().at(-1)).toBe('converged');

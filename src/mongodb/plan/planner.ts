@@ -1,4 +1,5 @@
 /** Planner input and output. */
+
 import type { Millis } from '../../base/units.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import { editSpec, manual, type Remedy } from '../../model/remedy.ts';
@@ -6,6 +7,7 @@ import type { Advice, Block, BlockReason, Decision, Reason, Step, WaitReason } f
 import type { MemberView } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
+import { stepText } from './stepNames.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
@@ -67,7 +69,12 @@ export function backingOff(input: PlannerInput, action: string, target: string):
   if (retry === null || isDue(retry, input.now)) return null;
   if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(retry);
   const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
-  return wait('Backoff', retry.nextTryAt, `${action} of ${target} ${times}: ${failureText(retry)}`, target);
+  return wait(
+    'Backoff',
+    retry.nextTryAt,
+    `${stepText(action, target)} ${times}: ${failureText(retry)}`,
+    target,
+  );
 }
 
 /** The failure message, for a sentence that already names the member. */
@@ -83,7 +90,7 @@ const refusedFor = (retry: RetryState): Decision =>
   blocked(
     'Refused',
     'person',
-    `${retry.action} of ${retry.member} was refused: ${failureText(retry)}`,
+    `${stepText(retry.action, retry.member)} was refused: ${failureText(retry)}`,
     manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
   );
 

@@ -39,7 +39,7 @@ test('A3.3 INI-07 what the server refuses for good stands as a block in its word
     const { act, blocks } = looked.look(blank, at);
     expect([act, blocks.map((b) => b.by)]).toEqual([null, ['Refused']]);
     expect(blocks[0]?.detail).toBe(
-      'initiate of orders was refused: already initialized as orders with db9:27017',
+      'step "initiate" of orders was refused: already initialized as orders with db9:27017',
     );
   }
   expect(looked.look(blank, 10 * MINUTE).act?.steps[0]?.kind).toBe('initiate');

@@ -129,7 +129,7 @@ test('B2.12 a cluster that waits for an operation has the same status at every l
   const o = seen(record, d, HEALTHY);
   const first = of(o, 1_000, { state: record });
   expect(of(o, 63_000, { state: record, before: first })).toEqual(first);
-  expect(JSON.stringify(first)).toContain('deploy of orders-2 is in progress');
+  expect(JSON.stringify(first)).toContain('deployment of orders-2 is in progress');
 });
 
 test('A7.5 events: phases, primaries and members that went or came back, each once', () => {
@@ -339,7 +339,7 @@ test('A7.5 a sentence about a member names it once, wherever in it that is', () 
     retries: [{ ...retry, message: 'orders-2 has become primary and must step down first' }],
   };
   expect(condition(of(seen(state, d, HEALTHY), 0, { state: failing }), 'Blocked')?.message).toContain(
-    'reload of orders-2 keeps failing (99 times): it has become primary and must step down first',
+    'restart of orders-2 keeps failing (99 times): it has become primary and must step down first',
   );
 });
 

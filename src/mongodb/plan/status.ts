@@ -37,6 +37,7 @@ import { workingRouter } from './sharding/routers.ts';
 import { overcommitWarnings, spaceOf } from './space.ts';
 import { waitsStatus } from './stalls.ts';
 import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';
+import { stepName } from './stepNames.ts';
 import { certificateCondition } from './tls/certificateStatus.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from './topology.ts';
 import type { Desired, Observed, State } from './types.ts';
@@ -316,7 +317,7 @@ function doing(plan: Plan): string | null {
   return wait ? withoutElapsedTime(wait.detail) : null;
 }
 
-const verb = (act: Extract<Decision, { kind: 'act' }>): string => act.steps[0]?.kind ?? 'working';
+const verb = (act: Extract<Decision, { kind: 'act' }>): string => stepName(act.steps[0]?.kind ?? 'working');
 
 /** Describes the unhealthy members if all of them are in maintenance; otherwise null. */
 function onlyMaintenance({ observed, state }: StatusInput, all: readonly MemberView[]): string | null {

@@ -6,6 +6,7 @@ import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { stringify } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
+import { editable, sameDocument } from '../../model/editable.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { DEFAULT_SERIES } from '../../model/series.ts';
@@ -24,7 +25,7 @@ import {
 import { useCan, useIdentity } from '../api/session.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
-import { editable, metadataChanges, rebase, sameDocument, withFields } from './draft.ts';
+import { metadataChanges, rebase, withFields } from './draft.ts';
 import { Review, usePlan } from './Review.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { SpecForm } from './SpecForm.tsx';

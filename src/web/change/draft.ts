@@ -2,31 +2,8 @@
 
 import { isCollection, parseDocument } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
-import type { MongoDB } from '../../model/kinds/mongodb.ts';
 import { isMap, type Loose, mapAt } from '../../model/paths.ts';
 import type { Plan } from '../../protocol/responses.ts';
-
-/** The fields that a user owns. */
-export function editable({ apiVersion, kind, metadata, spec }: MongoDB): Loose {
-  const { name, namespace, labels } = metadata;
-  const annotations = Object.entries(metadata.annotations ?? {}).filter(
-    ([key]) => !key.startsWith('belay.dev/'),
-  );
-  return {
-    apiVersion,
-    kind,
-    metadata: {
-      name,
-      namespace,
-      ...(labels && { labels }),
-      ...(annotations.length > 0 && { annotations: Object.fromEntries(annotations) }),
-    },
-    spec,
-  };
-}
-
-export const sameDocument = (a: MongoDB, b: MongoDB): boolean =>
-  a.metadata.uid === b.metadata.uid && equalValues(editable(a), editable(b));
 
 /** The server's plan lists only changes of the spec. */
 export const metadataChanges = (before: unknown, after: unknown): Plan['changes'] =>

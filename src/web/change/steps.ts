@@ -1,25 +1,12 @@
 /** Interprets a plan, and matches it with the journal of steps that really ran. */
 
 import { equalValues } from '../../base/equal.ts';
+import { stepName } from '../../mongodb/plan/stepNames.ts';
 import type { Plan, PlanStep } from '../../protocol/responses.ts';
 import type { JournalEntry } from '../api/types.ts';
-import { words } from '../ui/format.ts';
 
-const TITLES: Readonly<Record<string, string>> = {
-  ensureCredentials: 'Generate credentials',
-  import: 'Provision',
-  publish: 'Configure',
-  reload: 'Restart',
-  reconfig: 'Reconfigure',
-  reconcileSystemUsers: 'Update system users',
-  deleteRuntime: 'Remove process',
-  pbmGoal: 'Configure backup agent',
-  pbmJob: 'Configure backups',
-  stageLogins: 'Generate passwords',
-  giveLogins: 'Send passwords',
-  keepLogins: 'Store passwords',
-};
-export const stepTitle = (kind: string): string => TITLES[kind] ?? words(kind);
+export const stepTitle = (kind: string): string =>
+  stepName(kind).replace(/^./, (first) => first.toUpperCase());
 
 export const isDisruptive = ({ impact }: PlanStep): boolean => impact !== 'nothing goes down';
 export const isRestart = ({ impact }: PlanStep): boolean => impact.includes('restarts');

@@ -86,6 +86,8 @@ export function Topology({ database }: DatabaseProps): ReactNode {
   );
 }
 
+const STAGES: Readonly<Record<string, string>> = { imported: 'provisioned', reloading: 'restarting' };
+
 function toneOf({ health, stage, state, maintenance }: MemberStatus): Tone {
   if (stage === 'suspended' || stage === 'planned') return 'neutral';
   if (health === 'healthy') return state === 'PRIMARY' ? 'info' : 'good';
@@ -122,7 +124,7 @@ function Member({ member, menu }: { member: MemberStatus; menu: ReactNode }): Re
       </div>
       <div className="spread">
         <Pill tone={toneOf(member)}>
-          {state ?? (stage === 'active' ? member.health : stage)?.toUpperCase()}
+          {state ?? (stage === 'active' ? member.health : (STAGES[stage ?? ''] ?? stage))?.toUpperCase()}
         </Pill>
         {state === 'SECONDARY' && (
           <span className="small">lag {lagMillis === undefined ? 'unknown' : formatDuration(lagMillis)}</span>

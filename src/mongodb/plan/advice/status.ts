@@ -11,6 +11,7 @@ import { failureText, freeDisk, recover } from '../planner.ts';
 import { isDiskFull } from '../provisioning/exits.ts';
 import { type StallInput, stalledWaits } from '../stalls.ts';
 import { everyMember, isUserAction } from '../state.ts';
+import { stepText } from '../stepNames.ts';
 import { remediesFor } from './explain.ts';
 import { hostRecovery } from './recovery.ts';
 import { scopeOf } from './scope.ts';
@@ -29,7 +30,7 @@ function failingSteps(input: StallInput): readonly Problem[] {
     .filter(({ action, failures }) => failures >= RETRY_KEEPS_FAILING && counts(action))
     .map((retry) => ({
       reason: 'KeepsFailing',
-      detail: `${retry.action} of ${retry.member} keeps failing (${retry.failures} times): ${failureText(retry)}`,
+      detail: `${stepText(retry.action, retry.member)} keeps failing (${retry.failures} times): ${failureText(retry)}`,
       remedies:
         retry.code === 'DiskFull'
           ? [freeDisk(input, retry.member)]

@@ -12,6 +12,7 @@ import {
   PENDING_OPERATION,
   type StepTable,
 } from '../stepDefinition.ts';
+import { stepText } from '../stepNames.ts';
 import type { PendingOperation, State } from '../types.ts';
 import { sameList } from './policy.ts';
 import { wantedCidrs } from './routes.ts';
@@ -47,7 +48,7 @@ function guardRoute(step: ExposureStep, input: GuardInput): Refusal | null {
   if (!member?.serviceId) return refuse('NotPlaced', `${step.member} has no service`);
   const pending = pendingOf(input.state, member.name);
   if (pending !== null && pending.stepId !== input.stepId)
-    return refuse('OperationPending', `${pending.action} of ${member.name} is in progress`);
+    return refuse('OperationPending', `${stepText(pending.action, member.name)} is in progress`);
   return sameList(cidrsOf(step), wantedCidrs(input, member))
     ? null
     : refuse('Stale', 'the allowlist has changed');

@@ -94,7 +94,7 @@ test('A3.1 A13.1 a refused try shows in the status: how often, and when it is tr
   const decided = plan(input.observed, input.desired, input.state, input.now);
   expect(operationStatus(asked(), { ...input, plan: decided })).toMatchObject({
     state: 'Running',
-    message: 'setFcv of orders failed once: an index is built',
+    message: 'step "set FCV" of orders failed once: an index is built',
     attempts: 1,
     nextTryAt: '1970-01-01T00:00:01.000Z',
   });

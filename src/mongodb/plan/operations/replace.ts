@@ -19,6 +19,7 @@ import { conflict, foreignVolume } from '../provisioning/ownership.ts';
 import { isDamaged } from '../repair/damage.ts';
 import { isOnLostHost } from '../repair/lostHosts.ts';
 import { memberOf, pendingOf, retryOf } from '../state.ts';
+import { stepText } from '../stepNames.ts';
 import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../topology.ts';
 import type { MemberState, OperationRequest, Replacement, RunningOperation, State } from '../types.ts';
 import { busyText } from './busy.ts';
@@ -138,7 +139,7 @@ function otherChange(input: PlannerInput, member: MemberState): string | null {
   const busy = others.find((m) => m.replicaSet === member.replicaSet && m.stage !== 'active');
   if (busy !== undefined) return busyText(busy);
   const [pending] = others.flatMap((m) => pendingOf(input.state, m.name) ?? []);
-  return pending === undefined ? null : `${pending.action} of ${pending.member} is in progress`;
+  return pending === undefined ? null : `${stepText(pending.action, pending.member)} is in progress`;
 }
 
 /**

@@ -201,7 +201,7 @@ test('A2.4 A13.4 who is being taken away is given no passwords, and nobody’s c
   for (const step of [give, publish])
     expect(guard(step, set.reading(), set.desired, gone, set.now, 'x')).toEqual({
       reason: 'OperationPending',
-      detail: `deleteRuntime of ${member} is in progress`,
+      detail: `removal of ${member} is in progress`,
     });
   // With all of them on their way no password is changed either: one of them may come back without the new one.
   const all = set.state.members.reduce(

@@ -3,6 +3,7 @@ import type { Decision, Plan } from '../decisions.ts';
 import { views } from '../interpret.ts';
 import { type PlannerInput, withoutElapsedTime } from '../planner.ts';
 import { releasedPod } from '../pods/replace.ts';
+import { stepText } from '../stepNames.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
 import { runningOperations } from './running.ts';
@@ -105,7 +106,7 @@ function textOf(held: Decision): string {
   if (held.kind === 'converged') return '';
   if (held.kind !== 'act') return withoutElapsedTime(held.detail);
   const names = held.steps.map((step) => ('member' in step ? step.member : '')).join(', ');
-  return held.detail === names ? `${held.steps[0]?.kind} of ${names}` : held.detail;
+  return held.detail === names ? stepText(held.steps[0]?.kind ?? '', names) : held.detail;
 }
 
 /** Empty unless the plan is waiting for a backoff. */

@@ -120,7 +120,9 @@ test('A13.3 A2.4 a replacement waits while the platform works on another member 
   set.requests = [asked({ type: 'Replace', ...ref, member: 'orders-1' })];
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   expect(set.state.operation).toBeNull();
-  expect(waitOf(set, set.requests[0] as OperationRequest)).toBe('growVolume of orders-0 is in progress');
+  expect(waitOf(set, set.requests[0] as OperationRequest)).toBe(
+    'volume expansion of orders-0 is in progress',
+  );
 });
 
 test('A13.3 A14.2 a substitute that was placed before a suspension keeps its place, whatever its host says of new members', () => {

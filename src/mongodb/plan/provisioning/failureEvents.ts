@@ -3,6 +3,7 @@ import { timingOf } from '../../../model/kinds/timing.ts';
 import type { EventDraft } from '../events.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isInfrastructure } from '../state.ts';
+import { stepText } from '../stepNames.ts';
 
 /** Warns about the platform operations whose failure this observation has recorded. */
 export function failureEvents({ state, observed }: PlannerInput): readonly EventDraft[] {
@@ -16,6 +17,6 @@ export function failureEvents({ state, observed }: PlannerInput): readonly Event
     .map(({ action, member, failures, message }) => ({
       type: 'Warning',
       reason: 'Backoff',
-      message: `${action} of ${member} failed (attempt ${failures}): ${message}`,
+      message: `${stepText(action, member)} failed (attempt ${failures}): ${message}`,
     }));
 }

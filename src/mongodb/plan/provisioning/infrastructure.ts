@@ -29,6 +29,7 @@ import {
 import { autoReplaceNote } from '../repair/autoReplace.ts';
 import { failedOnOldData } from '../repair/resync.ts';
 import { pendingOf, retryOf } from '../state.ts';
+import { stepText } from '../stepNames.ts';
 import { hasExpired } from '../tls/certificates.ts';
 import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import { isBeforeInitiate, isRouter } from '../topology.ts';
@@ -66,7 +67,7 @@ export const planPending: Planner = (input) => {
       return wait(
         'OperationRunning',
         soon(input),
-        `${p.action} of ${p.member} has been running for ${since}${detail}`,
+        `${stepText(p.action, p.member)} has been running for ${since}${detail}`,
         p.member,
       );
     });

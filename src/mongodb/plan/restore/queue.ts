@@ -1,4 +1,5 @@
 /** Restores that have not begun: what they wait for, and when they are rejected. */
+
 import { belay } from '../../../base/commandLine.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import { resumeText } from '../advice/scope.ts';
@@ -10,6 +11,7 @@ import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import type { PlannerInput } from '../planner.ts';
 import { planRollout } from '../rollout/rollout.ts';
 import { workingRouter } from '../sharding/routers.ts';
+import { stepText } from '../stepNames.ts';
 import { isRouter, memberHost } from '../topology.ts';
 import type { State } from '../types.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
@@ -152,7 +154,7 @@ function workInProgress(input: PlannerInput): string | null {
   const { state } = input;
   if (state.operation !== null) return `operation ${state.operation.name} is running`;
   const pending = state.pending.find((p) => state.members.some(({ name }) => name === p.member));
-  if (pending !== undefined) return `${pending.action} of ${pending.member} is running`;
+  if (pending !== undefined) return `${stepText(pending.action, pending.member)} is running`;
   const restarting = state.members.some(({ stage }) => stage === 'reloading' || stage === 'upgrading');
   return restarting || planRollout(input)?.decisions.some(isMoving)
     ? 'a rolling restart is in progress'

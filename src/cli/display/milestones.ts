@@ -1,0 +1,24 @@
+/** The creation of a database as a short log, for output that is not a terminal. */
+import type { ApiObject } from '../connection/client.ts';
+import { statusOf } from './rows.ts';
+
+/** The milestones that the database has reached, in order, and why it is blocked. */
+export function milestones(object: ApiObject): readonly string[] {
+  const { members = [], replicaSets = [], conditions = [] } = statusOf(object);
+  const all = (reached: (member: (typeof members)[number]) => boolean): boolean =>
+    members.length > 0 && members.every(reached);
+  const blocked = conditions.find(({ type, status }) => type === 'Blocked' && status === 'True');
+  const lines = [
+    all(({ stage = 'planned' }) => stage !== 'planned') &&
+      `✔ provisioned ${members.map(({ name }) => name).join(', ')}`,
+    all(({ stage = 'planned' }) => stage !== 'planned' && stage !== 'imported') && '✔ deployed MongoDB',
+    all(({ state = 'DOWN' }) => state !== 'DOWN') && '✔ started all members',
+    ...replicaSets.flatMap(({ name, stage, registered }) => [
+      (stage === 'users' || stage === 'ready') && `✔ initiated ${name}`,
+      stage === 'ready' && `✔ created the system users of ${name}`,
+      registered === true && `✔ added ${name} as a shard`,
+    ]),
+    blocked !== undefined && `! blocked: ${blocked.message}`,
+  ];
+  return lines.filter((line) => line !== false).map((line) => `  ${line}`);
+}

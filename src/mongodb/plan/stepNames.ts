@@ -1,0 +1,72 @@
+/** The names of steps in plans, progress and messages. The API and the journal keep the step's kind. */
+
+/** Kinds whose own words would mislead, or mean nothing to a user. */
+const NAMES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    adoptBackup: 'register backup',
+    deleteRuntime: 'remove process',
+    ensureCredentials: 'generate credentials',
+    forget: 'finish deletion',
+    giveLogins: 'send passwords',
+    import: 'provision',
+    keepLogins: 'store passwords',
+    pbmGoal: 'configure backup agent',
+    pbmJob: 'configure backups',
+    pbmTask: 'backup task',
+    publish: 'configure',
+    reconcileSystemUsers: 'update system users',
+    reconfig: 'reconfigure',
+    reload: 'restart',
+    resetData: 'resync',
+    rotateUsers: 'rotate passwords',
+    setSuspend: 'suspend or resume',
+    stageLogins: 'generate passwords',
+    switchBalancer: 'set balancer state',
+  }),
+);
+
+/** Internal words in any other kind, so that a new step reads well without an entry above. */
+const WORDS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    fcv: 'FCV',
+    goal: 'configuration',
+    logins: 'passwords',
+    pbm: 'backup',
+    pitr: 'oplog backup',
+    publish: 'configure',
+    reconcile: 'update',
+    reconfig: 'reconfigure',
+    reload: 'restart',
+    runtime: 'process',
+    sets: 'replica sets',
+    tls: 'TLS',
+  }),
+);
+
+/** An imperative in lower case: `provision`, `step down`. It also names kinds from another release. */
+export const stepName = (kind: string): string =>
+  NAMES.get(kind) ??
+  kind
+    .split(/(?<=[a-z])(?=[A-Z])/)
+    .map((word) => WORDS.get(word.toLowerCase()) ?? word.toLowerCase())
+    .join(' ');
+
+const NOUNS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    deleteRuntime: 'removal',
+    deleteVolume: 'volume deletion',
+    deploy: 'deployment',
+    growVolume: 'volume expansion',
+    import: 'provisioning',
+    publish: 'configuration',
+    reconfig: 'reconfiguration',
+    reload: 'restart',
+    resize: 'resizing',
+    stepDown: 'step-down',
+    upgrade: 'upgrade',
+  }),
+);
+
+/** The step as the subject of a sentence: `provisioning of orders-1`. */
+export const stepText = (kind: string, target: string): string =>
+  `${NOUNS.get(kind) ?? `step "${stepName(kind)}"`} of ${target}`;
