@@ -307,6 +307,8 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
 test('the commands for a forced lock, a new host and a remedy work as copied', {
   timeout: LONG,
 }, async () => {
+  await stack.run('delete', 'mongodb', 'orders', '--yes');
+  await stack.untilGone('orders');
   await new Database(stack, 'trio', { type: 'ReplicaSet', members: 3 }).change({});
   await page.goto('/hosts');
   await button('Can I take it down?').click();

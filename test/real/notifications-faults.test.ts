@@ -80,3 +80,25 @@ test('a failed drill is reported, and its remedy resolves it', { timeout: 3 * LO
   await stack.until(() => alertsOf(receiver, 'DrillFailed').length > 1, 'the resolution');
   expect(receiver.requests.flatMap(({ body }) => body.alerts)).toMatchObject([alert, { key: alert!.key, state: 'resolved' }]);
 });
+
+test('a new destination gets the existing problems in one request', { timeout: 2 * LONG }, async () => {
+  const stack = await Stack.start({ agents: ['local', 'spare'] });
+  onTestFinished(() => stack.stop());
+  await new Database(stack, 'orders', { ...ONE_MEMBER, placement: { hosts: ['local'] } }).change({});
+  const wide = new Database(stack, 'wide', { type: 'ReplicaSet', members: 3, placement: { spread: 'required', hosts: ['spare'] } });
+  await wide.apply({});
+  await stack.untilPhase('wide', 'Failed');
+  await killHost(stack, 'local');
+  await stack.untilPhase('orders', 'Degraded');
+  const receiver = await addReceiver(stack);
+  await stack.until(() => receiver.requests.length > 0, 'a notification');
+  const { alerts } = receiver.requests[0]!.body;
+  expect(alerts.map(({ key }) => key).sort()).toEqual([
+    'Blocked/MongoDB/default/wide',
+    'Degraded/MongoDB/default/orders',
+    'NotWritable/MongoDB/default/orders',
+  ]);
+  expect(alerts.find(({ type }) => type === 'Degraded')?.remedies).toContainEqual(
+    expect.objectContaining({ command: 'belay host lost local', losesData: true }),
+  );
+});

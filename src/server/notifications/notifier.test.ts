@@ -45,6 +45,16 @@ test('a silent agent is reported only after a minute, with the remedies of the s
   expect(fleet.alerts).toMatchObject([{ remedies: [remedy] }]);
 });
 
+test('a block is reported although its reason keeps changing', async () => {
+  await fleet.addDestination();
+  const lastTransitionTime = new Date(fleet.clock.now()).toISOString();
+  for (const reason of ['A', 'B', 'A']) {
+    const conditions = [{ type: 'Blocked', status: 'True', reason, message: reason, lastTransitionTime }];
+    await lasting(25 * SECOND, {}, { conditions });
+  }
+  expect(sent()).toEqual(['firing Blocked']);
+});
+
 test('maintenance is quiet, but another failure during it is not', async () => {
   await fleet.addDestination();
   await lasting(3 * MINUTE, { 1: LOCKED }, { phase: 'Reconciling' });

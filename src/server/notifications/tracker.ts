@@ -60,6 +60,11 @@ export class Tracker {
     const before = this.#current.get(subject);
     if (found.length + undecided.length === 0) return this.#current.delete(subject);
     let changed = found.length !== before?.found.length || undecided.join() !== before.undecided.join();
+    // A condition whose reason keeps changing must still fire.
+    const pending = ({ type, since }: Finding): readonly Millis[] =>
+      (since === undefined ? [] : (before?.found ?? []))
+        .filter(({ finding, dueAt }) => finding.type === type && dueAt > now)
+        .map(({ dueAt }) => dueAt);
     const timed = found.map((finding): Timed => {
       const { type, cause, after, since = now } = finding;
       const known = before?.found.find((old) => old.finding.type === type && old.finding.cause === cause);
@@ -67,7 +72,8 @@ export class Tracker {
         return { ...known, finding: { ...finding, after: known.finding.after } };
       changed = true;
       // A stored status may be stale, so even an old problem must be seen for a while.
-      const dueAt = Math.max(since + after, now + Math.min(after, FIRE_AFTER));
+      const seenAt = Math.min(now + Math.min(after, FIRE_AFTER), ...pending(finding));
+      const dueAt = Math.max(since + after, seenAt);
       const fresh = { finding, startedAt: known?.startedAt ?? Math.min(since, now), dueAt };
       const key = `${type}/${subject}`;
       if (after === 0) this.#latched.set(`${key}/${cause}`, { key, timed: fresh });
