@@ -14,7 +14,7 @@ import { contentSecurityPolicy } from './rest/securityHeaders.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The routes of src/web/App.tsx. */
-export const PAGES = ['/', '/new', '/databases/*', '/hosts', '/notifications', '/tokens', '/audit'];
+export const PAGES = ['/', '/new', '/adopt', '/databases/*', '/hosts', '/notifications', '/tokens', '/audit'];
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript',
   '.css': 'text/css',

@@ -16,6 +16,7 @@ import { utc } from './ui/format.ts';
 import { Empty, Failure, Loaded, Loading, Notice, SmallButton } from './ui/parts.tsx';
 
 const Database = lazy(async () => ({ default: (await import('./database/Database.tsx')).Database }));
+const Adopt = lazy(async () => ({ default: (await import('./adopt/Adopt.tsx')).Adopt }));
 const NewDatabase = lazy(async () => ({ default: (await import('./change/Change.tsx')).NewDatabase }));
 
 export function App({ signInError }: { signInError: Error | null }): ReactNode {
@@ -48,6 +49,9 @@ export function App({ signInError }: { signInError: Error | null }): ReactNode {
               </Route>
               <Route path="/new">
                 <NewDatabase />
+              </Route>
+              <Route path="/adopt">
+                <Adopt />
               </Route>
               <Route path="/databases/:namespace/:name/:tab?">
                 {({ namespace, name, tab }) => (

@@ -8,6 +8,7 @@ import { stringify } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
 import { editable, sameDocument } from '../../model/editable.ts';
 import type { MongoDB } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { textAt } from '../../model/paths.ts';
 import { DEFAULT_SERIES } from '../../model/series.ts';
 import { parseDocuments } from '../../model/yaml.ts';
@@ -73,6 +74,11 @@ async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<
   }
 }
 
+function externalVerb(document: unknown): string | undefined {
+  if (textAt(document, 'spec', 'watch', 'secretRef', 'name') !== undefined) return 'Watch';
+  return textAt(document, 'spec', 'adoption', 'keyFileSecretRef', 'name') === undefined ? undefined : 'Adopt';
+}
+
 function parse(text: string) {
   const {
     documents: [document, second],
@@ -84,14 +90,29 @@ function parse(text: string) {
   return { document: syntax.length === 0 ? document : undefined, syntax };
 }
 
-/** Unapplied edits by database uid, so that a look at another page loses nothing. */
-const drafts = new Map<string | undefined, { readonly base?: MongoDB; readonly text: string }>();
+interface Draft {
+  readonly base?: MongoDB;
+  readonly text: string;
+}
 
-/** `live` is absent for a new database. */
-export function Change({ initial, live }: { initial: object; live?: MongoDB }): ReactNode {
+/** Unapplied edits by database uid, so that a look at another page loses nothing. */
+const drafts = new Map<string | undefined, Draft>();
+
+/** `live` is absent for a new database. `proposal` is a first edit of it. */
+export function Change({
+  initial,
+  live,
+  proposal,
+}: {
+  initial: object;
+  live?: MongoDB;
+  proposal?: object;
+}): ReactNode {
   const uid = live?.metadata.uid;
   const clean = { base: live, text: stringify(initial) };
-  const [draft, setDraft] = useState(drafts.get(uid));
+  const [draft, setDraft] = useState<Draft | undefined>(
+    proposal ? { base: live, text: stringify(proposal) } : drafts.get(uid),
+  );
   const { base, text } = draft ?? clean;
   const setText = (next: string): void => setDraft(next === clean.text ? undefined : { base, text: next });
   useEffect(() => {
@@ -102,7 +123,8 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
     return () => removeEventListener('beforeunload', warn);
   }, [uid, draft]);
 
-  const [mode, setMode] = useState('Form');
+  // The form has no fields for external members.
+  const [mode, setMode] = useState((live ? isWatched(live) : externalVerb(initial)) ? 'YAML' : 'Form');
   const [settledText] = useDebouncedValue(text, 400);
   const typed = useMemo(() => parse(text).document?.value, [text]);
   const { document, syntax } = useMemo(() => parse(settledText), [settledText]);
@@ -133,6 +155,7 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
     [document, problems, syntax],
   );
 
+  const verb = base && !proposal ? undefined : externalVerb(document?.value);
   const apply = async (reviewed: Plan): Promise<void> => {
     const after = base ? await lastStepTime(base.metadata) : 0;
     const stored = await (base
@@ -142,7 +165,7 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
     drafts.delete(uid);
     queries.setQueryData([objectPath('mongodb', stored.metadata)], stored);
     saveRun(stored, {
-      title: `${base ? 'Change' : 'Create'} ${name}`,
+      title: `${verb ?? (base ? 'Change' : 'Create')} ${name}`,
       plan: reviewed,
       after,
       goal: stored.metadata.generation!,
@@ -191,7 +214,7 @@ export function Change({ initial, live }: { initial: object; live?: MongoDB }): 
           base?.metadata.namespace ?? (textAt(document?.value, 'metadata', 'namespace') || 'default')
         }
         name={name ?? ''}
-        label={base ? 'Apply plan' : 'Create database'}
+        label={base || verb ? 'Apply plan' : 'Create database'}
         outdated={text !== settledText}
         apply={apply}
       />

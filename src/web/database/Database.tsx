@@ -5,6 +5,8 @@ import { stringify } from 'yaml';
 import { editable } from '../../model/editable.ts';
 import { fleetRow } from '../../model/fleet.ts';
 import type { MongoDB } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
+import { WatchActions } from '../adopt/Adoption.tsx';
 import { hasStatus, objectPath, useGet } from '../api/client.ts';
 import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
@@ -29,6 +31,9 @@ const TABS = new Map([
   ['queries', Queries],
   ['logs', Logs],
 ]);
+
+/** The others need an agent or a login. */
+const WATCHED_TABS = ['overview', 'configuration', 'activity'];
 
 export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: string }): ReactNode {
   const query = useGet<MongoDB>(objectPath('mongodb', key), 1000);
@@ -57,7 +62,8 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
   const { metadata } = database;
   const { type, version, phase, health } = fleetRow(database);
   const { operate } = useRights(database);
-  const tabs = [...TABS.keys()].filter((name) => operate || name !== 'logs');
+  const watched = isWatched(database);
+  const tabs = watched ? WATCHED_TABS : [...TABS.keys()].filter((name) => operate || name !== 'logs');
   const current = tabs.includes(tab) ? tab : 'overview';
   const Tab = TABS.get(current)!;
   return (
@@ -65,10 +71,13 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
       <PageHeader
         title={metadata.name}
         badge={<Pill tone={HEALTH_TONES[health]}>{phase}</Pill>}
-        actions={operate && <Actions database={database} />}
+        actions={
+          operate && (watched ? <WatchActions database={database} /> : <Actions database={database} />)
+        }
       >
         <Group gap="4px 8px">
           {metadata.namespace} · {TYPE_NAMES[type]} · MongoDB {version}
+          {watched && <Pill tone="info">Watched only</Pill>}
           {managerOf(database) && <Pill tone="info">Managed through Kubernetes</Pill>}
           {Object.entries(metadata.labels ?? {}).map(([name, value]) => (
             <Pill key={name}>

@@ -2,6 +2,8 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { fleetRow, isProblem } from '../../model/fleet.ts';
 import type { Condition, MemberStatus } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
+import { Adoption } from '../adopt/Adoption.tsx';
 import { databaseUrl, HEALTH_TONES, type Tone, words } from '../ui/format.ts';
 import { Ago, Card, Copyable, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Charts } from './Charts.tsx';
@@ -26,7 +28,8 @@ export function Overview({ database }: DatabaseProps): ReactNode {
   const { conditions = [], warnings = [], members = [], remedies = [] } = database.status ?? {};
   const { health, phase, message } = fleetRow(database);
   const failing = members.filter(
-    (member) => member.stage === 'active' && member.health !== 'healthy' && !member.maintenance,
+    (member) =>
+      member.stage === 'active' && member.health !== 'healthy' && !member.maintenance && !member.external,
   );
   const blocked = conditions.find((condition) => condition.type === 'Blocked' && isProblem(condition));
   return (
@@ -57,8 +60,9 @@ export function Overview({ database }: DatabaseProps): ReactNode {
           />
         </Card>
       )}
+      <Adoption database={database} />
       <Topology database={database} />
-      <Charts database={database} />
+      {!isWatched(database) && <Charts database={database} />}
       <Card title="Conditions">
         {warnings.length > 0 && (
           <Notice tone="warn" title="Warnings">

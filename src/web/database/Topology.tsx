@@ -45,7 +45,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
   const cards = (group: readonly MemberStatus[]): ReactNode => (
     <ul className="members">
       {group.map((member) => (
-        <Member key={member.name} member={member} menu={operate && menu(member)} />
+        <Member key={member.name} member={member} menu={operate && !member.external && menu(member)} />
       ))}
     </ul>
   );

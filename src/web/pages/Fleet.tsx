@@ -6,7 +6,7 @@ import { Link, useSearchParams } from 'wouter';
 import { formatCount } from '../../base/units.ts';
 import { type FleetPage, type FleetRow, HEALTH_LEVELS } from '../../model/fleet.ts';
 import { get, withQuery } from '../api/client.ts';
-import { useIdentity } from '../api/session.ts';
+import { useCan, useIdentity } from '../api/session.ts';
 import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
 import { Ago, Empty, Loaded, PageHeader, Pages, Pill, Table } from '../ui/parts.tsx';
 
@@ -56,6 +56,7 @@ export function Fleet(): ReactNode {
   });
   const searchBox = useRef<HTMLInputElement>(null);
   useHotkeys([['/', () => searchBox.current?.focus()]]);
+  const mayAdopt = useCan('operator');
   const mayCreate = useIdentity().role !== 'viewer';
   const empty =
     params.size > 0 ? (
@@ -71,9 +72,16 @@ export function Fleet(): ReactNode {
         title="Databases"
         actions={
           mayCreate && (
-            <Button component={Link} href="/new">
-              New database
-            </Button>
+            <>
+              {mayAdopt && (
+                <Button component={Link} href="/adopt" variant="default">
+                  Adopt a replica set
+                </Button>
+              )}
+              <Button component={Link} href="/new">
+                New database
+              </Button>
+            </>
           )
         }
       >
