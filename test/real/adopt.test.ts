@@ -25,7 +25,7 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
       ExternalSet.start({ setName: 'Shop_Prod.1', members, users: [BACKUP] }),
     ]);
     await set.command({ createRole: 'explainRole', privileges: [], roles: ['read'] });
-    orders = new Adoption(stack, set, { version: MONGODB_8 });
+    orders = new Adoption(stack, set, { version: MONGODB_8, timing: { convergedInterval: '5s' } });
     writer = await set.writer();
   });
   afterAll(() => Promise.all([writer?.close(), stack?.stop(), set?.stop()]));

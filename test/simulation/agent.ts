@@ -28,7 +28,9 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
+import type { ExternalCommand } from '../../src/protocol/external.ts';
 import { quiet as log } from '../support/channel/facts.ts';
+import { runExternal } from './adoption/inspection.ts';
 import { noServer, runCommand } from './commands.ts';
 import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
 import type { Machine, Run, Volume } from './machine.ts';
@@ -551,6 +553,10 @@ export class Agent {
     supervisor.tookCertificates();
     this.#changed(serviceId);
     return { kind: 'done', result: {} };
+  }
+
+  runExternal(request: ExternalCommand, fence: Fence): Promise<CommandOutcome> {
+    return this.#fences.pass(fence, () => runExternal(this.#machine, request));
   }
 
   startOperation(operation: HostOperation, fence: Fence): Promise<void> {

@@ -27,6 +27,8 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
+import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../src/protocol/external.ts';
+import { inspect } from './adoption/inspection.ts';
 import type { Agent, MemberItem } from './agent.ts';
 import type { Fabric } from './fabric.ts';
 import type { Machine } from './machine.ts';
@@ -349,6 +351,24 @@ export class Channel implements Agents {
 
   observe({ host, serviceId }: MemberRef): Promise<MemberFacts> {
     return this.#look(host, (agent) => agent.observe(serviceId));
+  }
+
+  inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
+    return this.#look(host, () => inspect(this.#options.machines.get(host) as Machine, request));
+  }
+
+  runExternal(
+    host: string,
+    request: ExternalCommand,
+    { timeoutMillis, fence }: { readonly timeoutMillis: Millis; readonly fence: Fence },
+  ): Promise<CommandOutcome> {
+    const what = `external ${request.command.kind}`;
+    return this.#effect(
+      host,
+      what,
+      (agent) => agent.runExternal(request, fence),
+      timeoutMillis + ANSWER_GRACE,
+    );
   }
 
   services(host: string): Promise<readonly ServiceFacts[]> {

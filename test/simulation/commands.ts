@@ -86,6 +86,9 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
     case 'stepDown':
       stepDown(context, command, end);
       return;
+    case 'setDefaultConcerns':
+      setDefaultConcerns(context, command, end);
+      return;
     default:
       end(refused(59, 'CommandNotFound', `no such command: ${(command as { kind: string }).kind}`));
   }
@@ -150,7 +153,7 @@ function reconfig(context: CommandContext, command: Of<'reconfig'>, end: Done): 
   const options = {
     force,
     maxTimeMillis: command.maxTimeMillis,
-    explicitDefault: false,
+    explicitDefault: mongod.data.defaultWriteConcern !== null,
     defaultMode: null,
     jump: force ? 10_000 : 0,
   };
@@ -201,6 +204,18 @@ function setFcv({ mongod, timeline }: CommandContext, command: Of<'setFcv'>, end
   });
 }
 
+function setDefaultConcerns(
+  { mongod, timeline }: CommandContext,
+  { concerns }: Of<'setDefaultConcerns'>,
+  end: Done,
+): void {
+  const { w } = concerns['defaultWriteConcern'] as { readonly w: string | number };
+  mongod.write({ kind: 'defaultWriteConcern', w }, timeline.now + WRITE_LIMIT, (answer) => {
+    if (answer.kind === 'done') end(done());
+    else end(answer.kind === 'lost' ? unknown('the connection broke') : byServer(answer.refusal));
+  });
+}
+
 function stepDown(context: CommandContext, command: Of<'stepDown'>, end: Done): void {
   const { mongod } = context;
   const problem = login(mongod, command.as);
@@ -228,7 +243,7 @@ const nameOf = ({ user, db }: { readonly user: string; readonly db: string }): s
 /** Null: the login works here, by the data this member has. */
 export function login({ data, phase }: Mongod, as: Login): CommandOutcome | null {
   if (phase !== 'listening') return noServer();
-  if (as === KEYFILE) return null;
+  if (as.user === KEYFILE.user) return null;
   const known = data.users.get(nameOf(as));
   return known !== undefined && known.password === as.password.reveal()
     ? null

@@ -20,6 +20,7 @@ export type Change =
   | { readonly kind: 'dropUser'; readonly name: string }
   | { readonly kind: 'role'; readonly role: ManagedRole }
   | { readonly kind: 'fcv'; readonly version: string }
+  | { readonly kind: 'defaultWriteConcern'; readonly w: string | number }
   /** On config servers: a set is a shard from now on. */
   | { readonly kind: 'shard'; readonly name: string; readonly host: string }
   | { readonly kind: 'balancer'; readonly on: boolean; readonly autoMerge: boolean }
@@ -59,6 +60,7 @@ export class DataFolder {
   /** Feature compatibility version it began with; null: never opened by a server. */
   firstFcv: string | null = null;
   fcv: string | null = null;
+  defaultWriteConcern: string | number | null = null;
   readonly users = new Map<string, StoredUser>();
   readonly roles = new Map<string, ManagedRole>();
   readonly writes = new Set<number>();
@@ -109,6 +111,7 @@ export class DataFolder {
     this.placements.length = 0;
     this.chunks.clear();
     this.fcv = this.firstFcv;
+    this.defaultWriteConcern = null;
     for (const entry of log) this.append(entry);
   }
 
@@ -130,6 +133,9 @@ export class DataFolder {
         return;
       case 'fcv':
         this.fcv = change.version;
+        return;
+      case 'defaultWriteConcern':
+        this.defaultWriteConcern = change.w;
         return;
       case 'shard':
         this.shards.set(change.name, change.host);

@@ -1,0 +1,138 @@
+import { expect, test } from 'vitest';
+import { makeRng } from '../../../src/base/rng.ts';
+import { MINUTE, SECOND } from '../../../src/base/units.ts';
+import { CANARY } from '../secrets.ts';
+import { AdoptionRun } from './run.ts';
+
+const SEEDS = Array.from({ length: Number(process.env['BELAY_ADOPTION_SEEDS'] ?? 8) }, (_, seed) => seed);
+
+const ARBITER = { arbiterOnly: true };
+const plain = (count: number) => Array.from({ length: count }, () => ({}));
+
+/** The old members, and the number of new ones. */
+const TOPOLOGIES = {
+  'three members': [plain(3), 3],
+  'an arbiter': [[{}, {}, ARBITER], 3],
+  'priorities and ids': [
+    [
+      { _id: 5, priority: 4 },
+      { _id: 0, priority: 2 },
+      { _id: 200, tags: { dc: 'b' } },
+    ],
+    3,
+  ],
+  'a hidden member': [[...plain(3), { hidden: true, priority: 0, votes: 0 }], 3],
+  'five members to three': [[...plain(4), ARBITER], 3],
+  'seven members': [plain(7), 7],
+  'one member to three': [plain(1), 3],
+  'one member': [plain(1), 1],
+} as const;
+
+const isChange = (step: string): boolean => /^(changeMembers|movePrimary|addSystemUsers|import)$/.test(step);
+
+function expectSafe(run: AdoptionRun): void {
+  expect({ violations: run.violations, lost: run.lostWrites }).toEqual({ violations: [], lost: [] });
+  expect(run.primary?.data.users.get('admin.backup')?.password).toBe('own');
+  expect(run.world.narrator.lines.filter((line) => line.includes(CANARY))).toEqual([]);
+}
+
+async function expectGivenBack(run: AdoptionRun, original: AdoptionRun['members']): Promise<void> {
+  await run.delete();
+  await run.until(() => run.primary !== undefined);
+  expect(run.members).toEqual(original);
+  expect([...(run.primary?.data.users.keys() ?? [])]).toEqual(['admin.backup']);
+  expect([...run.world.listening.values()].filter((mongod) => !run.old.includes(mongod))).toEqual([]);
+  expectSafe(run);
+}
+
+async function expectFinished(run: AdoptionRun, members: number): Promise<void> {
+  await run.atStage('AwaitingFinish');
+  await run.operate('FinishAdoption');
+  await run.atStage('Finished');
+  await run.until(() => run.status?.phase === 'Ready' && run.status.operation === undefined);
+  expect(run.members.map(({ host, votes }) => [host.startsWith('h'), votes])).toEqual(
+    Array(members).fill([true, 1]),
+  );
+  expect(run.primary?.options.keyFile).not.toContain('OldKey');
+  expectSafe(run);
+}
+
+test.each(Object.entries(TOPOLOGIES))(
+  '%s: one election, no lost vote, and an exact way back',
+  async (_, [old, members]) => {
+    const run = await new AdoptionRun(1).setUp(old);
+    const [original, term = 0] = [run.members, run.primary?.machine.term];
+    await run.adopt({ members });
+    await run.atStage('AwaitingFinish');
+    await run.until(() => run.status?.phase === 'Ready');
+    await run.idle(2 * MINUTE);
+    expect(run.primary?.machine.term).toBe(term + 1);
+    expect(run.status?.adoption?.externalMembers).toEqual([run.old[0]?.host]);
+    await run.operate('AbortAdoption');
+    await run.atStage('Aborted');
+    await expectGivenBack(run, original);
+    // An eighth vote is impossible, so one of seven leaves first.
+    expect(run.fewestVotes).toBe(Math.min(old.filter((m) => !('votes' in m)).length, members, 6));
+    expect(run.old.map(({ phase }) => phase)).not.toContain('gone');
+  },
+);
+
+test.each(SEEDS)('crashes, lost messages and dying members at any step: seed %i', async (seed) => {
+  const rng = makeRng(seed);
+  const [old, members] = rng.pick(Object.values(TOPOLOGIES));
+  const run = await new AdoptionRun(seed).setUp(old);
+  const original = run.members;
+  const ending = rng.pick(['finish', 'abort', 'delete', 'resume'] as const);
+  const [dieAt, endAt] = [rng.below(20), rng.below(25)];
+  const past = (count: number) => (): boolean =>
+    run.steps.filter(isChange).length >= count || run.status?.adoption?.stage === 'AwaitingFinish';
+  run.startFaults();
+  await run.adopt({ members });
+  await run.until(past(Math.min(dieAt, endAt)));
+  const victim = rng.pick([...run.world.listening.values()]);
+  victim.kill();
+  // Agents restart their own members. A replica set of three or more data members can do without an old one.
+  const index = run.old.indexOf(victim);
+  const spare = old.filter((m) => !('arbiterOnly' in m)).length >= 3 && rng.chance(0.5);
+  if (index >= 0 && !spare) run.world.timeline.after(rng.below(90 * SECOND), () => run.startOld(index));
+  await run.until(past(endAt));
+  if (ending === 'abort' || ending === 'resume') await run.operate('AbortAdoption');
+  if (ending === 'abort') await run.atStage('Aborted');
+  if (ending === 'resume') {
+    await run.until(() => /Abort/.test(run.status?.adoption?.stage ?? ''));
+    await run.operate('ResumeAdoption');
+    await run.until(() => /Aborted|AwaitingFinish/.test(run.status?.adoption?.stage ?? ''));
+  }
+  if (ending === 'delete' || run.status?.adoption?.stage === 'Aborted') await expectGivenBack(run, original);
+  else await expectFinished(run, members);
+});
+
+test('the secondary beside an arbiter is dead from the start', async () => {
+  const run = await new AdoptionRun(2).setUp([{ priority: 2 }, {}, ARBITER]);
+  run.old[1]?.kill();
+  await run.adopt({ members: 3 });
+  await expectFinished(run, 3);
+});
+
+test('an abort waits for a majority of the original members, and can be resumed', async () => {
+  const run = await new AdoptionRun(3).setUp(plain(3));
+  await run.adopt({ members: 3 });
+  await run.atStage('AwaitingFinish');
+  for (const mongod of run.old.slice(1)) mongod.kill();
+  await run.operate('AbortAdoption');
+  await run.until(() => run.status?.conditions.some(({ reason }) => reason === 'CannotAbort') === true);
+  expect(run.members.filter(({ votes }) => votes === 1).map(({ host }) => host[0])).toEqual(['h', 'h', 'h']);
+  await run.operate('ResumeAdoption');
+  await expectFinished(run, 3);
+});
+
+test.each([1, 4, 5, 7])('a new host is lost after %i changes of the configuration', async (count) => {
+  const run = await new AdoptionRun(4).setUp(plain(3));
+  await run.adopt({ members: 3 });
+  await run.until(() => run.steps.filter((step) => step === 'changeMembers').length >= count);
+  const name = run.status?.members[0]?.hostName ?? '';
+  run.world.machines.get(name)?.crash();
+  await run.idle(2 * MINUTE);
+  await run.declareLost(name);
+  await expectFinished(run, 3);
+});

@@ -1,0 +1,70 @@
+/** What an agent reads from, and does to, members on other machines. */
+import { secret } from '../../../src/base/secret.ts';
+import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../../src/protocol/external.ts';
+import type { CommandOutcome, Login, MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
+import { noServer, runCommand } from '../commands.ts';
+import { shareKey } from '../keyfile.ts';
+import type { Machine } from '../machine.ts';
+import type { Mongod } from '../mongod.ts';
+import { plainConfig, readDatabase } from '../observer.ts';
+
+const NO_MONITOR = { monitor: { user: '', db: '', password: secret('') }, nextMonitor: null };
+
+function connect({ near, name }: Machine, host: string): Mongod | null {
+  const mongod = near.listening.get(host);
+  return mongod?.responds && near.fabric.reaches(name, mongod.options.place) ? mongod : null;
+}
+
+function inspectMember(machine: Machine, host: string, login: Login): ExternalMemberFacts {
+  const mongod = connect(machine, host);
+  if (mongod === null) return { host, database: { kind: 'unreachable', message: 'no response' } };
+  if (!shareKey(mongod.options.keyFile, login.password.reveal()))
+    return { host, database: { kind: 'unreachable', message: 'it rejects the key' }, problem: 'keyRejected' };
+  const { data, machine: member } = mongod;
+  // The key grants every privilege, as the localhost exception does while there are no users.
+  const privileged = Object.create(mongod, {
+    data: { value: Object.create(data, { users: { value: new Map() } }) },
+  });
+  const database = readDatabase(
+    privileged,
+    NO_MONITOR as MemberGoalConfig,
+    new Map(),
+    machine.near.timeline.now,
+  );
+  const config = mongod.state === 'REMOVED' ? null : member.config;
+  return {
+    host,
+    database: {
+      ...database,
+      replicaSetId: config?.settings.replicaSetId ?? null,
+      config: config && plainConfig(config),
+      replication: data.defaultWriteConcern === null ? {} : { defaultWriteConcern: data.defaultWriteConcern },
+    },
+  };
+}
+
+export function inspect(
+  machine: Machine,
+  { hosts, login, depth }: InspectRequest,
+): readonly ExternalMemberFacts[] {
+  const given = hosts.map((host) => inspectMember(machine, host, login));
+  if (depth === 'connection') return given.filter(({ database }) => database.kind === 'unreachable');
+  const listed = given.flatMap(
+    ({ database }) => (database.kind === 'reachable' && database.config?.members) || [],
+  );
+  const others = new Set(listed.map(({ host }) => host).filter((host) => !hosts.includes(host)));
+  return [...given, ...[...others].map((host) => inspectMember(machine, host, login))];
+}
+
+export function runExternal(machine: Machine, { host, command }: ExternalCommand): Promise<CommandOutcome> {
+  const mongod = connect(machine, host);
+  if (mongod === null) return Promise.resolve(noServer());
+  const { timeline } = machine.near;
+  const context = { mongod, timeline, alive: () => true, reaches: () => true, newSetId: () => '' };
+  return new Promise((resolve) =>
+    runCommand(context, command, (outcome) => {
+      timeline.promised = true;
+      resolve(outcome);
+    }),
+  );
+}
