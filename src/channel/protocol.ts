@@ -243,7 +243,12 @@ const command = union<MemberCommand>('kind', {
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),
   startRecovery: object({ requestId: text, job: recoveryJob }),
   cancelRecovery: object({ requestId: text }),
-  applySettings: object({ configVersion: number, userConfig: opaque(), hash: text }),
+  applySettings: object({
+    as: login.exactOptional(),
+    configVersion: number,
+    userConfig: opaque(),
+    hash: text,
+  }),
   switchover: object({ primary: text, freeze: list(text, 50) }),
   resizeOplog: object({ as: login, sizeMB: number }),
   setFcv: object({ as: login, version: text }),

@@ -83,8 +83,10 @@ export class MemberSettings {
       const message = `${options}: the process ended during the change; a restart of the member would apply it`;
       return refusedHere(SETTING_REFUSED, message, 'permanent');
     }
-    const run = this.#runner(config);
+    const run = this.#runner(config, command.as);
     try {
+      // A failed login must not pass for a rejected setting.
+      await run({ connectionStatus: 1 });
       // An interrupted attempt may have left values that the spec no longer has.
       await this.#undo(run, config);
       const outcome = await this.#change(run, config, command, signal);
@@ -94,7 +96,8 @@ export class MemberSettings {
       await this.#undo(run, config).catch(() => {});
       if (failure instanceof BelayError) throw failure;
       this.#options.clients.clear();
-      return { ...refusal(failure), class: 'transient' };
+      const refused = refusal(failure);
+      return refused.class === 'credentials' ? refused : { ...refused, class: 'transient' };
     }
   }
 
@@ -180,10 +183,10 @@ export class MemberSettings {
     derivedWriteIfChanged(config, document.toString({ lineWidth: 0 }), PRIVATE);
   }
 
-  #runner(config: MemberGoalConfig): Run {
+  #runner(config: MemberGoalConfig, login = internalLogin(config)): Run {
     const { clients, clock } = this.#options;
     return (command, database = 'admin') => {
-      const client = clients.get(endpointOf(config), internalLogin(config));
+      const client = clients.get(endpointOf(config), login);
       return bounded(clock, client.db(database).command(command), COMMAND_TIMEOUT);
     };
   }

@@ -3,8 +3,8 @@ import { configInputs } from '../../plan/configInputs.ts';
 import { rivalsOf } from '../../plan/operations/switchover.ts';
 import { settingsResult } from '../../plan/rollout/settings.ts';
 import type { RolloutStep } from '../../plan/rollout/types.ts';
-import { memberHost } from '../../plan/topology.ts';
-import { command, commandAs, outcomeOf } from './commands.ts';
+import { isRouter, memberHost } from '../../plan/topology.ts';
+import { command, commandAs, outcomeOf, run, runAs } from './commands.ts';
 import { deploy } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';
 import { type EffectTable, member, primaryPrecondition, ref } from './work.ts';
@@ -22,15 +22,15 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
   upgrade: (work, step) => deploy(work, step.member, step.version),
   stepDown: (work, step) =>
     commandAs(work, step.member, 'clusterAdmin', (as) => ({ kind: 'stepDown', as, ...STEP_DOWN })),
-  applySettings: (work, step) => {
+  applySettings: async (work, step) => {
     const { member: name, configVersion } = step;
     const { userConfig, hash } = configInputs(work.state, work.desired, member(work, name), configVersion);
-    return command(
-      work,
-      name,
-      { kind: 'applySettings', configVersion, userConfig, hash },
-      settingsResult(work.state, step),
-    );
+    const change = { kind: 'applySettings', configVersion, userConfig, hash } as const;
+    // No other system user may both set parameters and configure profiling.
+    const reply = isRouter(member(work, name))
+      ? await runAs(work, name, 'backup', (as) => ({ ...change, as }))
+      : await run(work, name, change);
+    return { outcome: outcomeOf(reply, settingsResult(work.state, step)) };
   },
   switchover: async (work, step) => {
     const { agents, desired, state, reading: observed, stepId, fence } = work;
