@@ -60,7 +60,7 @@ test.skipIf(postgresMissing() !== undefined)(
     await restart();
     await db.blocked('Paused');
     await db.change(slowOps(104));
-    expect(await db.withClient((client) => client.db('admin').command({ profile: -1 }))).toMatchObject({
+    expect(await db.command({ profile: -1 })).toMatchObject({
       slowms: 104,
     });
   },

@@ -95,7 +95,8 @@ test('a refused value reaches no other member, not even one that is down, and re
   set.outcomes.set('orders-2', failed('SettingRefused'));
   expect([set.pass(), set.pass(), set.pass()]).toEqual([ALL[0], ...Array(2).fill('blocked ProcessFailing')]);
   set.crash(1, false);
-  expect(set.pass()).toBe('blocked SnapshotRejected');
+  // A change in the cluster makes Belay ask the same member again.
+  expect(set.toTheEnd()).toEqual([ALL[0], 'blocked SnapshotRejected']);
   expect(set.change({ mongodConfig: {} }).toTheEnd()).toEqual(['converged']);
   expect(set.state.retries).toEqual([]);
 });
