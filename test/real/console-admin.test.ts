@@ -278,6 +278,18 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   });
   await page.goto('/databases/default/orders/configuration');
   await page.getByLabel('Backup storage').selectOption('local');
+  await sees('need a storage with a password');
+  expect(await page.getByLabel('Method').inputValue()).toBe('logical');
+  await button('Discard edits').click();
+  await page.goto('/databases/default/orders/backups');
+  await button('Enable snapshots').click();
+  await page.getByLabel('Password for snapshots').fill(PASSWORD);
+  await check('enable-snapshots');
+  await submit('Set password');
+
+  await page.goto('/databases/default/orders/configuration');
+  await page.getByLabel('Allow downtime').check();
+  await page.getByLabel('Backup storage').selectOption('local');
   await page.getByLabel('Point-in-time recovery').uncheck();
   await button('Add schedule').click();
   const second = page.getByRole('group', { name: 'Schedule 2' });
@@ -302,11 +314,15 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await page.goto('/databases/default/orders/backups');
   await sees(/^in \d|just now/, row('weekly'));
   await check('schedules');
+  await expect
+    .poll(async () => (await orders.status()).conditions, { timeout: PATIENCE })
+    .toContainEqual(expect.objectContaining({ type: 'BackupReady', status: 'True' }));
 });
 
 test('the commands for a forced lock, a new host and a remedy work as copied', {
   timeout: LONG,
 }, async () => {
+  // With a one-member database on it, the host gets another answer.
   await stack.run('delete', 'mongodb', 'orders', '--yes');
   await stack.untilGone('orders');
   await new Database(stack, 'trio', { type: 'ReplicaSet', members: 3 }).change({});

@@ -48,5 +48,8 @@ test('a refused reset changes nothing', async () => {
   expect((await reset({}, 'x509')).body.detail).toContain('has no password');
   await api.call('POST', USERS, { body: app({ ...SOURCE, username: 'twin' }, { name: 'twin' }) });
   expect((await reset()).body.detail).toContain('shares its password Secret with twin');
+  const spec = { type: 'Filesystem', path: '/backups', encryption: SOURCE };
+  await api.store.create({ kind: 'BackupStorage', namespace: 'default', name: 'nfs', spec });
+  expect((await reset()).body.detail).toContain('with the snapshots on nfs');
   expect(await stored()).toBe('old');
 });

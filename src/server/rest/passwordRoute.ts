@@ -4,6 +4,7 @@ import { BelayError } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import type { BackupStorage } from '../../model/index.ts';
 import { encodeUserInfo } from '../../mongodb/effects/connection.ts';
 import { newPassword } from '../../mongodb/effects/credentials.ts';
 import { namedSecret } from '../../mongodb/effects/names.ts';
@@ -60,6 +61,14 @@ async function replaceableSecret(deps: ApiDeps, user: StoredObject): Promise<str
     throw refused('has no password that Belay knows', 'replace its certificate or its SCRAM credentials');
   if (!(await new UserSecrets(deps.secrets).ownsConnectionSecret(user)))
     throw refused('does not own its connection string secret', 'change spec.connectionStringSecretName');
+  for (const { metadata, spec } of await listObjects(deps.store, { kind: 'BackupStorage', namespace })) {
+    const reference = (spec as BackupStorage['spec']).encryption?.passwordSecretKeyRef;
+    if (reference !== undefined && namedSecret(namespace, reference.name, reference.key) === path)
+      throw refused(
+        `shares its password with the snapshots on ${metadata.name}`,
+        'give the user its own Secret in spec.passwordSecretKeyRef',
+      );
+  }
   const sharing = (await listObjects(deps.store, { kind: 'MongoDBUser', namespace })).find(
     (other) => other.metadata.uid !== uid && passwordSecret(other) === path,
   );

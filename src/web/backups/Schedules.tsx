@@ -3,7 +3,8 @@ import { Button, NativeSelect, TextInput } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { Problem } from '../../base/error.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import type { BackupStorage } from '../../model/index.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';
@@ -21,20 +22,30 @@ export const BACKUP_METHODS: Readonly<Record<string, string>> = {
   physical: 'A full copy of the data files; Percona Server only.',
 };
 
-const recommendedType = (document: unknown): string =>
-  textAt(document, 'spec', 'type') === 'ReplicaSet' ? 'snapshot' : 'logical';
+/** What snapshots of this database on this storage still need; null if nothing. */
+function snapshotNeed(document: unknown, storage: BackupStorage | undefined): string | null {
+  if (textAt(document, 'spec', 'type') === 'ShardedCluster') return 'a replica set';
+  if (storage?.spec.encryption === undefined)
+    return 'a storage with a password, which you set on the Backups tab';
+  const stalls =
+    (numberAt(document, 'spec', 'members') ?? 1) < 3 &&
+    !listAt(document, 'spec', 'memberConfig').some((member) => numberAt(member, 'votes') === 0);
+  return stalls && textAt(document, 'spec', 'maintenance', 'interruption') !== 'Allowed'
+    ? 'three members, or Allow downtime below'
+    : null;
+}
 
 const schedulesOf = (document: unknown): readonly Loose[] =>
   listAt(document, ...PATH.split('.')).map((schedule) => mapAt(schedule));
 
-/** The first preset whose name is free. */
-export function newSchedule(document: unknown): Loose {
+/** The first preset whose name is free, with snapshots if they can be taken. */
+export function newSchedule(document: unknown, storage: BackupStorage | undefined): Loose {
   const taken = schedulesOf(document).map((schedule) => schedule['name']);
   const { name, cron, keep } = PRESETS.find((preset) => !taken.includes(preset.name)) ?? {
     ...PRESETS[0],
     name: '',
   };
-  return { name, cron, type: recommendedType(document), keep };
+  return { name, cron, type: snapshotNeed(document, storage) === null ? 'snapshot' : 'logical', keep };
 }
 
 export function ScheduleFields({
@@ -44,12 +55,14 @@ export function ScheduleFields({
   set,
 }: {
   document: unknown;
-  storages: readonly string[];
+  storages: readonly BackupStorage[];
   problems: readonly Problem[];
   set: (fields: Loose) => void;
 }): ReactNode {
   const schedules = schedulesOf(document);
   const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
+  const find = (name = textAt(document, 'spec', 'backup', 'storage')): BackupStorage | undefined =>
+    storages.find(({ metadata }) => metadata.name === name);
   const row = (schedule: Loose, index: number): ReactNode => {
     const bind = (field: string, parse = (text: string): unknown => text) => ({
       value: String(schedule[field] ?? ''),
@@ -60,12 +73,11 @@ export function ScheduleFields({
       },
     });
     const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
-    const types = Object.keys(BACKUP_METHODS)
-      .filter((value) => value === type || value !== 'snapshot' || !sharded)
-      .map((value) => ({
-        value,
-        label: value === recommendedType(document) ? `${value} (recommended)` : value,
-      }));
+    const types = Object.keys(BACKUP_METHODS).filter(
+      (value) => value === type || value !== 'snapshot' || !sharded,
+    );
+    const need = snapshotNeed(document, find(storage));
+    const advice = `Snapshots are recommended${need === null ? '' : `, and need ${need}`}.`;
     return (
       <fieldset className="fields schedule" key={index} aria-label={`Schedule ${index + 1}`}>
         <TextInput label="Schedule" {...bind('name')} />
@@ -73,7 +85,7 @@ export function ScheduleFields({
           label="Stored in"
           data={[
             { value: '', label: 'The main storage' },
-            ...new Set([...storages, ...(storage ? [storage] : [])]),
+            ...new Set([...storages.map(({ metadata }) => metadata.name), ...(storage ? [storage] : [])]),
           ]}
           {...bind('storage')}
         />
@@ -103,6 +115,7 @@ export function ScheduleFields({
         <SmallButton onClick={() => set({ [PATH]: schedules.filter((_, i) => i !== index) })}>
           Remove schedule
         </SmallButton>
+        {!sharded && <div className="muted small">{advice}</div>}
       </fieldset>
     );
   };
@@ -115,7 +128,7 @@ export function ScheduleFields({
         ))}
       </datalist>
       <div>
-        <SmallButton onClick={() => set({ [PATH]: [...schedules, newSchedule(document)] })}>
+        <SmallButton onClick={() => set({ [PATH]: [...schedules, newSchedule(document, find())] })}>
           Add schedule
         </SmallButton>
       </div>

@@ -5,14 +5,45 @@ import {
   collectionPath,
   deleteObject,
   documentOf,
+  get,
   objectPath,
   request,
   uniqueName,
   useList,
 } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import type { ObjectName } from '../api/types.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { byUid, Card, Empty, Loaded, SmallButton, State, Table } from '../ui/parts.tsx';
+
+const PasswordInput = ({ required }: { required?: boolean }): ReactNode => (
+  <TextInput
+    name="password"
+    label="Password for snapshots"
+    description="Snapshots need it, and cannot be restored without it. Keep a copy outside Belay."
+    type="password"
+    autoComplete="new-password"
+    required={required}
+  />
+);
+
+/** Never replaces a password, since existing snapshots would need the old one. */
+async function setPassword(storage: ObjectName, password: string | undefined): Promise<void> {
+  const path = objectPath('backupstorages', storage);
+  const { metadata, spec } = await get<BackupStorage>(path);
+  if (spec.encryption !== undefined) throw new Error(`${storage.name} already has a password.`);
+  const secret = { namespace: storage.namespace, name: uniqueName(storage.name) };
+  const patch = { spec: { encryption: { passwordSecretKeyRef: { name: secret.name } } } };
+  const headers = { 'content-type': 'application/merge-patch+json' };
+  await request('PATCH', `${path}?dryRun=validate`, patch, headers);
+  await request('PUT', objectPath('secrets', secret), {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: secret,
+    stringData: { password },
+  });
+  await request('PATCH', path, patch, { ...headers, 'if-match': metadata.resourceVersion! });
+}
 
 export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: boolean }): ReactNode {
   const path = collectionPath('backupstorages', namespace);
@@ -20,6 +51,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
   const [adding, setAdding] = useState(false);
   const [type, setType] = useState('S3');
   const [deleting, setDeleting] = useState<BackupStorage>();
+  const [encrypting, setEncrypting] = useState<BackupStorage>();
   // A directory or the machine's identity could reach the backups of other namespaces.
   const mayUseHost = useCan('operator');
   const add = async ({
@@ -75,7 +107,14 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
               ),
               Actions:
                 mayEdit &&
-                ((storage) => <SmallButton onClick={() => setDeleting(storage)}>Remove</SmallButton>),
+                ((storage) => (
+                  <>
+                    {storage.spec.encryption === undefined && (
+                      <SmallButton onClick={() => setEncrypting(storage)}>Enable snapshots</SmallButton>
+                    )}
+                    <SmallButton onClick={() => setDeleting(storage)}>Remove</SmallButton>
+                  </>
+                )),
             }}
           />
         )}
@@ -91,6 +130,16 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
           {deleting.spec.type === 'S3' &&
             deleting.spec.credentialsSecretRef &&
             ` Its keys stay in the Secret ${deleting.spec.credentialsSecretRef.name}.`}
+        </FormDialog>
+      )}
+      {encrypting && (
+        <FormDialog
+          title={`Enable snapshots on ${encrypting.metadata.name}`}
+          submit="Set password"
+          action={({ password }) => setPassword(encrypting.metadata, password)}
+          onClose={() => setEncrypting(undefined)}
+        >
+          <PasswordInput required />
         </FormDialog>
       )}
       {adding && (
@@ -140,13 +189,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
               required
             />
           )}
-          <TextInput
-            name="password"
-            label="Password for snapshots"
-            description="Snapshots need it, and cannot be restored without it. Keep a copy outside Belay."
-            type="password"
-            autoComplete="new-password"
-          />
+          <PasswordInput />
         </FormDialog>
       )}
     </Card>

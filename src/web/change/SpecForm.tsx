@@ -20,8 +20,8 @@ const COUNTS = [
   { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
 ];
 /** Point-in-time recovery also takes the first backup at once. */
-const newPolicy = (document: unknown): Loose => ({
-  'spec.backup.schedules': [newSchedule(document)],
+const newPolicy = (document: unknown, storage: BackupStorage | undefined): Loose => ({
+  'spec.backup.schedules': [newSchedule(document, storage)],
   'spec.backup.pitr.enabled': true,
 });
 
@@ -113,16 +113,23 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
         data={[{ value: '', label: 'No backups' }, ...storageNames]}
         {...bind('spec.backup.storage', (name) =>
           name
-            ? { 'spec.backup.storage': name, ...(!storage && newPolicy(document)) }
+            ? {
+                'spec.backup.storage': name,
+                ...(!storage &&
+                  newPolicy(
+                    document,
+                    storages.data?.find(({ metadata }) => metadata.name === name),
+                  )),
+              }
             : { 'spec.backup': undefined },
         )}
       />
       {storage && (
         <>
-          <ScheduleFields document={document} storages={[...storageNames]} problems={problems} set={set} />
+          <ScheduleFields document={document} storages={storages.data ?? []} problems={problems} set={set} />
           <Checkbox
             label="Point-in-time recovery"
-            description="Save the oplog between snapshots."
+            description="Save the oplog between backups."
             {...toggle('spec.backup.pitr.enabled')}
           />
         </>
