@@ -1,6 +1,7 @@
 /** Requests for samples, logs, query statistics and database names. Agents answer them on demand, so monitoring causes no report and no reconcile. */
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
+import type { Login } from '../protocol/goalConfig.ts';
 import { type CurrentOp, currentOp } from '../protocol/queries.ts';
 import {
   type IndexPage,
@@ -11,7 +12,7 @@ import {
   shardKeys,
   slowShapes,
 } from './queries.ts';
-import { flag, list, number, object, text, union } from './wire.ts';
+import { flag, list, number, object, secretText, text, union } from './wire.ts';
 
 export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 /** One hour. */
@@ -48,7 +49,12 @@ export type MonitorQuery =
     }
   | { readonly kind: 'shardKeys'; readonly serviceId: string }
   | { readonly kind: 'currentOps'; readonly serviceId: string; readonly internal: boolean }
-  | { readonly kind: 'killOp'; readonly serviceId: string; readonly id: string };
+  | {
+      readonly kind: 'killOp';
+      readonly serviceId: string;
+      readonly id: string;
+      readonly login: Login | null;
+    };
 
 export const monitorQuery = union<MonitorQuery>('kind', {
   latest: object({}),
@@ -69,7 +75,11 @@ export const monitorQuery = union<MonitorQuery>('kind', {
   indexes: object({ serviceId: text, only: list(text).nullable(), after: text.nullable() }),
   shardKeys: object({ serviceId: text }),
   currentOps: object({ serviceId: text, internal: flag }),
-  killOp: object({ serviceId: text, id: text }),
+  killOp: object({
+    serviceId: text,
+    id: text,
+    login: object({ user: text, db: text, password: secretText }).nullable(),
+  }),
 });
 
 /** Null if unknown. */

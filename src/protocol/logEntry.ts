@@ -34,7 +34,7 @@ export function logTime(line: string): Millis | null {
 const exact = (_key: string, value: unknown, context?: { readonly source?: string }): unknown =>
   Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value;
 
-export function parseLogLine(line: string): Loose | null {
+function parseLogLine(line: string): Loose | null {
   try {
     const entry: unknown = JSON.parse(line, exact);
     return isMap(entry) ? entry : null;
@@ -61,6 +61,12 @@ export function readableEntry(line: string): LogEntry | null {
     ),
   };
 }
+
+/** All attributes of an entry, one on each line. */
+export const attributeLines = (line: string): string =>
+  pairs(mapAt(parseLogLine(line), 'attr'))
+    .map(escapeControls)
+    .join('\n');
 
 const pairs = (attr: Loose): readonly string[] =>
   Object.entries(attr)

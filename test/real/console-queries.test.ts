@@ -62,13 +62,14 @@ test('the Queries tab suggests indexes, lists unused ones and kills an operation
   await check('queries');
   await page.getByLabel('Show internal').check();
   await sees('Internal', region('Current operations').getByRole('table'));
+  await page.getByLabel('Show internal').uncheck();
   await page.getByRole('button', { name: 'Kill', exact: true }).click();
   await check('kill-operation');
   await page.getByRole('button', { name: 'Kill operation' }).click();
   expect(await ended).toBe('Interrupted');
 });
 
-test('the log is searched within a time range, and a line opens to its whole entry', async () => {
+test('the log is searched within a time range, and a line opens to all its attributes', async () => {
   await link('Logs').click();
   const log = page.getByRole('log');
   await sees(/^Slow query \d/, log);
@@ -80,7 +81,7 @@ test('the log is searched within a time range, and a line opens to its whole ent
   await page.getByLabel('Kind of lines').selectOption('Slow queries');
   await sees('ns=shop.orders plan=COLLSCAN examined=40000', log);
   await log.locator('summary').last().click();
-  await sees('"docsExamined": 40000', log);
+  await sees('docsExamined=40000', log);
   await check('logs-range');
   await page.getByLabel('To (UTC)').fill(new Date(Date.now() - 1_800_000).toISOString().slice(0, 16));
   await sees('No line in this period matches');

@@ -62,12 +62,12 @@ test('the index of a shard key is never unused', async () => {
 
 test.each(['router', 'shard'] as const)('an operation is killed on the %s', async (role) => {
   const names = (await db.members({ role })).map(({ name }) => name);
-  const { ended } = await startEndlessQuery(client);
+  const { ended } = await startEndlessQuery(client, role === 'shard');
   const op = await untilCurrentOp(
     db,
     ({ member, shape }) => names.includes(member) && shape.includes('$where'),
   );
-  expect(op).toMatchObject({ namespace: 'shop.jobs', user: 'app@admin', appName: 'shop', internal: false });
+  expect(op).toMatchObject({ namespace: 'shop.jobs', appName: 'shop', internal: false });
   const { operations } = await completeReport<CurrentOpReport>(db, 'current-ops');
   expect(operations.filter(({ appName }) => appName !== 'shop')).toEqual([]);
   await stack.run('kill-op', 'orders', op.id);

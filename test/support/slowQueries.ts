@@ -17,6 +17,7 @@ export const PROFILING = { operationProfiling: { slowOpThresholdMs: 2 } };
 const ORDERS = 40_000;
 const FAST_QUERIES = 300;
 const LITERALS = /CANARY|7654321|2031-/;
+const INTERRUPTED = 11601;
 const BASE = 7_654_321_000;
 const START = Date.parse('2031-01-01');
 
@@ -108,7 +109,10 @@ export async function completeReport<T extends { missing: readonly unknown[] }>(
 /** Runs each of ten slow shapes three times, among fast queries. */
 export async function runWorkload(shop: Db): Promise<void> {
   const orders = shop.collection<{ _id: number }>('orders');
-  await shop.collection('orders').insertMany(Array.from({ length: ORDERS }, (_, n) => order(n)));
+  await shop.collection('orders').insertMany(
+    Array.from({ length: ORDERS }, (_, n) => order(n)),
+    { ordered: false },
+  );
   for (const n of [1, 2, 3])
     for (const command of Object.values(slowCommands(n))) {
       await shop.command(command);
@@ -132,11 +136,12 @@ export async function expectUsefulAdvice(db: Database, shop: Db, shards: number)
     expect(found, `${shape} in ${JSON.stringify(queries)}`).toMatchObject([
       {
         namespace: 'shop.orders',
-        count: 3 * shards,
         plan: 'COLLSCAN',
         suggestions: { 0: expect.any(String) },
       },
     ]);
+    // A later batch of a cursor may be slow too.
+    if (!('aggregate' in command)) expect(found[0]?.count, shape).toBe(3 * shards);
     expect(found[0]?.examinedPerResult).toBeGreaterThan(100);
     before.push(await examined(command));
   }
@@ -173,14 +178,18 @@ export async function expectNoLiterals(db: Database): Promise<void> {
 }
 
 /** Starts a query that runs until it is killed. `ended` gives its error's name. */
-export async function startEndlessQuery(client: MongoClient): Promise<{ ended: Promise<string> }> {
+export async function startEndlessQuery(
+  client: MongoClient,
+  write = false,
+): Promise<{ ended: Promise<string> }> {
   const jobs = client.db('shop').collection('jobs');
   await jobs.insertMany(Array.from({ length: 5_000 }, () => ({ owner: 'CANARY' })));
-  const endless = jobs.find({ owner: 'CANARY', $where: 'sleep(100); return false' }).toArray();
+  const filter = { owner: 'CANARY', $where: 'sleep(100); return false' };
+  const endless = write ? jobs.updateMany(filter, { $set: { done: true } }) : jobs.find(filter).toArray();
   return {
     ended: endless.then(
       () => 'finished',
-      ({ codeName }) => codeName,
+      ({ code }) => (code === INTERRUPTED ? 'Interrupted' : `error ${code}`),
     ),
   };
 }

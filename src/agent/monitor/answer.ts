@@ -28,7 +28,7 @@ export async function answerMonitor(
     case 'currentOps':
       return diagnostics.currentOps(query.internal);
     case 'killOp':
-      return diagnostics.killOp(query.id);
+      return diagnostics.killOp(query.id, query.login);
     case 'log':
     case 'logRange': {
       const { log } = layout.service(query.serviceId);

@@ -54,10 +54,10 @@ export class Diagnostics {
     return this.#run(monitorLogins, (client, process) => readCurrentOps(client, process, internal));
   }
 
-  /** The monitoring user may not kill operations. */
-  killOp(id: string): Promise<CurrentOp> {
+  /** The monitoring user may not kill operations. A router needs `login`, because it refuses the keyfile's user. */
+  killOp(id: string, login: Login | null): Promise<CurrentOp> {
     return this.#run(
-      (config) => [internalLogin(config)],
+      (config) => [login ?? internalLogin(config)],
       (client, process) => killCurrentOp(client, process, id),
       'NoAnswer',
     );
@@ -71,7 +71,7 @@ export class Diagnostics {
   async #run<T>(
     logins: (config: MemberGoalConfig) => readonly Login[],
     work: (client: MongoClient, process: string) => Promise<T>,
-    failureCode = 'NotReady',
+    unanswered = 'NotReady',
   ): Promise<T> {
     const [config, pid] = [this.#options.config(), this.#options.pid()];
     if (config === null || pid === null) throw new BelayError('NotReady', 'the member is not running');
@@ -89,8 +89,9 @@ export class Diagnostics {
     } catch (failure) {
       if (failure instanceof BelayError) throw failure;
       // A server's message may quote a value.
-      const reason = codeOf(failure) === null ? 'did not respond' : `refused: ${refusal(failure).codeName}`;
-      throw new BelayError(failureCode, `the member ${reason}`);
+      if (codeOf(failure) !== null)
+        throw new BelayError('NotReady', `the member refused: ${refusal(failure).codeName}`);
+      throw new BelayError(unanswered, 'the member did not respond');
     }
   }
 }

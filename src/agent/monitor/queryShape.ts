@@ -34,7 +34,7 @@ export function shapeOf(namespace: string, type: unknown, command: Loose, trunca
     ...(!pipeline && sortKeys(sort).length > 0 ? [`sort ${sortText(sort)}`] : []),
     ...(collation ? [`collation ${braces(Object.entries(collation).map(([k, v]) => `${k}: ${v}`))}`] : []),
     ...('hint' in command ? ['with hint'] : []),
-    ...(truncated || '$truncated' in command ? ['(truncated)'] : []),
+    ...((truncated && isMap(filter)) || '$truncated' in command ? ['(truncated)'] : []),
   ];
   const shape = words.join(' ');
   // A hint overrides any new index, and a truncated $or may lack branches.

@@ -9,7 +9,7 @@ const SLOW_QUERY = 51803;
 const MAX_PLAN = 300;
 const MAX_CONNECTIONS = 1_000;
 /** Buckets are the documents of a time series. */
-const INTERNAL_NAMESPACE = /^(admin|config|local)\.|^[^.]*\.system\.(?!buckets\.)|^[^.]*$/;
+export const INTERNAL_NAMESPACE: RegExp = /^(admin|config|local)\.|^[^.]*\.system\.(?!buckets\.)|^[^.]*$/;
 
 export const OWN_APP: RegExp = /^(belay-agent|pbm|pbm-agent|pbm-physical-restore)$/;
 
@@ -55,6 +55,7 @@ export class SlowEntries {
     if (this.#repeatsStatement(textAt(entry, 'ctx') ?? '', query.operation, at, millis)) return null;
 
     const isView = 'resolvedViews' in attr || namespace.includes('.system.buckets.');
+    const examined = numberAt(attr, 'docsExamined');
     const results = numberAt(attr, 'nreturned') ?? numberAt(attr, 'nMatched') ?? numberAt(attr, 'ndeleted');
     return {
       query: isView ? { ...query, patterns: [] } : query,
@@ -62,8 +63,9 @@ export class SlowEntries {
       millis,
       plan: planOf(attr),
       inMemorySort: attr['hasSortStage'] === true,
-      examined: numberAt(attr, 'docsExamined') ?? 0,
-      results: Math.max(1, results ?? 1),
+      examined: examined ?? 0,
+      // An interrupted operation has no counters.
+      results: examined === undefined ? 0 : Math.max(1, results ?? 1),
     };
   }
 

@@ -90,7 +90,12 @@ export class SlowLog {
       if (this.#options.isEnabled() && this.#readPage())
         delay =
           this.#waiting.size > 0 ? 0 : Math.min(READ_EVERY, PAUSE_FACTOR * (performance.now() - started));
-      else for (const done of this.#waiting) done();
+      else
+        for (const done of this.#waiting) {
+          done();
+          // What has been reported stays, even if the log is lost.
+          this.#savedAt = Number.NEGATIVE_INFINITY;
+        }
       this.#save();
     } catch (failure) {
       this.#options.log.debug('cannot update slow queries', { path: this.#file, error: String(failure) });

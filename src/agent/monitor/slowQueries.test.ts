@@ -218,12 +218,19 @@ test('a readable line starts with the duration, keeps long integers and escapes 
   });
 });
 
+const ROUTED = {
+  effectiveUsers: [{ user: '__system', db: 'local' }],
+  clientMetadata: { mongos: { client: '10.0.0.1:5' } },
+};
 test.each<[Loose, boolean]>([
   [{}, false],
   [{ connectionId: undefined }, true],
   [{ effectiveUsers: [] }, true],
   [{ effectiveUsers: [{ user: '__system', db: 'local' }] }, true],
   [{ effectiveUsers: [{ user: 'backup', db: 'admin' }] }, true],
+  [{ ...ROUTED, ns: 'shop.orders' }, false],
+  [{ ...ROUTED, ns: 'config.chunks' }, true],
+  [{ ...ROUTED, ns: 'shop.orders', command: { createIndexes: 'orders' } }, true],
   [{ appName: 'belay-agent' }, true],
   [{ command: { _shardsvrMoveRange: 1 } }, true],
   [{ command: { replSetStepDown: 1 } }, true],

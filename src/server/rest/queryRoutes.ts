@@ -4,6 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { formatDuration, HOUR } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
 import {
   currentOpReport,
   DEFAULT_QUERY_LIMIT,
@@ -22,17 +23,18 @@ import { noteAudit } from './auditRequest.ts';
 import { type Call, flag, type Json, PAGE_LIMIT, query, type Route } from './routes.ts';
 
 export const DATABASE = '/api/v1/namespaces/{ns}/mongodb/{name}';
+const ADMIN = 'clusterAdmin';
 /** The member, and the agent's id of the operation. */
 const OPERATION_ID = /^([\w.-]+):(-?\d{1,10}:[0-9a-f]{6})$/;
 
-export async function topologyOf(deps: ApiDeps, call: Call): Promise<Topology> {
-  const { status } = await getObject(deps, {
+export async function topologyOf(deps: ApiDeps, call: Call): Promise<Topology & { readonly uid: string }> {
+  const { metadata, status } = await getObject(deps, {
     kind: 'MongoDB',
     namespace: call.param('ns'),
     name: call.param('name'),
   });
   const { members = [], replicaSets = [] } = (status ?? {}) as Partial<MongoDBStatus>;
-  return { members, replicaSets };
+  return { uid: metadata.uid, members, replicaSets };
 }
 
 export function integerOf(call: Call, name: string, min: number, max: number): number | undefined {
@@ -109,19 +111,22 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
 async function kill(deps: ApiDeps, monitor: AgentMonitor, call: Call): Promise<MemberOp> {
   const [database, fullId] = [call.param('name'), call.param('id')];
   const fix = `list the operations: ${belay(call.param('ns'), 'current-ops', database)}`;
-  const { members } = await topologyOf(deps, call);
+  const { uid, members } = await topologyOf(deps, call);
   const [, name, id] = OPERATION_ID.exec(fullId) ?? [];
   if (name === undefined || id === undefined)
     throw new BelayError('Malformed', 'an operation id looks like orders-0:4711:9f2c1a', {
       retry: 'never',
       fix,
     });
-  const { host, serviceId } = refOf(memberNamed(members, database, name));
+  const member = memberNamed(members, database, name);
+  const { host, serviceId } = refOf(member);
+  const password = member.role === 'router' ? await deps.secrets.get(systemPasswordSecret(uid, ADMIN)) : null;
+  const login = password && { user: ADMIN, db: 'admin', password };
   // The id is part of the target, because the detail is replaced if the outcome is unknown.
   noteAudit(call.request, { target: `MongoDB/${database}/${fullId}` });
   try {
-    const op = await monitor.ask<'killOp'>(host, { kind: 'killOp', serviceId, id });
-    const detail = `${op.operation} on ${op.namespace} by ${op.user} after ${formatDuration(op.runningMillis)}: ${op.shape}`;
+    const op = await monitor.ask<'killOp'>(host, { kind: 'killOp', serviceId, id, login });
+    const detail = `${op.operation} on ${op.namespace} by ${op.user || op.client} after ${formatDuration(op.runningMillis)}: ${op.shape}`;
     noteAudit(call.request, { detail });
     return { ...op, id: fullId, member: name };
   } catch (failure) {

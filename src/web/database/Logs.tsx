@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { memo, type ReactNode, useState } from 'react';
 import { useSearchParams } from 'wouter';
 import { HOUR, MINUTE } from '../../base/units.ts';
-import { escapeControls, parseLogLine, readableEntry } from '../../protocol/logEntry.ts';
+import { attributeLines, readableEntry } from '../../protocol/logEntry.ts';
 import { get, objectPath, queries, withQuery } from '../api/client.ts';
 import { utc } from '../ui/format.ts';
 import { Empty, Loaded, Loading } from '../ui/parts.tsx';
@@ -14,7 +14,9 @@ import './queries.css';
 const KEPT_LINES = 1000;
 const KINDS: Readonly<Record<string, RegExp>> = {
   'All lines': /^/,
-  'Warnings and errors': /"s":\s*"[WEF]"/,
+  'Without connections': /^(?!.*"c":"(NETWORK|ACCESS|CONNPOOL)")/,
+  // The server warns of every client that has no certificate.
+  'Warnings and errors': /"s":\s*"[WEF]"(?!.*"msg":"No SSL certificate provided by peer")/,
   'Slow queries': /"msg":"Slow query"(?!.*"appName":"(belay-agent|pbm(-agent)?)")/,
 };
 /** How far back each starts. */
@@ -44,8 +46,14 @@ interface Tail {
   readonly lines: readonly { readonly id: number; readonly text: string }[];
 }
 
-const matches = (text: string, filter: string, kind: string): boolean =>
-  text.toLowerCase().includes(filter.toLowerCase()) && KINDS[kind]!.test(text);
+/** The filter matches the JSON, or an attribute as it is shown. */
+function matches(text: string, filter: string, kind: string): boolean {
+  const contains = (within = ''): boolean => within.toLowerCase().includes(filter.toLowerCase());
+  return (
+    KINDS[kind]!.test(text) &&
+    (contains(text) || (filter.includes('=') && contains(readableEntry(text)?.details)))
+  );
+}
 
 /** A time range is read page by page, and only its matching lines are kept. */
 async function readMore(selection: Selection): Promise<Tail> {
@@ -173,7 +181,7 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
                 </div>
               </div>
               <div className="muted small">
-                Times are UTC. Select a line to see the whole entry.
+                Times are UTC. Select a line to see all its attributes.
                 {!isLatest &&
                   lines.length >= KEPT_LINES &&
                   ` These are the first ${KEPT_LINES} matching lines; narrow the period or search to see later ones.`}
@@ -196,9 +204,7 @@ const Line = memo(({ text }: { text: string }): ReactNode => {
       <summary>
         {time.slice(5)} {severity} <span className="component">{component}</span> <b>{message}</b> {details}
       </summary>
-      {open && (
-        <pre>{JSON.stringify(parseLogLine(text), null, 2).split('\n').map(escapeControls).join('\n')}</pre>
-      )}
+      {open && <pre>{attributeLines(text) || 'No attributes.'}</pre>}
     </details>
   );
 });

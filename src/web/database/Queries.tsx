@@ -194,7 +194,7 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
               empty={<div className="muted">No operations of applications are running.</div>}
               columns={{
                 Operation: (op) => <Shape of={op} />,
-                Member: ({ member }) => member,
+                Member: ({ member }) => <span className="member-name">{member}</span>,
                 Time: ({ runningMillis }) => <time>{formatDuration(runningMillis)}</time>,
                 State: (op) => (
                   <Pill tone={op.waitingForLock ? 'warn' : 'neutral'}>{capitalize(stateOf(op))}</Pill>
