@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import { freePort } from '../support/engine/freePort.ts';
 import { adopt, blockersOf } from '../support/external/adopt.ts';
 import { ExternalSet, type ExternalSetOptions, MONITOR } from '../support/external/replicaSet.ts';
-import { killChild } from '../support/hosts.ts';
+import { crashControlPlane, killChild } from '../support/hosts.ts';
 import { MONGODB_6, MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
 import { createNetwork, isolated } from '../support/namespaces.ts';
 import { lineOf, Stack } from '../support/stack.ts';
@@ -99,5 +99,15 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
     await stack.untilPhase('orders', 'Degraded');
     await set.startMember(second);
     await stack.untilReady('orders');
+
+    // The Host with the members' address keeps them while its agent is away.
+    await killChild(stack.agents.get('local'));
+    await crashControlPlane(stack);
+    await set.kill(second);
+    await stack.untilPhase('orders', 'Degraded');
+    expect((await stack.status('orders')).members).toMatchObject([
+      { hostName: 'local' },
+      { hostName: 'local' },
+    ]);
   });
 });

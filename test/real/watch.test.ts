@@ -140,8 +140,9 @@ test('the keyfile alone yields a document that can replace the watched one', asy
   ])
     expect(err).toContain(text);
   expect(out + err).not.toContain(set.key.slice(0, 40));
-  const checked = await stack.belay(['apply', '-f', '-', '--dry-run'], out);
-  expect(checked.code, checked.err).toBe(0);
+  const checked = await stack.belay(['plan', '-f', '-'], out);
+  expect(checked.code, checked.out + checked.err).toBe(10);
+  expect(checked.out).toContain(set.member(2).host);
 });
 
 test('an unreachable set keeps its hosts from being locked, and deleting it needs no member', async () => {

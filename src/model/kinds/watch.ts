@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { type DeepReadonly, nameText } from '../fields.ts';
+import { nameText } from '../fields.ts';
 import { isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
 
 /** The keys of the Secret that `spec.watch.secretRef` names. */
@@ -21,7 +21,6 @@ export const watchSchema = z.strictObject({
       "Host names for maintenance locks, by a member's hostname or host:port. Defaults to the Host with that address, or else the hostname.",
     ),
 });
-export type WatchSpec = DeepReadonly<z.output<typeof watchSchema>>;
 
 export const isWatched = (database: { readonly spec?: unknown } | null | undefined): boolean =>
   isMap(mapAt(database, 'spec')['watch']);

@@ -61,6 +61,8 @@ export async function withExactVersion(
 ): Promise<VersionedDocument> {
   if (!isMap(document) || document['kind'] !== 'MongoDB' || !isMap(document['spec'])) return { document };
   if (isWatched(document)) return { document };
+  // The members and the version of a watched set are not Belay's.
+  if (isWatched(current)) return withExactVersion(deps, document, null);
   const spec = document['spec'];
   const request = requestOf(document, current);
   if (request === null) return { document };
@@ -98,7 +100,7 @@ const isUntried = ({ metadata, spec, status }: StoredObject): boolean =>
 /** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
 function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
   const recorded = textAt(stored, 'spec', 'version') ?? DEFAULT_SERIES;
-  const current = distributionOf(recorded) === undefined || isWatched(stored) ? undefined : recorded;
+  const current = distributionOf(recorded) === undefined ? undefined : recorded;
   const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
   const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
   if (typeof given !== 'string') return null;

@@ -5,6 +5,7 @@ import { equalValues } from '../../base/equal.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import type { Agents } from '../../channel/agents.ts';
 import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
@@ -29,6 +30,7 @@ const SCRAPE_CACHE: Millis = 5 * SECOND;
 
 interface Deps {
   readonly engine: Pick<Engine, 'informer' | 'leases'>;
+  readonly agents: Pick<Agents, 'host'>;
   readonly store: Store;
   readonly secrets: Secrets;
   readonly clock: Clock;
@@ -88,7 +90,7 @@ export class Watcher {
       timing,
       ...(observed.ok ? { observation: observed.value } : { observation: NOTHING, problem: observed.error }),
       before,
-      hostOf: (address, port) => this.#hostOf(spec, address, port),
+      hostOf: (address, port) => this.#hostOf(spec, before, address, port),
       holderOf: (member) => holderOf(memberKey(namespace, member)),
     });
     const at = clock.now();
@@ -126,11 +128,22 @@ export class Watcher {
     this.#entries.delete(uid);
   }
 
-  #hostOf({ watch }: ReplicaSetSpec, address: string, port: number): string {
+  /** Only its agent knows a Host's address. While that is away, the earlier match holds, or a lock would miss the member. */
+  #hostOf({ watch }: ReplicaSetSpec, before: MongoDBStatus | null, address: string, port: number): string {
+    const { agents, engine } = this.#deps;
     const given = textAt(watch?.hosts, hostPort(address, port)) ?? textAt(watch?.hosts, address);
-    const hasAddress = ({ status }: StoredObject): boolean =>
-      textAt(status, 'address')?.toLowerCase() === address.toLowerCase();
-    return given ?? this.#deps.engine.informer.all('Host').find(hasAddress)?.metadata.name ?? address;
+    if (given !== undefined) return given;
+    const earlier = before?.members.find(
+      (member) => member.host === address && member.port === port,
+    )?.hostName;
+    const hasAddress = ({ metadata: { name }, spec }: StoredObject): boolean => {
+      const known = agents.host(name)?.facts.address;
+      return (
+        [known, textAt(spec, 'address')].some((each) => each?.toLowerCase() === address.toLowerCase()) ||
+        (known === undefined && name === earlier)
+      );
+    };
+    return engine.informer.all('Host').find(hasAddress)?.metadata.name ?? address;
   }
 
   async #observe(object: StoredObject, fresh: boolean): Promise<Result<WatchObservation, string>> {

@@ -119,7 +119,8 @@ function statusRemedies(database: Database, failed?: MemberStatus): readonly Ale
       losesData,
     }));
   if (failed === undefined) return [describe(database)];
-  if (failed.external) return [describe(database, `Belay only watches ${failed.name}; check it on ${failed.host}`)];
+  if (failed.external)
+    return [describe(database, `Belay only watches ${failed.name}; check it on ${failed.host}`)];
   const description = `${hasCrashed(database, failed) ? `the agent restarts ${failed.name}; ` : ''}read its log for the cause`;
   const command = remedyCommand({ action: 'ReadLogs', member: failed.name, description }, scope(database));
   return [remedy(description, command), describe(database)];

@@ -45,7 +45,8 @@ export async function planDocument(
     kind: name.kind,
     namespace: name.namespace,
     name: name.name,
-    changes: current === null ? [] : changes,
+    // The defaults in the spec of a watched set do not describe it.
+    changes: current === null || isWatched(current) !== isWatched(object) ? [] : changes,
     warnings: applied.warnings,
   };
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;

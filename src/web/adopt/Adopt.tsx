@@ -135,6 +135,7 @@ export function Adopt(): ReactNode {
                 name={field}
                 label={FILES[field][0]}
                 description={FILES[field][1]}
+                placeholder="Choose a file"
                 clearable
                 clearButtonProps={{ 'aria-label': `Remove ${FILES[field][0]}` }}
                 value={input.files[field] ?? null}
