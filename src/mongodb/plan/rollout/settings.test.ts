@@ -97,7 +97,7 @@ test('a refused value reaches no other member, not even one that is down, and re
   set.crash(1, false);
   // A change in the cluster makes Belay ask the same member again.
   expect(set.toTheEnd()).toEqual([ALL[0], 'blocked SnapshotRejected']);
-  expect(set.change({ mongodConfig: {} }).toTheEnd()).toEqual(['converged']);
+  expect(set.change({ mongodConfig: {} }).pass()).toBe('converged');
   expect(set.state.retries).toEqual([]);
 });
 
