@@ -1,6 +1,5 @@
 /** Snapshots of a three-member replica set on S3, with real restic and PBM. The tests build on each other. */
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -17,7 +16,15 @@ import { Database } from '../support/database.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
 import { resticBuild } from '../support/restic.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
-import { applyPassword, ENCRYPTION, LOCKED_PASS, PASSWORD, suspendRestic } from '../support/snapshots.ts';
+import {
+  addBlobs,
+  applyPassword,
+  ENCRYPTION,
+  LOCKED_PASS,
+  lockedMembers,
+  PASSWORD,
+  suspendRestic,
+} from '../support/snapshots.ts';
 import { commandOf, freePorts, kill, LONG, ROOT, Stack } from '../support/stack.ts';
 
 vi.setConfig({ testTimeout: 2 * LONG, hookTimeout: 4 * LONG });
@@ -36,23 +43,13 @@ let backups: Backups;
 let base: string;
 let second: BackupStatus;
 
-const addBlobs = (count: number): Promise<unknown> =>
-  database.withClient((client) =>
-    client
-      .db('live')
-      .collection('blobs')
-      .insertMany(Array.from({ length: count }, () => ({ data: randomBytes(MIB / 2) }))),
-  );
-const lockedMembers = async (): Promise<number> =>
-  (await database.commandOnEach({ currentOp: 1, opid: null })).filter((reply) => reply['fsyncLock']).length;
-
 beforeAll(async () => {
   [s3, stack] = await Promise.all([startS3({ tls: true }), Stack.start({ env: await pbmEnvironment() })]);
   await applyPassword(stack);
   await applyS3Storage(stack, s3, 'main', ENCRYPTION);
   database = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3 });
   backups = new Backups(database);
-  await addBlobs(BLOBS);
+  await addBlobs(database, BLOBS);
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
@@ -73,7 +70,7 @@ test('with a snapshot schedule, the base of point-in-time recovery is a snapshot
 
 test('the member has a maintenance lock only under fsyncLock, and majority writes continue', async () => {
   const held = async (): Promise<string> => stack.run('maintenance', 'nodes', '-o', 'json');
-  await addBlobs(1);
+  await addBlobs(database, 1);
   await database.underWrites(async (writer) => {
     const created = stack.run('backup', 'create', 'orders', '--type', 'snapshot', '--name', 'second');
     const firstPass = await suspendRestic(stack, '--force');
@@ -81,7 +78,7 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
     kill(firstPass, 'SIGCONT');
     const lockedPass = await suspendRestic(stack, LOCKED_PASS);
     expect(await held()).toContain('fsyncLock for a snapshot');
-    expect(await lockedMembers()).toBe(1);
+    expect(await lockedMembers(database)).toBe(1);
     await writer.proceeds();
     expect(
       await backups.until('second', ({ message = '' }) => message.includes('under fsyncLock')),
@@ -92,9 +89,10 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
     expect(await created).toContain('Succeeded');
   });
   expect(await held()).not.toContain('for a snapshot');
-  expect(await lockedMembers()).toBe(0);
+  expect(await lockedMembers(database)).toBe(0);
   second = await backups.finished('second');
   const first = await backups.finished(base);
+  expect(await stack.run('backup', 'describe', 'second')).toMatch(/Under lock +\d/);
   expect(second.snapshot?.member).toBe(first.snapshot?.member);
   expect(second.snapshot?.addedBytes).toBeLessThan(first.snapshot?.addedBytes ?? 0);
 });
@@ -164,7 +162,10 @@ test('a kept snapshot outlives its database, and takes the repository with it ev
     query: { keepBackups: 'true' },
   });
   await stack.untilGone('orders');
-  await applyPassword(stack, 'another password');
+  await expect(
+    stack.server.api.request('DELETE', objectPath('secrets', 'default', 'snapshot-password')),
+  ).rejects.toThrow('holds the password of snapshot second');
+  expect(JSON.stringify(await applyPassword(stack, 'another password'))).toContain('replaces the password');
   expect((await backups.until('second', ({ problem }) => problem !== undefined)).problem).toEqual({
     reason: 'Damaged',
     message: expect.stringContaining('password'),

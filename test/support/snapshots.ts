@@ -1,7 +1,14 @@
 /** Helpers for tests of snapshots on real restic. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Fields } from './database.ts';
+import { runRestic } from '../../src/agent/restic/cli.ts';
+import { secret } from '../../src/base/secret.ts';
+import { MIB } from '../../src/base/units.ts';
+import type { MemberRow } from '../../src/cli/display/rows.ts';
+import type { PbmStorage } from '../../src/protocol/pbm.ts';
+import type { Database, Fields } from './database.ts';
+import { resticBuild } from './restic.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
 
 export const SNAPSHOT = { type: 'snapshot' };
@@ -54,3 +61,41 @@ export async function suspendRestic(
 
 /** Only the pass under fsyncLock has a parent. */
 export const LOCKED_PASS = '--parent=';
+
+export const lockedMembers = async (database: Database, filter: Partial<MemberRow> = {}): Promise<number> =>
+  (await database.commandOnEach({ currentOp: 1, opid: null }, filter)).filter((reply) => reply['fsyncLock'])
+    .length;
+
+/** Each is half a MiB that cannot be compressed. */
+export const addBlobs = (database: Database, count: number): Promise<unknown> =>
+  database.withClient((client) =>
+    client
+      .db('live')
+      .collection('blobs')
+      .insertMany(Array.from({ length: count }, () => ({ data: randomBytes(MIB / 2) }))),
+  );
+
+/** Shrinks the oplogs to their minimum of 990 MiB. */
+export const shrinkOplogs = (database: Database): Promise<unknown> =>
+  database.commandOnEach({ replSetResizeOplog: 1, size: 990 });
+
+/** Writes 10 MiB of oplog at a time, which take little room on disk. */
+export const fillOplog = (database: Database, done: () => Promise<boolean>): Promise<void> =>
+  database.withClient(async (client) => {
+    const filler = client.db('live').collection<{ _id: number; text: string }>('filler');
+    for (let n = 0; !(await done()); n++)
+      await filler.replaceOne({ _id: 0 }, { text: String(n % 10).repeat(10 * MIB) }, { upsert: true });
+  });
+
+/** Reads a whole repository. Throws unless it is intact. */
+export async function checkRepository(stack: Stack, storage: PbmStorage): Promise<void> {
+  const restic = {
+    build: await resticBuild(),
+    storage,
+    password: secret(PASSWORD),
+    workDirectory: `${stack.dir}-restic`,
+  };
+  await runRestic(restic, ['check', '--no-lock', '--read-data'], {
+    signal: AbortSignal.timeout(stack.patience),
+  }).finally(() => rmSync(restic.workDirectory, { recursive: true, force: true }));
+}

@@ -33,6 +33,8 @@ const PERMISSION_LIMIT: Millis = 3 * MINUTE;
 const REPLICATION_LIMIT: Millis = 5 * MINUTE;
 /** restic retries a failed upload for 15 minutes, which is too long for a locked member. */
 const STALL_LIMIT: Millis = 2 * MINUTE;
+/** Above the longest wait for the lock of the repository. */
+const FIRST_PASS_STALL_LIMIT: Millis = 45 * MINUTE;
 const SILENCE_LIMIT: Millis = 15 * SECOND;
 const STORAGE_LIMIT: Millis = MINUTE;
 const CLEANUP_LIMIT: Millis = 20 * SECOND;
@@ -187,13 +189,20 @@ class Snapshot {
 
   async #firstPass(restic: Restic, path: string): Promise<Pass> {
     const began = Date.now();
+    const stalled = new AbortController();
+    this.#progressAt = performance.now();
+    const timer = setInterval(() => {
+      if (performance.now() - this.#progressAt > FIRST_PASS_STALL_LIMIT)
+        stalled.abort(new Error(`the storage accepted no data for ${formatDuration(FIRST_PASS_STALL_LIMIT)}`));
+    }, MINUTE);
     const pass = await this.#pass(path, 'copying the files', async (args, onMessage) => {
       // mongod may delete files meanwhile.
       await runUnlocked(restic, [...args, '--force', `--tag=${FIRST_PASS}`], {
         ...this.#waitingRun,
+        signal: AbortSignal.any([this.#signal, stalled.signal]),
         onMessage,
       }).catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error));
-    });
+    }).finally(() => clearInterval(timer));
     await markChanged(path, began - TIME_RESOLUTION);
     return pass;
   }

@@ -10,8 +10,8 @@ import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } f
 import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
-import { prefersSnapshots, snapshotWait } from './snapshots.ts';
-import { backupState, withBackup } from './state.ts';
+import { isSnapshot, prefersSnapshots, snapshotWait } from './snapshots.ts';
+import { backupState, snapshotMember, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
 
 /** The first base backup and three replacements. */
@@ -128,6 +128,9 @@ function isBaseDue(input: PlannerInput, storage: string): boolean {
   // The backup would be inconsistent, and would use up an attempt.
   if (inventoryOf(input)?.resharding) return false;
   if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
-  if (unfinishedBackups(input).some((backup) => storageNameOf(input, backup) === storage)) return false;
+  // A snapshot that waits for a member does not stand in for the base.
+  const stuck = snapshotMember(input.state) === null && snapshotWait(input, storage) !== null;
+  const coming = unfinishedBackups(input).filter((backup) => !(stuck && isSnapshot(backup)));
+  if (coming.some((backup) => storageNameOf(input, backup) === storage)) return false;
   return (agentObstacle(input) ?? configObstacle(input, storage)) === null;
 }
