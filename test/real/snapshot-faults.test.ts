@@ -61,7 +61,9 @@ beforeAll(async () => {
 afterAll(() => stack?.stop());
 
 test('a snapshot needs a password, and on a single member the permission to interrupt', async () => {
-  await expect(stack.run('backup', 'create', 'shop', '--type', 'snapshot')).rejects.toThrow('spec.encryption.passwordSecretKeyRef');
+  await expect(stack.run('backup', 'create', 'shop', '--type', 'snapshot')).rejects.toThrow(
+    'spec.encryption.passwordSecretKeyRef',
+  );
   await applyPassword(stack);
   await applyStorage(ENCRYPTION);
   await expect(backups.take('refused', SNAPSHOT)).rejects.toThrow('interruption: Allowed');

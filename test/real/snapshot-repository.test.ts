@@ -1,6 +1,15 @@
 /** The repair of a repository, on real restic. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -11,7 +20,9 @@ import { MIB } from '../../src/base/units.ts';
 import { resticBuild } from '../support/restic.ts';
 import { LONG } from '../support/stack.ts';
 
-test('changed bytes are found by reading the data, and the next snapshot replaces them', { timeout: LONG }, async () => {
+test('changed bytes are found by reading the data, and the next snapshot replaces them', {
+  timeout: LONG,
+}, async () => {
   const root = mkdtempSync(path.join(tmpdir(), 'belay-restic-'));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const data = path.join(root, 'data');

@@ -193,7 +193,9 @@ class Snapshot {
     this.#progressAt = performance.now();
     const timer = setInterval(() => {
       if (performance.now() - this.#progressAt > FIRST_PASS_STALL_LIMIT)
-        stalled.abort(new Error(`the storage accepted no data for ${formatDuration(FIRST_PASS_STALL_LIMIT)}`));
+        stalled.abort(
+          new Error(`the storage accepted no data for ${formatDuration(FIRST_PASS_STALL_LIMIT)}`),
+        );
     }, MINUTE);
     const pass = await this.#pass(path, 'copying the files', async (args, onMessage) => {
       // mongod may delete files meanwhile.

@@ -23,7 +23,10 @@ const statusOf = (f: BackupFixture, name: string): Partial<BackupStatus> | undef
   backupStatuses(f.scene(), f.plan()).find((backup) => backup.name === name)?.status;
 
 function changeMember(f: BackupFixture, index: number, change: Partial<DesiredMember>): void {
-  f.desired = { ...f.desired, members: f.desired.members.map((m, i) => (i === index ? { ...m, ...change } : m)) };
+  f.desired = {
+    ...f.desired,
+    members: f.desired.members.map((m, i) => (i === index ? { ...m, ...change } : m)),
+  };
 }
 
 function disconnect(f: BackupFixture, index: number): void {
@@ -39,7 +42,14 @@ function report(f: BackupFixture, stage: SnapshotProgress['stage']): void {
 
 function addTaken(f: BackupFixture, name: string, index: number, spec = {}): void {
   f.add(name, 'Succeeded', { ...SNAPSHOT, ...spec });
-  const snapshot = { id: '', path: '', member: nameOf(f, index), restoredBytes: 0, addedBytes: 0, lockedMillis: 0 };
+  const snapshot = {
+    id: '',
+    path: '',
+    member: nameOf(f, index),
+    restoredBytes: 0,
+    addedBytes: 0,
+    lockedMillis: 0,
+  };
   f.backups = f.backups.map((b) => (b.name === name ? { ...b, status: { ...b.status, snapshot } } : b));
 }
 
@@ -97,7 +107,9 @@ describe('the maintenance lock', () => {
     expect([f.steps(), held()]).toEqual([[], []]);
     expect(statusOf(f, 's')?.progress).toEqual({ doneBytes: 1, totalBytes: 2 });
     report(f, 'awaitingLock');
-    const disruptions = f.perform().flatMap((step) => disruptionsOf(step, f.state, f.scene().observed, f.desired));
+    const disruptions = f
+      .perform()
+      .flatMap((step) => disruptionsOf(step, f.state, f.scene().observed, f.desired));
     expect(disruptions).toMatchObject([{ member: nameOf(f, 1) }]);
     report(f, 'locked');
     expect(held()).toEqual([nameOf(f, 1)]);
@@ -161,7 +173,10 @@ describe('the oplog', () => {
 
   test('is pruned up to the oldest kept snapshot, but not by an agent that does not know snapshots', () => {
     const f = new BackupFixture(SCHEDULED);
-    f.inventory = { ...f.inventory, pitr: { enabled: true, running: true, ranges: [{ start: 0, end: f.now + MINUTE }] } };
+    f.inventory = {
+      ...f.inventory,
+      pitr: { enabled: true, running: true, ranges: [{ start: 0, end: f.now + MINUTE }] },
+    };
     addTaken(f, 'kept', 1, { schedule: 'nightly' });
     const scene = f.scene();
     expect(oplogPruning(scene)).toEqual({ kind: 'deletePitr', olderThan: f.now, snapshot: true });
