@@ -11,7 +11,7 @@ import { ExternalSet, type ExternalSetOptions } from '../support/external/replic
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated } from '../support/namespaces.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
-import { backUp, contents, insert, restore } from '../support/restores.ts';
+import { backUp, contents, insert, restore, restoreDocument } from '../support/restores.ts';
 import type { Stack } from '../support/stack.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
@@ -30,25 +30,37 @@ async function start(options: ExternalSetOptions, spec: Fields = {}): Promise<Ad
   return orders;
 }
 
-async function adopt(orders: Adoption): Promise<void> {
+async function adopt(orders: Adoption, beforeFinish?: (orders: Adoption) => Promise<void>): Promise<void> {
   await orders.underOldWriter(async () => {
     const term = await orders.term();
     await orders.apply({});
     await orders.takenOver();
     expect(await orders.term()).toBe(term + 1);
+    await beforeFinish?.(orders);
     await stack.run('adopt', 'finish', 'orders', '--yes');
   });
   await Promise.all(set.members.map((member) => set.kill(member)));
   await stack.apply(user('orders'));
 }
 
-async function backUpAndRestore(orders: Adoption): Promise<void> {
+async function backUpWithSeed(orders: Adoption): Promise<void> {
   const directory = path.join(stack.dir, 'backups');
   mkdirSync(directory);
   await stack.apply(documentOf('BackupStorage', 'files', { type: 'Filesystem', path: directory }));
-  await orders.change({ backup: { storage: 'files' }, adoption: undefined });
+  await orders.change({ backup: { storage: 'files' } });
   await insert(orders, 'shop.orders', [1]);
   await backUp(orders, 'first');
+  const refused = [
+    restoreDocument(orders, 'early', { backup: 'first' }),
+    orders.document({ security: { tls: { mode: 'preferTLS' } } }),
+  ];
+  for (const document of refused)
+    expect(JSON.stringify(await stack.apply(document).catch((error) => error.problems))).toContain(
+      'belay adopt finish',
+    );
+}
+
+async function restoreBackup(orders: Adoption): Promise<void> {
   await insert(orders, 'shop.orders', [2]);
   await restore(orders, 'back', { backup: 'first' });
   expect((await contents(orders))['shop.orders']).toEqual([1]);
@@ -58,7 +70,7 @@ async function backUpAndRestore(orders: Adoption): Promise<void> {
   expect((await orders.commandOn(member, { connectionStatus: 1 }, login))['authInfo']).toMatchObject({
     authenticatedUserRoles: [{ role: 'readAnyDatabase' }],
   });
-  await orders.change({ backup: undefined });
+  await orders.change({ backup: undefined, adoption: undefined });
 }
 
 async function changeTlsAndUpgrade(orders: Adoption, mode: string, version: string): Promise<void> {
@@ -80,8 +92,8 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
 
   test('three data members on 6.0', async () => {
     const orders = await start({ version: MONGODB_6, members: onEachHost() });
-    await adopt(orders);
-    await backUpAndRestore(orders);
+    await adopt(orders, backUpWithSeed);
+    await restoreBackup(orders);
     await changeTlsAndUpgrade(orders, 'allowTLS', MONGODB_7);
   });
 
@@ -119,10 +131,10 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
     await stack.apply(
       secretOf('own-orders-cert', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': set.ca?.cert }),
     );
-    await adopt(orders);
+    await adopt(orders, backUpWithSeed);
     expect((await orders.replicaSetConfig()).members).toMatchObject([...tagged, delayed]);
     await orders.change({ members: 3, memberConfig: tagged });
-    await backUpAndRestore(orders);
+    await restoreBackup(orders);
     await changeTlsAndUpgrade(orders, 'requireTLS', MONGODB_8_3);
   });
 });

@@ -12,9 +12,19 @@ export function confirmedPart(part: FleetSpec, observation: Observation): FleetS
   const unsure = new Set(sets.flatMap(({ changing }) => changing));
   return {
     ...part,
-    nodes: part.nodes.map((node) => confirmedNode(node, observation.get(node.name), unsure.has(node.key))),
+    nodes: part.nodes.map((node) =>
+      confirmedNode(node, freshOf(node.name, observation), unsure.has(node.key)),
+    ),
     replicaSets: sets.map(({ set }) => set),
   };
+}
+
+/** An external member of an adoption, named `host:port`, is known only from the heartbeats of the others. */
+function freshOf(name: string, observation: Observation): FreshHealth | undefined {
+  if (observation.has(name) || !name.includes(':')) return observation.get(name);
+  const [live] = [...observation.values()].flatMap(({ replicaSet }) => replicaSet ?? []);
+  const member = live?.members.find((one) => one.name === name);
+  return member && { healthy: member.healthy, primary: member.primary === true };
 }
 
 function confirmedNode(node: NodeSpec, fresh: FreshHealth | undefined, unsure: boolean): NodeSpec {

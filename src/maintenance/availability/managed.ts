@@ -4,6 +4,7 @@ import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index
 import type { MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
 import { replicaSetKey } from '../../mongodb/plan/nameClash.ts';
 import { memberKey } from './admit.ts';
+import { withExternalMembers } from './adopted.ts';
 import type { FleetSpec, LimitSetSpec, NodeLimit, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';
 import { DEFAULT_LIMIT_PERCENT } from './limits.ts';
 
@@ -23,7 +24,8 @@ const WITHOUT_RUNTIME: ReadonlySet<string> = new Set(['planned', 'suspended']);
 const JOINED: ReadonlySet<string> = new Set(['active', 'reloading', 'upgrading']);
 
 /** `hostUp` says whether a host's agent is connected. The members of a disconnected host are unknown. */
-export function managedFleet(database: ManagedDatabase, hostUp: (host: string) => boolean): FleetSpec {
+export function managedFleet(stored: ManagedDatabase, hostUp: (host: string) => boolean): FleetSpec {
+  const database = { ...stored, status: withExternalMembers(stored.status) };
   const { namespace, name, status } = database;
   const members = (status?.members ?? []).filter(hasRuntime);
   const cluster = `${namespace}/${name}`;

@@ -23,6 +23,7 @@ import {
   type StepDownRequest,
 } from '../plan/index.ts';
 import { preflightsNeeded } from '../plan/rollout/preflight.ts';
+import { externalLocks } from './adoption/locks.ts';
 import { observeAdoption } from './adoption/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
 import { isDeclaredLost } from './lostHosts.ts';
@@ -159,12 +160,16 @@ function stepDownsOf({ gate }: ObserveDeps, { desired, state }: Cluster): readon
 }
 
 /** The members locked by a user's maintenance task. */
-function maintenanceOf({ gate }: ObserveDeps, { desired, state }: Cluster): readonly InMaintenance[] {
+function maintenanceOf(
+  { gate, informer }: ObserveDeps,
+  { desired, state }: Cluster,
+): readonly InMaintenance[] {
   if (gate === undefined) return [];
-  return state.members.flatMap(({ name }) => {
+  const managed = state.members.flatMap(({ name }) => {
     const holder = gate.holderOf(memberKey(desired.namespace, name));
     return holder === null ? [] : [{ member: name, ...holder }];
   });
+  return [...managed, ...externalLocks(gate, informer, { desired, state })];
 }
 
 /** No event signals an approaching expiry, so the inputs include the days left once renewal is due. */

@@ -131,7 +131,7 @@ export function settingsOf({
 /** The member may get its vote before an observation shows it. Availability checks must account for that. */
 function getsVote(member: MemberState, plan: Plan): boolean {
   const votes = (step: Step): boolean =>
-    step.kind === 'reconfig' &&
+    (step.kind === 'reconfig' || step.kind === 'changeMembers') &&
     step.config.members.some((row) => row.host === memberHost(member) && row.votes === 1);
   return member.voteSent === true || (plan.act?.steps.some(votes) ?? false);
 }

@@ -136,3 +136,27 @@ test.each([1, 4, 5, 7])('a new host is lost after %i changes of the configuratio
   await run.declareLost(name);
   await expectFinished(run, 3);
 });
+
+test('locks are judged by the votes of old and new members, and the takeover respects them', async () => {
+  const run = await new AdoptionRun(5).setUp(plain(3));
+  await run.adopt({ members: 3 });
+  const newVotes = (): number =>
+    run.members.filter(({ host, votes }) => host[0] === 'h' && votes === 1).length;
+  await run.until(() => newVotes() === 1);
+  await run.change({ paused: true });
+  await run.idle(MINUTE);
+  const hostOf = (votes: number): string =>
+    run.members.find((m) => m.host[0] === 'h' && m.votes === votes)?.host.slice(0, 2) ?? '';
+  const old = run.members.find(
+    ({ host, votes }) => host[0] === 'o' && votes === 1 && host !== run.primary?.host,
+  );
+  const oldHost = old?.host.split(':')[0] ?? '';
+  expect(await run.lock(hostOf(1))).toBe(true);
+  expect(await run.lock(oldHost)).toBe(false);
+  await run.unlock(hostOf(1));
+  expect(await run.lock(oldHost)).toBe(true);
+  expect(await run.lock(hostOf(1))).toBe(false);
+  run.old.find(({ host }) => host === old?.host)?.kill();
+  await run.change({ paused: false });
+  await expectFinished(run, 3);
+});

@@ -1,10 +1,12 @@
 /** The production engine adopts a simulated replica set under a majority writer. The checks read the servers. */
+
 import { NO_TERM, type ReplicaSetConfig, voters } from '../../../simulator/src/member/config.ts';
 import { secret } from '../../../src/base/secret.ts';
-import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { namedSecret } from '../../../src/mongodb/effects/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
+import { taskOf } from '../../support/maintenance/tasks.ts';
 import { DataFolder } from '../data.ts';
 import { drawRates } from '../faults.ts';
 import type { Machine } from '../machine.ts';
@@ -206,6 +208,31 @@ export class AdoptionRun {
   startFaults(): void {
     this.#faulty = true;
     this.world.planes[0]?.kill('before the adoption');
+  }
+
+  /** Asks for a strong lock on a host, and says whether it was granted. A refused task is dropped. */
+  async lock(host: string): Promise<boolean> {
+    const gate = this.world.planes[0]?.gate;
+    const action = { type: 'lock', scope: { kind: 'host', host }, duration: HOUR } as const;
+    let granted: boolean | undefined;
+    void gate?.create(taskOf(host, [[action]]), undefined).then(async () => {
+      const held = gate.hostHolderOf(host) !== null;
+      if (!held) await gate.drop(host);
+      granted = held;
+    });
+    this.world.timeline.promised = true;
+    await this.until(() => granted !== undefined);
+    return granted === true;
+  }
+
+  async unlock(host: string): Promise<void> {
+    void this.world.planes[0]?.gate?.drop(host);
+    await this.idle(20 * SECOND);
+  }
+
+  change(fields: Fields): Promise<unknown> {
+    const spec = { ...(clusterNamed(this.world, 'orders')?.spec as Fields), ...fields };
+    return this.world.people.update(DATABASE, { spec });
   }
 
   atStage(stage: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** What keeps a takeover from starting or continuing, each with its fix. */
-import { formatBytes } from '../../../base/units.ts';
+import { formatBytes, MIB } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import { isLoopback } from '../../../model/network.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
@@ -15,6 +15,8 @@ import { externalRows, fingerprintOf, isDown, type SharedSet } from './sharedSet
 
 /** Initial sync also needs room for index builds and the oplog. */
 const SPACE_MARGIN = 1.2;
+/** The journal files that mongod preallocates. */
+const JOURNAL_BYTES = 300 * MIB;
 
 export const ABORT: Remedy = { action: 'AbortAdoption', description: 'give the replica set back' };
 export const RESOLVE_NAMES = 'make the name resolve there, in DNS or /etc/hosts';
@@ -219,7 +221,7 @@ export function joinObstacle(
       `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
       manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
     );
-  const needed = (input.state.adoption?.dataBytes ?? 0) * SPACE_MARGIN;
+  const needed = (input.state.adoption?.dataBytes ?? 0) * SPACE_MARGIN + JOURNAL_BYTES;
   if (facts?.volume && facts.volume.freeBytes < needed)
     return blocked(
       'DiskFull',

@@ -46,9 +46,10 @@ export function nextVoteChange(set: SharedSet, direction: Direction): Reconfigur
   const arriving = pending
     .filter(canVote)
     .sort((a, b) => Number(a.arbiterOnly ?? 0) - Number(b.arbiterOnly ?? 0));
+  const usefulness = (row: ConfigMember): number => (isUp(set, row.host) ? (row.arbiterOnly ? 1 : 2) : 0);
   const leaving = votersOf(outgoing)
     .filter(({ host }) => host !== set.primary)
-    .sort((a, b) => Number(b.arbiterOnly ?? 0) - Number(a.arbiterOnly ?? 0));
+    .sort((a, b) => usefulness(a) - usefulness(b));
   const down = leaving.filter(({ host }) => isDown(set, host)).map((row) => demotion(set, row));
   const working = ready ? leaving.map((row) => demotion(set, row)) : [];
   const promotions = arriving.map((row) => promotion(set, row));

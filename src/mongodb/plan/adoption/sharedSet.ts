@@ -67,7 +67,7 @@ export function isUp(set: SharedSet, host: string): boolean {
   const member = set.managed.get(host);
   const view = member && findView(set, member.name);
   if (view && (isStopping(view) || isAboutToRestart(view, set.state))) return false;
-  if (member && holderOf(set.observed, member.name) !== null) return false;
+  if (holderOf(set.observed, nameOf(set, host)) !== null) return false;
   const [row, state] = [rowOf(set, host), set.reports.get(host)?.state];
   if (host === set.primary) return true;
   if (row === undefined || isDown(set, host)) return false;

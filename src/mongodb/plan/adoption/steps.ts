@@ -1,11 +1,14 @@
 import { equalValues } from '../../../base/equal.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
+import type { Cluster } from '../cluster.ts';
 import { type GuardInput, type Refusal, refuse } from '../guard.ts';
-import { views } from '../interpret.ts';
+import { latestConfigOf, views } from '../interpret.ts';
+import { holderOf } from '../maintenanceLocks.ts';
 import { type Model, updateDatabases, withObserved, withSetConfig } from '../preview/model.ts';
 import { healthyPeer } from '../preview/recovery.ts';
 import { withReplicaSet } from '../state.ts';
 import {
+  type Disruption,
   NO_CONFLICTS,
   NO_IMPACT,
   NO_STATE_UPDATES,
@@ -17,14 +20,22 @@ import {
 } from '../stepDefinition.ts';
 import { memberHost } from '../topology.ts';
 import type { State } from '../types.ts';
-import { availabilityWith, fingerprintOf, heartbeatOf, rowOf, sharedSetOf } from './sharedSet.ts';
+import {
+  availabilityWith,
+  fingerprintOf,
+  heartbeatOf,
+  isDown,
+  nameOf,
+  rowOf,
+  sharedSetOf,
+  votersOf,
+} from './sharedSet.ts';
 import { isAdoptionAt, withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState, AdoptionStep } from './types.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-/** The steps check availability themselves, because the maintenance service knows only the managed members. */
 const COMMON = {
   target: replicaSetTarget,
   guard: guardPlanned,
@@ -61,15 +72,39 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
       const sent = new Set([...(state.adoption?.sent ?? []), fingerprintOf(step.config.members)]);
       return withChangeSent(state, step, { sent: [...sent] });
     },
+    disruptions: ({ config }, cluster) => {
+      const [before, after] = [sharedSetOf(cluster)?.config, config].map((one) =>
+        votersOf(one?.members ?? []),
+      );
+      const leaving = before?.filter(({ host }) => !after?.some((row) => row.host === host)) ?? [];
+      return leaving.flatMap(({ host }) => lockOn(cluster, host, 'removal of its vote'));
+    },
     predict: (model, { config }) => predictSet(model, { config }),
     describe: ({ copies }) => ({ impact: NO_IMPACT, copies }),
   },
   movePrimary: {
     ...COMMON,
+    disruptions: ({ primary }, cluster) =>
+      lockOn(cluster, primary, 'step-down (writes pause for an election)'),
     predict: (model) => predictSet(model, { primary: successor(model) }),
     describe: () => ({ impact: 'writes pause for an election' }),
   },
 };
+
+/**
+ * The lock keeps maintenance tasks from counting on the member. It is forced, because the member does not stop: the
+ * planner has checked the configuration after the step, which two voters or an arbiter would never get a lock for.
+ */
+function lockOn(cluster: Cluster, host: string, why: string): readonly Disruption[] {
+  const set = sharedSetOf(cluster);
+  if (set === null || isDown(set, host) || !isAdoptionAt(cluster.state, 'Moving', 'Aborting')) return [];
+  // A member that a task has locked may give up its vote.
+  if (holderOf(cluster.observed, nameOf(set, host)) !== null) return [];
+  // The maintenance service learns of an external member from the managed ones.
+  const all = views(cluster.state, cluster.observed);
+  const listed = all[0] && latestConfigOf(all[0], all)?.members.some((row) => row.host === host);
+  return listed || set.managed.has(host) ? [{ member: nameOf(set, host), why, mode: 'force' }] : [];
+}
 
 /** From the first change on, the replica set counts as initiated, and a deletion has to give it back. */
 const withChangeSent = (state: State, { replicaSet }: AdoptionStep, change: Partial<AdoptionState>): State =>
