@@ -1,7 +1,6 @@
 /** The contract for jobs that recover data from a snapshot and the saved oplog. They run beside the member, also while it is down. */
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { ReplSetConfig } from './facts.ts';
 import type { PbmStorage } from './pbm.ts';
 
 export interface RecoverySource {
@@ -20,8 +19,8 @@ export interface RecoverySource {
 
 /** Members that are prepared with equal seeds form a replica set without initial sync. */
 export interface ReplicaSetSeed {
-  /** Extended JSON, with `settings.replicaSetId`. */
-  readonly config: ReplSetConfig;
+  /** The replica set configuration in Extended JSON, with `settings.replicaSetId`. */
+  readonly config: Readonly<Record<string, unknown>>;
   readonly term: number;
   /** The time of the only oplog entry, unless the data is newer. */
   readonly at: Millis;

@@ -29,6 +29,10 @@ const moments = {} as Record<'snapshot' | 'middle' | 'unfinished' | 'last', Mome
 async function momentOfUnfinishedWork(): Promise<Moment> {
   const db = client.db('bulk');
   await db.collection('indexed').insertMany(range(100).map((n) => ({ n })));
+  // Replay must not give this index the collation of its collection.
+  const collated = await db.createCollection('collated', { collation: { locale: 'fr', strength: 1 } });
+  await collated.insertMany([{ name: 'a' }, { name: 'A' }]);
+  await collated.createIndex({ name: 1 }, { unique: true, collation: { locale: 'simple' } });
   await db.collection('large').insertOne({}, { writeConcern: { w: 3 } });
   const { state } = await workload.moment();
   const locked = await source.member({ state: 'SECONDARY' });

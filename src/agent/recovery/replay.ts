@@ -17,12 +17,26 @@ const MARKER = 'belay.replayed';
 /** The largest size that mongod accepts, so that it truncates no entry. */
 const UNLIMITED_MB = 1024 ** 3;
 
-const RECOVERY = {
-  recoverFromOplogAsStandalone: true,
-  takeUnstableCheckpointOnShutdown: true,
-  // Keeps no history of the replayed writes in the cache.
-  startupRecoveryForRestore: true,
+/**
+ * Recovery runs on a replica set member that is not in its own configuration, whose only host is a socket that does not
+ * exist. `recoverFromOplogAsStandalone` would give a replayed index without a collation the collation of its collection.
+ */
+const RECOVERY_CONFIG = {
+  _id: 'recovery',
+  version: 1,
+  protocolVersion: 1,
+  members: [{ _id: 0, host: './absent.sock' }],
 };
+
+const RECOVERY = {
+  replicaSet: RECOVERY_CONFIG._id,
+  parameters: {
+    takeUnstableCheckpointOnShutdown: true,
+    // Keeps no history of the replayed writes in the cache.
+    startupRecoveryForRestore: true,
+  },
+};
+const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 
 interface Target {
   readonly source: RecoverySource;
@@ -89,6 +103,8 @@ async function appendOplog(
   await local
     .collection('replset.oplogTruncateAfterPoint')
     .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
+  await local.collection('system.replset').deleteMany({});
+  await local.collection<typeof RECOVERY_CONFIG>('system.replset').insertOne(RECOVERY_CONFIG);
   return { last, written };
 }
 
@@ -118,9 +134,7 @@ export async function withRecoveredData<T>(
 ): Promise<T> {
   await restoreFiles(context, target.source);
   context.progress('oplog');
-  const recovered = await withMongod(context, { allowDocumentsGreaterThanMaxUserSize: true }, (client) =>
-    appendOplog(context, target, client),
-  );
+  const recovered = await withMongod(context, APPEND, (client) => appendOplog(context, target, client));
   context.progress('replay');
   // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
   await withMongod(context, RECOVERY, async () => {});

@@ -1,4 +1,4 @@
-/** A standalone mongod on the restored files. It listens only on a Unix socket in the job's private directory. */
+/** A temporary mongod on the restored files. It listens only on a Unix socket in the job's private directory. */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -41,17 +41,22 @@ const PARAMETERS = {
   replBatchLimitBytes: 16 * MIB,
 };
 
-type Parameters = Readonly<Record<string, boolean>>;
+interface Mode {
+  /** Absent for a standalone. */
+  readonly replicaSet?: string;
+  readonly parameters?: Readonly<Record<string, boolean>>;
+}
 
 export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
 
-function configOf({ options }: RecoveryContext, parameters: Parameters): unknown {
+function configOf({ options }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
   const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
   return {
     ...nestConfig({ ...Object.fromEntries(kept), [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25 }),
     net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
+    ...(replicaSet && { replication: { replSetName: replicaSet } }),
     setParameter: { ...PARAMETERS, ...parameters },
   };
 }
@@ -96,13 +101,13 @@ function exitFailure(log: string, status: number | string | null): RecoveryFailu
 /** Runs `work` once startup has finished, and shuts down cleanly. The process has ended when this returns or throws. */
 export async function withMongod<T>(
   context: RecoveryContext,
-  parameters: Parameters,
+  mode: Mode,
   work: (client: MongoClient) => Promise<T>,
 ): Promise<T> {
   const { directory, signal } = context;
   signal.throwIfAborted();
   const log = join(directory, 'mongod.log');
-  writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, parameters)), { mode: PRIVATE });
+  writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, mode)), { mode: PRIVATE });
   const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=KILL', '--'] : [];
   const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
   const output = openSync(log, 'w', PRIVATE);
