@@ -79,13 +79,13 @@ beforeAll(async () => {
     kubernetes: { project, groups: [{ replicaSet: 'orders', processes }] },
   });
   await startPods();
-  await mark('a');
-  await create('Backup', 'first', { mongodbResourceRef, type: 'snapshot' });
-  await until('Backup', 'first', { state: 'Succeeded' });
 });
 afterAll(() => site.close());
 
 test('all pods are seeded from the snapshot', async () => {
+  await mark('a');
+  await create('Backup', 'first', { mongodbResourceRef, type: 'snapshot' });
+  await until('Backup', 'first', { state: 'Succeeded' });
   expect(await mark('b')).toEqual(['a', 'b']);
   await restore('back');
   expect(await mark('c')).toEqual(['a', 'c']);
