@@ -17,12 +17,8 @@ import { killChild } from '../test/support/hosts.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
 import { restore } from '../test/support/restores.ts';
-import {
-  nextBackup,
-  processesWith,
-  snapshotPolicy,
-  startWithPassword,
-} from '../test/support/snapshotRestores.ts';
+import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
+import { resticProcesses } from '../test/support/snapshots.ts';
 import { kill, lineOf } from '../test/support/stack.ts';
 import { MajorityWriter } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, measured, rssBytes, say, until } from './lib.ts';
@@ -189,7 +185,7 @@ async function withPbm(database: Database, orders: Orders): Promise<number> {
     database.login('backup'),
   ]);
   await Promise.all([stack.server.process, ...stack.agents.values()].map(killChild));
-  for (const pid of [...stack.pbmAgents(), ...processesWith(stack, 'backup')]) kill(pid);
+  for (const pid of [...stack.pbmAgents(), ...resticProcesses(stack, 'backup')]) kill(pid);
   for (const member of members)
     if ((await database.commandOn(member, { currentOp: 1, op: 'none' }, admin))['fsyncLock'])
       await database.commandOn(member, { fsyncUnlock: 1 }, admin);

@@ -6,7 +6,8 @@ import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
 import { contents, insert, range, restore, timeBetweenMarks, untilRestore } from '../support/restores.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
-import { ENCRYPTION, nextBackup, passwordSecret, snapshotPolicy } from '../support/snapshotRestores.ts';
+import { nextBackup, snapshotPolicy } from '../support/snapshotRestores.ts';
+import { applyPassword, ENCRYPTION } from '../support/snapshots.ts';
 import { Stack } from '../support/stack.ts';
 
 const AT_TIME = { 'shop.orders': range(100), 'shop.marks': [1] };
@@ -24,7 +25,7 @@ async function install(): Promise<void> {
 beforeAll(async () => {
   s3 = await startS3();
   await install();
-  await stack.apply(passwordSecret());
+  await applyPassword(stack);
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 1,
@@ -80,8 +81,8 @@ test('a new installation recovers it with only the bucket and the password', asy
     'the backups are imported',
   );
   const clone = ['restore', 'clone', 'orders', 'copy', '--members', '1', '--time', time];
-  expect((await stack.belay(clone)).err).toContain('Secret default/snapshots');
-  await stack.apply(passwordSecret());
+  expect((await stack.belay(clone)).err).toContain('Secret default/snapshot-password');
+  await applyPassword(stack);
   await stack.run(...clone);
   expect(await contents(new Database(stack, 'copy', {}))).toEqual(AT_TIME);
 });

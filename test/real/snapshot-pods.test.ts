@@ -1,6 +1,6 @@
 /** Snapshot restores of three members in pods, without Kubernetes. The tests build on each other. */
 import { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Secret } from '../../src/base/secret.ts';
 import { type MongoDBStatus, validate } from '../../src/model/index.ts';
 import { namedSecret, systemPasswordSecret } from '../../src/mongodb/effects/names.ts';
@@ -10,7 +10,7 @@ import { freePort } from '../support/engine/freePort.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
 import { PodSite, type TestPod } from '../support/pods.ts';
-import { ENCRYPTION, PASSWORD } from '../support/snapshotRestores.ts';
+import { ENCRYPTION, PASSWORD } from '../support/snapshots.ts';
 
 const WAIT = { timeout: 200_000, interval: 200 };
 const HOSTS = ['127.0.0.24', '127.0.0.25', '127.0.0.26'];
@@ -59,10 +59,10 @@ async function restore(name: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  for (const [name, value] of Object.entries(await pbmEnvironment())) vi.stubEnv(name, value);
+  site.backupEnvironment = await pbmEnvironment();
   await site.start();
   project = await site.addProject('orders');
-  await plane().secrets.put(namedSecret('default', 'snapshots', 'password'), new Secret(PASSWORD));
+  await plane().secrets.put(namedSecret('default', 'snapshot-password', 'password'), new Secret(PASSWORD));
   await create('BackupStorage', 'disk', {
     type: 'Filesystem',
     path: `${site.directory}/backups`,

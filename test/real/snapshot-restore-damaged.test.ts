@@ -6,12 +6,8 @@ import { Database } from '../support/database.ts';
 import { killHost, startHost } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../support/restores.ts';
-import {
-  initialSyncs,
-  processesWith,
-  snapshotPolicy,
-  startWithPassword,
-} from '../support/snapshotRestores.ts';
+import { initialSyncs, snapshotPolicy, startWithPassword } from '../support/snapshotRestores.ts';
+import { resticProcesses } from '../support/snapshots.ts';
 import type { Stack } from '../support/stack.ts';
 
 const HOSTS = ['db1', 'db2', 'db3'];
@@ -39,7 +35,7 @@ test('one host is dead and another dies while it prepares; both join later', asy
   await insert(db, 'shop.orders', [100]);
   await killHost(stack, 'db3');
   await stack.apply(restoreDocument(db, 'alone', { backup: 'first' }));
-  await stack.until(() => processesWith(stack, 'restore').length > 0, 'restic runs');
+  await stack.until(() => resticProcesses(stack, 'restore').length > 0, 'restic runs');
   await killHost(stack, 'db2');
   expect(await untilRestore(stack, 'alone')).toMatchObject({
     state: 'Succeeded',

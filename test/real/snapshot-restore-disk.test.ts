@@ -8,7 +8,8 @@ import { Database } from '../support/database.ts';
 import { killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { contents, insert, range } from '../support/restores.ts';
-import { passwordSecret, snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import { snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import { applyPassword } from '../support/snapshots.ts';
 
 test.skipIf(process.getuid?.() !== 0)(
   'it is refused, and with discard deletes the data only after reading the snapshot',
@@ -43,10 +44,10 @@ test.skipIf(process.getuid?.() !== 0)(
     await expect
       .poll(async () => (await restore('--plan')).err, { timeout: stack.patience })
       .toMatch(/needs about .*\(--previous-data discard/);
-    await stack.apply(passwordSecret('wrong'));
+    await applyPassword(stack, 'wrong');
     expect((await restore('--previous-data', 'discard', '--yes')).out).toContain('no data was changed');
     expect(await contents(db)).toEqual({ 'shop.orders': range(101) });
-    await stack.apply(passwordSecret());
+    await applyPassword(stack);
     expect(await restore('--previous-data', 'discard', '--yes')).toMatchObject({ code: 0 });
     await db.ready();
     expect(await contents(db)).toEqual({ 'shop.orders': range(100) });

@@ -6,13 +6,8 @@ import { Database } from '../support/database.ts';
 import { crashControlPlane, killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { contents, insert, range, restoreDocument, untilRestore } from '../support/restores.ts';
-import {
-  passwordSecret,
-  processesWith,
-  snapshotPolicy,
-  spareDirectories,
-  startWithPassword,
-} from '../support/snapshotRestores.ts';
+import { snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import { applyPassword, resticProcesses } from '../support/snapshots.ts';
 import { kill, type Stack } from '../support/stack.ts';
 
 const CURRENT = { 'shop.orders': range(101) };
@@ -39,7 +34,7 @@ const spare = () => expect.poll(() => spareDirectories(stack), { timeout: stack.
 
 /** Waits until restic restores files, and stops it there. */
 async function stopRestic(except?: number): Promise<number> {
-  const find = (): number | undefined => processesWith(stack, 'restore').find((pid) => pid !== except);
+  const find = (): number | undefined => resticProcesses(stack, 'restore').find((pid) => pid !== except);
   await expect.poll(find, { timeout: stack.patience, interval: 20 }).toBeDefined();
   const pid = find() as number;
   kill(pid, 'SIGSTOP');
@@ -57,7 +52,7 @@ async function expectUntouched(work: () => Promise<unknown>): Promise<void> {
 
 test('a missing password is refused, and a wrong one fails before the data is touched', () =>
   expectUntouched(async () => {
-    await stack.apply(passwordSecret('wrong'));
+    await applyPassword(stack, 'wrong');
     await request('wrong');
     expect(await untilRestore(stack, 'wrong')).toMatchObject({
       state: 'Failed',
@@ -72,7 +67,7 @@ test('a missing password is refused, and a wrong one fails before the data is to
     const missing = await stack.belay(['restore', 'create', 'orders', '--backup', 'first', '--yes']);
     expect(missing.err).toContain('Secret default/none');
     await stack.apply({ ...document, spec });
-    await stack.apply(passwordSecret());
+    await applyPassword(stack);
   }));
 
 test('a damaged pack fails before the data is touched', () =>
@@ -98,7 +93,7 @@ test('deleting the Restore cancels its preparation', () =>
     await untilRestore(stack, 'cancelled', ({ stage }) => stage === 'prepareData');
     await stack.run('delete', 'restore', 'cancelled', '--yes');
     kill(restic, 'SIGCONT');
-    await stack.until(() => processesWith(stack, 'restore').length === 0, 'restic has ended');
+    await stack.until(() => resticProcesses(stack, 'restore').length === 0, 'restic has ended');
   }));
 
 test('prepared data that does not start is rolled back', async () => {
@@ -135,7 +130,7 @@ test('a restore survives the death of restic, the agent and the control plane', 
   expect(await untilRestore(stack, 'survivor')).toMatchObject({ state: 'Succeeded' });
   await db.ready();
   expect(await contents(db)).toEqual({ 'shop.orders': range(100) });
-  expect(processesWith(stack, 'restore')).toEqual([]);
+  expect(resticProcesses(stack, 'restore')).toEqual([]);
   await stack.run('restore', 'undo', 'survivor', '--previous-data', 'discard', '--yes');
   await expectUntouched(async () => {});
 });

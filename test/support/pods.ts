@@ -3,6 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vi } from 'vitest';
+import { pbmInstaller } from '../../src/agent/install/pbm.ts';
+import { resticInstaller } from '../../src/agent/install/restic.ts';
 import { runPodAgent } from '../../src/agent/pod/podAgent.ts';
 import { createProject, newAgentKey } from '../../src/server/opsmanager/projects.ts';
 import { type RunningServer, startServer } from '../../src/server/start.ts';
@@ -27,6 +29,8 @@ export class PodSite {
   readonly #pods = new Set<TestPod>();
   #ports: readonly [number, number] | undefined;
   server!: RunningServer;
+  /** The variables with which the pods find PBM and restic. Without them, pods take no backups. */
+  backupEnvironment: Record<string, string> | undefined;
 
   /** Also restarts a closed server, on the same ports. */
   async start(): Promise<void> {
@@ -71,6 +75,10 @@ export class PodSite {
       probes: { host: '127.0.0.1', port },
       binDir: MONGODB_DIR,
       bindIp: [hostname],
+      ...(this.backupEnvironment && {
+        pbmInstaller: pbmInstaller({ installSources: 'mirror' }, this.backupEnvironment),
+        resticInstaller: resticInstaller({ installSources: 'mirror' }, this.backupEnvironment),
+      }),
       log,
     });
     const pod: TestPod = {

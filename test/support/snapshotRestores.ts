@@ -1,19 +1,10 @@
 /** Storages with a password, and observations of snapshot restores. */
-import { globSync, readdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { Backups, documentOf } from './backups.ts';
 import type { Database, Fields } from './database.ts';
 import { pbmEnvironment } from './pbm.ts';
-import { commandOf, Stack } from './stack.ts';
-
-export const PASSWORD = 'correct horse battery staple';
-export const ENCRYPTION = { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } };
-
-export const passwordSecret = (password = PASSWORD): Fields => ({
-  apiVersion: 'v1',
-  kind: 'Secret',
-  metadata: { name: 'snapshots' },
-  stringData: { password },
-});
+import { applyPassword, ENCRYPTION } from './snapshots.ts';
+import { Stack } from './stack.ts';
 
 /** With a snapshot schedule, base backups are snapshots too. It is due once in four years. */
 export const snapshotPolicy = (storage: string, pitr: boolean): Fields => ({
@@ -27,7 +18,7 @@ export const snapshotPolicy = (storage: string, pitr: boolean): Fields => ({
 /** The BackupStorage is a directory named `disk`. */
 export async function startWithPassword(agents: readonly string[] = ['local']): Promise<Stack> {
   const stack = await Stack.start({ agents, env: await pbmEnvironment() });
-  await stack.apply(passwordSecret());
+  await applyPassword(stack);
   await stack.apply(
     documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),
   );
@@ -47,15 +38,6 @@ export const initialSyncs = async (db: Database): Promise<readonly number[]> =>
   (await db.commandOnEach({ serverStatus: 1 })).map(({ metrics }) =>
     Number(metrics.repl.initialSync.completed),
   );
-
-/** The stack's processes with this argument that work in one of its directories. */
-export const processesWith = (stack: Stack, argument: string): readonly number[] =>
-  readdirSync('/proc')
-    .map(Number)
-    .filter((pid) => {
-      const command = Number.isInteger(pid) ? commandOf(pid) : [];
-      return command.includes(argument) && command.some((arg) => arg.includes(`${stack.dir}/`));
-    });
 
 /** Data directories that are not in use, including unfinished ones. */
 export const spareDirectories = (stack: Stack): readonly string[] =>
