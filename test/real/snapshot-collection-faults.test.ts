@@ -8,12 +8,8 @@ import { Database } from '../support/database.ts';
 import { killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { range, restoreDocument, untilRestore } from '../support/restores.ts';
-import {
-  passwordSecret,
-  snapshotPolicy,
-  spareDirectories,
-  startWithPassword,
-} from '../support/snapshotRestores.ts';
+import { snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
+import { applyPassword } from '../support/snapshots.ts';
 import { kill, type Stack } from '../support/stack.ts';
 
 const COUNT = 4_000;
@@ -77,10 +73,10 @@ afterEach(async () => {
 });
 
 test('a wrong password and a damaged pack are reported', async () => {
-  await stack.apply(passwordSecret('another password'));
+  await applyPassword(stack, 'another password');
   await request('locked');
   expect((await untilRestore(stack, 'locked')).message).toContain('password does not open');
-  await stack.apply(passwordSecret());
+  await applyPassword(stack);
 
   const packs = globSync(`${stack.dir}/backups/**/restic/data/*/*`);
   const [pack = ''] = packs.sort((a, b) => statSync(b).size - statSync(a).size);
