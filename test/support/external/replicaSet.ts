@@ -118,7 +118,7 @@ export class ExternalSet {
     const { namespace, hostname = namespace ?? 'localhost' } = options;
     const { auth = true, tlsMode, version = MONGODB_8, args = [] } = this.#options;
     const port = await freePort();
-    const directory = path.join(this.dir, String(this.members.length));
+    const directory = path.join(this.dir, String(port));
     const file = (name: string): string => path.join(directory, name);
     mkdirSync(file('data'), { recursive: true });
     const command = [
@@ -184,6 +184,14 @@ export class ExternalSet {
     });
     if (child.exitCode !== null)
       throw new Error(`${member.host} exited with ${child.exitCode}:\n${this.log(member).slice(-3000)}`);
+  }
+
+  /** Starts a process with an empty data directory, which is not in the configuration. */
+  async startSpare(): Promise<ExternalMember> {
+    const member = await this.#prepare({});
+    this.members.push(member);
+    await this.startMember(member);
+    return member;
   }
 
   kill(member: ExternalMember): Promise<void> {
