@@ -322,6 +322,7 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
 test('the commands for a forced lock, a new host and a remedy work as copied', {
   timeout: LONG,
 }, async () => {
+  await page.goto('/hosts');
   // With a one-member database on it, the host gets another answer.
   await stack.run('delete', 'mongodb', 'orders', '--yes');
   await stack.untilGone('orders');

@@ -17,7 +17,7 @@ export const DESTINATION_KIND = 'NotificationDestination';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 
-export interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
+interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
   /** A new name for each URL, so that the object and its URL change together. */
   readonly urlSecret: string;
 }
