@@ -87,7 +87,9 @@ test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command 
   expect(readFileSync('docs/tasks/status.md', 'utf8')).toContain(`\`${action}\``);
 });
 
-test.each(Object.keys(DATA_RISK).filter((action) => action !== 'Manual' && action !== 'AddHost'))(
+const NOT_ON_KUBERNETES = ['Manual', 'AddHost', 'AbortAdoption', 'ResumeAdoption'];
+
+test.each(Object.keys(DATA_RISK).filter((action) => !NOT_ON_KUBERNETES.includes(action)))(
   'on Kubernetes, the remedy %s runs only kubectl, in its namespace, and creates valid resources',
   (action) => {
     const fields = {
