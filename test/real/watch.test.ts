@@ -12,7 +12,8 @@ import { ExternalSet, MONITOR } from '../support/external/replicaSet.ts';
 import { PATIENCE, Stack } from '../support/stack.ts';
 
 const WAIT = { timeout: PATIENCE, interval: 200 };
-const HOSTS = ['127.0.0.31', '127.0.0.32', '127.0.0.33'] as const;
+/** The first member has the address of the Host `local`. */
+const HOSTS = ['local', '127.0.0.32', '127.0.0.33'] as const;
 const READS =
   /^(hello|is[mM]aster|sasl\w+|buildInfo|endSessions|get(Parameter|DefaultRWConcern|Log|CmdLineOpts)|listDatabases|collStats|replSetGet\w+|currentOp|serverStatus|find|aggregate)$/;
 let stack: Stack;
@@ -26,7 +27,7 @@ beforeAll(async () => {
       tlsMode: 'requireTLS',
       args: ['--slowms', '250', '--setParameter', 'oplogFetcherUsesExhaust=true'],
       members: [
-        { hostname: HOSTS[0], config: { _id: 7, priority: 2 } },
+        { config: { _id: 7, priority: 2 } },
         { hostname: HOSTS[1], config: { _id: 3, tags: { zone: 'b' } } },
         { hostname: HOSTS[2], config: { _id: 9, arbiterOnly: true } },
       ],

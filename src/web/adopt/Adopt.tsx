@@ -135,7 +135,7 @@ export function Adopt(): ReactNode {
                 name={field}
                 label={FILES[field][0]}
                 description={FILES[field][1]}
-                placeholder="Choose a file"
+                placeholder={<span className="muted">Choose a file</span>}
                 clearable
                 clearButtonProps={{ 'aria-label': `Remove ${FILES[field][0]}` }}
                 value={input.files[field] ?? null}
