@@ -90,7 +90,7 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
         <Stat label="Steps">{steps.length}</Stat>
       )}
       <Stat label="Restarts">{steps.filter(isRestart).length}</Stat>
-      <Stat label="Elections">{count('stepDown')}</Stat>
+      <Stat label="Elections">{count('stepDown') + count('switchover')}</Stat>
       {count('deleteVolume') > 0 && (
         <Stat label="Volumes deleted" tone="bad">
           {count('deleteVolume')}
