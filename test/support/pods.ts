@@ -76,8 +76,8 @@ export class PodSite {
       binDir: MONGODB_DIR,
       bindIp: [hostname],
       ...(this.backupEnvironment && {
-        pbmInstaller: pbmInstaller({ installSources: 'mirror' }, this.backupEnvironment),
-        resticInstaller: resticInstaller({ installSources: 'mirror' }, this.backupEnvironment),
+        pbmInstaller: pbmInstaller({ installSources: 'none' }, this.backupEnvironment),
+        resticInstaller: resticInstaller({ installSources: 'none' }, this.backupEnvironment),
       }),
       log,
     });
