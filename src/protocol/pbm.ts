@@ -2,6 +2,9 @@
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { SnapshotJob, SnapshotMetadata, SnapshotProgress } from './snapshot.ts';
+import type { PbmStorage } from './storage.ts';
+
+export type { PbmStorage };
 
 /** Versioned separately from the member's config. A change never restarts mongod. */
 export interface PbmGoal {
@@ -25,27 +28,6 @@ interface PbmLogin {
   readonly db: string;
   readonly password: Secret<string>;
 }
-
-/** `prefix` and `path` are complete: they include the database's own directory. */
-export type PbmStorage =
-  | { readonly type: 'filesystem'; readonly path: string }
-  | {
-      readonly type: 's3';
-      readonly bucket: string;
-      readonly region: string;
-      readonly prefix: string;
-      readonly endpointUrl?: string;
-      readonly forcePathStyle: boolean;
-      readonly client?: 'minio';
-      readonly insecureSkipTLSVerify?: boolean;
-      readonly caPem?: string;
-      /** Absent: the identity of the host. */
-      readonly credentials?: {
-        readonly accessKeyId: Secret<string>;
-        readonly secretAccessKey: Secret<string>;
-      };
-      readonly serverSideEncryption?: { readonly algorithm: string; readonly kmsKeyId?: string };
-    };
 
 /** Work that the agent journals and then runs in the background, one job at a time per member. */
 export type PbmJob =

@@ -3,8 +3,8 @@
  * `restic/` is the repository and `NAME.snapshot.json` is the `SnapshotMetadata` of each successful snapshot.
  */
 import type { Secret } from '../base/secret.ts';
-import { type Bytes, HOUR, type Millis, SECOND } from '../base/units.ts';
-import type { PbmBackup, PbmStorage } from './pbm.ts';
+import { type Bytes, HOUR, type Millis } from '../base/units.ts';
+import type { PbmStorage } from './storage.ts';
 
 /** The longest time for which a member stays under `fsyncLock`. */
 export const SNAPSHOT_LOCK_LIMIT: Millis = 2 * HOUR;
@@ -75,18 +75,3 @@ export interface SnapshotProgress {
 }
 
 export const isSnapshotName = (name: string): boolean => name.startsWith('snapshot-');
-
-/** A snapshot in the form in which all backups are listed. */
-export const snapshotBackup = (snapshot: SnapshotMetadata): PbmBackup => ({
-  name: snapshot.name,
-  type: 'snapshot',
-  state: 'succeeded',
-  sizeBytes: snapshot.addedBytes,
-  startedAt: snapshot.startedAt,
-  finishedAt: snapshot.finishedAt,
-  restoreTo: snapshot.lastWrite.seconds * SECOND,
-  mongodbVersion: snapshot.mongodbVersion,
-  fcv: snapshot.fcv,
-  replicaSets: [{ name: snapshot.replicaSet, configServer: false }],
-  snapshot,
-});

@@ -1,5 +1,8 @@
 /** The file `NAME.snapshot.json`, beside the repository. */
+
+import { SECOND } from '../../base/units.ts';
 import { snapshotMetadata } from '../../channel/snapshot.ts';
+import type { PbmBackup } from '../../protocol/pbm.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { readParsed } from '../storage/layout.ts';
@@ -15,3 +18,18 @@ export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise
 
 export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
   files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
+
+/** A snapshot in the form in which all backups are listed. */
+export const snapshotBackup = (snapshot: SnapshotMetadata): PbmBackup => ({
+  name: snapshot.name,
+  type: 'snapshot',
+  state: 'succeeded',
+  sizeBytes: snapshot.addedBytes,
+  startedAt: snapshot.startedAt,
+  finishedAt: snapshot.finishedAt,
+  restoreTo: snapshot.lastWrite.seconds * SECOND,
+  mongodbVersion: snapshot.mongodbVersion,
+  fcv: snapshot.fcv,
+  replicaSets: [{ name: snapshot.replicaSet, configServer: false }],
+  snapshot,
+});

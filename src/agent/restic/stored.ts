@@ -4,12 +4,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { type PbmBackup, storageLocation } from '../../protocol/pbm.ts';
-import { type SnapshotRepository, snapshotBackup } from '../../protocol/snapshot.ts';
+import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../clock.ts';
 import type { ResticBuild } from '../install/restic.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { REPOSITORY, type Restic } from './cli.ts';
-import { readSnapshotMetadata, SNAPSHOT_FILE, snapshotFile } from './metadata.ts';
+import { readSnapshotMetadata, SNAPSHOT_FILE, snapshotBackup, snapshotFile } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
 
 const CHECK_LIMIT: Millis = HOUR;

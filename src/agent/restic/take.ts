@@ -13,7 +13,6 @@ import {
   type SnapshotJob,
   type SnapshotMetadata,
   type SnapshotProgress,
-  snapshotBackup,
 } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../clock.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
@@ -21,7 +20,7 @@ import type { StorageFiles } from '../storage/files.ts';
 import { openStorage } from '../storage/run.ts';
 import { REPOSITORY, type Restic, type ResticMessage, runRestic } from './cli.ts';
 import { LockWatch, needOf, primaryIn } from './lockWatch.ts';
-import { readSnapshotMetadata, writeSnapshotMetadata } from './metadata.ts';
+import { readSnapshotMetadata, snapshotBackup, writeSnapshotMetadata } from './metadata.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from './repository.ts';
 import { type Position, SnapshotServer } from './server.ts';
 import { WRONG_PASSWORD } from './stored.ts';

@@ -422,6 +422,13 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
     credentials: { accessKeyId: 'a', secretAccessKey: 'b' },
   });
   expect(storage.spec.credentialsSecretRef.name).toMatch(/^storage-/);
+  const encrypted = { ...spec, encryption: { passwordSecretKeyRef: { name: 'native', key: 'other' } } };
+  expect((await om.send('PUT', `${storages}/encrypted`, { spec: encrypted })).status).toBe(400);
+  const { name, key } = (await om.call('PUT', `${storages}/encrypted`, { spec: encrypted, password: 'p' }))
+    .spec.encryption.passwordSecretKeyRef;
+  expect([name, key]).toEqual([expect.stringMatching(/^storage-/), 'password']);
+  expect((await rest('GET', `/namespaces/backups/secrets/${name}`)).spec.keys).toEqual([key]);
+  await om.call('DELETE', `${storages}/encrypted`);
   await om.call('PATCH', settings, {
     statusName: 'STARTED',
     excludedNamespaces: [],
