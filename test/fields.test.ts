@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
+import type { Informer } from '../src/engine/informer.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import {
   healthUntil,
@@ -26,8 +27,8 @@ import type { Restore } from '../src/model/kinds/backup.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
 import { databaseKeyOf } from '../src/mongodb/effects/backup/objects.ts';
-import { folderOf, keySecretsOf } from '../src/mongodb/effects/backup/storages.ts';
-import { cloneSpec, restoreRequest } from '../src/mongodb/effects/restore/objects.ts';
+import { folderOf, keySecretsOf, passwordSecretOf } from '../src/mongodb/effects/backup/storages.ts';
+import { cloneSpec, observeRestores, restoreRequest } from '../src/mongodb/effects/restore/objects.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
@@ -302,6 +303,7 @@ const SUBJECTS: readonly Subject[] = [
       bucket: 'backups',
       credentialsSecretRef: { name: 'keys' },
       serverSideEncryption: { algorithm: 'aws:kms' },
+      encryption: { passwordSecretKeyRef: { name: 'password' } },
     },
     variants: [{ type: 'Filesystem', path: '/mnt/backups' }],
     effect: (storage) => [
@@ -310,6 +312,7 @@ const SUBJECTS: readonly Subject[] = [
         'db',
       ),
       keySecretsOf(storage),
+      passwordSecretOf(storage),
     ],
   },
   {
@@ -323,9 +326,9 @@ const SUBJECTS: readonly Subject[] = [
     title: 'Restore',
     kind: 'Restore',
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
-    effect: ({ metadata, spec }) => [
-      restoreTarget(metadata.namespace, spec as Restore['spec']),
-      restoreRequest(metadata, spec as Restore['spec'], null),
+    effect: (restore) => [
+      restoreTarget(restore.metadata.namespace, restore.spec as Restore['spec']),
+      observeRestores({ get: () => null } as unknown as Informer, restore, [restore]),
     ],
   },
   {
