@@ -43,7 +43,7 @@ export const storage = union<PbmStorage, 'type'>('type', {
   }),
 });
 
-export const snapshotRepository: z.ZodType<SnapshotRepository> = object({ storage, password: secretText });
+const snapshotRepository: z.ZodType<SnapshotRepository> = object({ storage, password: secretText });
 const snapshots = object({ password: secretText.exactOptional() }).exactOptional();
 
 export const pbmJob = union<PbmJob>('kind', {
