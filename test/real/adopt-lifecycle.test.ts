@@ -1,11 +1,14 @@
 /** Adopts other versions and topologies, and then manages them like any database. */
+
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterEach, beforeAll, expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { documentOf } from '../support/backups.ts';
 import { makeCertificate } from '../support/certificates.ts';
 import type { Fields } from '../support/database.ts';
 import { user } from '../support/documents.ts';
+import { adopt as discover } from '../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../support/external/adoption.ts';
 import { ExternalSet, type ExternalSetOptions } from '../support/external/replicaSet.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../support/mongodb.ts';
@@ -91,7 +94,9 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
   afterEach(() => Promise.all([stack?.stop(), set?.stop()]));
 
   test('three data members on 6.0', async () => {
-    const orders = await start({ version: MONGODB_6, members: onEachHost() });
+    await start({ version: MONGODB_6, members: onEachHost() });
+    const { out } = await discover(stack, set.uri(null), 'orders', '--keyfile', set.keyFile);
+    const orders = new Adoption(stack, set, parse(out).spec);
     await adopt(orders, backUpWithSeed);
     await restoreBackup(orders);
     await changeTlsAndUpgrade(orders, 'allowTLS', MONGODB_7);

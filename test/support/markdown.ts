@@ -120,6 +120,8 @@ export function usageProblem(text: string, program: Command): string | null {
     const name = words.shift() as string;
     if (/^[A-Z]+$/.test(name)) return null;
     const found = command.commands.find((c) => c.name() === name);
+    if (found === undefined && command.registeredArguments.length > 0)
+      return argumentProblem(command, [name, ...words]);
     if (found === undefined) return `there is no ${command.name()} ${name}`;
     command = found;
   }

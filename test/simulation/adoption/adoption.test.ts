@@ -77,35 +77,43 @@ test.each(Object.entries(TOPOLOGIES))(
   },
 );
 
-test.each(SEEDS)('crashes, lost messages and dying members at any step: seed %i', async (seed) => {
-  const rng = makeRng(seed);
-  const [old, members] = rng.pick(Object.values(TOPOLOGIES));
-  const run = await new AdoptionRun(seed).setUp(old);
-  const original = run.members;
-  const ending = rng.pick(['finish', 'abort', 'delete', 'resume'] as const);
-  const [dieAt, endAt] = [rng.below(20), rng.below(25)];
-  const past = (count: number) => (): boolean =>
-    run.steps.filter(isChange).length >= count || run.status?.adoption?.stage === 'AwaitingFinish';
-  run.startFaults();
-  await run.adopt({ members });
-  await run.until(past(Math.min(dieAt, endAt)));
-  const victim = rng.pick([...run.world.listening.values()]);
-  victim.kill();
-  // Agents restart their own members. A replica set of three or more data members can do without an old one.
-  const index = run.old.indexOf(victim);
-  const spare = old.filter((m) => !('arbiterOnly' in m)).length >= 3 && rng.chance(0.5);
-  if (index >= 0 && !spare) run.world.timeline.after(rng.below(90 * SECOND), () => run.startOld(index));
-  await run.until(past(endAt));
-  if (ending === 'abort' || ending === 'resume') await run.operate('AbortAdoption');
-  if (ending === 'abort') await run.atStage('Aborted');
-  if (ending === 'resume') {
-    await run.until(() => /Abort/.test(run.status?.adoption?.stage ?? ''));
-    await run.operate('ResumeAdoption');
-    await run.until(() => /Aborted|AwaitingFinish/.test(run.status?.adoption?.stage ?? ''));
-  }
-  if (ending === 'delete' || run.status?.adoption?.stage === 'Aborted') await expectGivenBack(run, original);
-  else await expectFinished(run, members);
-});
+/** 36 resumes an abort that has dropped the system users. */
+test.each([...new Set([...SEEDS, 36])])(
+  'crashes, lost messages and dying members at any step: seed %i',
+  async (seed) => {
+    const rng = makeRng(seed);
+    const [old, members] = rng.pick(Object.values(TOPOLOGIES));
+    const run = await new AdoptionRun(seed).setUp(old);
+    const original = run.members;
+    const ending = rng.pick(['finish', 'abort', 'delete', 'resume'] as const);
+    const [dieAt, endAt] = [rng.below(20), rng.below(25)];
+    const past = (count: number) => (): boolean =>
+      run.steps.filter(isChange).length >= count || run.status?.adoption?.stage === 'AwaitingFinish';
+    run.startFaults();
+    await run.adopt({ members });
+    await run.until(past(Math.min(dieAt, endAt)));
+    const victim = rng.pick([...run.world.listening.values()]);
+    victim.kill();
+    // Agents restart their own members. A replica set of three or more data members can do without an old one.
+    const index = run.old.indexOf(victim);
+    const redundant = old.filter((m) => !('arbiterOnly' in m)).length >= 3;
+    const spare = redundant && rng.chance(0.5);
+    if (index >= 0 && !spare) run.world.timeline.after(rng.below(90 * SECOND), () => run.startOld(index));
+    await run.until(past(endAt));
+    // An abort is refused while the old members would have no majority.
+    if (!redundant) await run.until(() => run.old.every(({ phase }) => phase === 'listening'));
+    if (ending === 'abort' || ending === 'resume') await run.operate('AbortAdoption');
+    if (ending === 'abort') await run.atStage('Aborted');
+    if (ending === 'resume') {
+      await run.until(() => /Abort/.test(run.status?.adoption?.stage ?? ''));
+      await run.operate('ResumeAdoption');
+      await run.until(() => /Aborted|AwaitingFinish/.test(run.status?.adoption?.stage ?? ''));
+    }
+    if (ending === 'delete' || run.status?.adoption?.stage === 'Aborted')
+      await expectGivenBack(run, original);
+    else await expectFinished(run, members);
+  },
+);
 
 test('the secondary beside an arbiter is dead from the start', async () => {
   const run = await new AdoptionRun(2).setUp([{ priority: 2 }, {}, ARBITER]);

@@ -1,4 +1,5 @@
 /** What keeps a takeover from starting or continuing, each with its fix. */
+import { splitHostPort } from '../../../base/address.ts';
 import { formatBytes, MIB } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import { isLoopback } from '../../../model/network.ts';
@@ -213,7 +214,8 @@ export function joinObstacle(
   { member, facts }: MemberView,
   { host }: ConfigMember,
 ): Decision | null {
-  const isLocal = (address: string): boolean => isLoopback(address.replace(/^\[|\]?:\d+$/g, ''));
+  const isLocal = (address: string): boolean =>
+    address.startsWith('127.') || isLoopback(splitHostPort(address).address);
   if (isLocal(host) !== isLocal(set.primary))
     return blocked(
       'MembersUnreachable',

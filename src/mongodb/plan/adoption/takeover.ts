@@ -79,7 +79,8 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
   const direction = { incoming, outgoing, votes, ready };
   // The first vote moves when every new member has the data. After that, a failure must not stop the others.
   const begun = votersOf(set.config.members).some(({ host }) => set.managed.has(host));
-  const move = begun || ready ? moveVotes(input, set, direction, begun) : null;
+  // An abort that was resumed may have dropped the users.
+  const move = begun || ready ? (addUsers(input, set) ?? moveVotes(input, set, direction, begun)) : null;
   if (move !== null) return move;
   if (!ready) return addMember(input, set, incoming);
   if (!isSettled(set, direction)) return stuck(input, set);
@@ -116,16 +117,15 @@ function addMember(input: PlannerInput, set: SharedSet, incoming: readonly Confi
     );
   const [obstacle] = views.flatMap((view, i) => joinObstacle(input, set, view, missing[i] ?? next) ?? []);
   if (obstacle !== undefined) return obstacle;
-  if (set.state.adoption?.users !== 'created')
-    return run(
-      input,
-      set,
-      { kind: 'addSystemUsers' },
-      'create the system users; existing users are not changed',
-    );
-  const copies = set.state.adoption.dataBytes;
-  return reconfigure(input, set, joining(set, { ...next, secondaryDelaySecs: 0 }), copies ? { copies } : {});
+  const copies = set.state.adoption?.dataBytes;
+  const join = joining(set, { ...next, secondaryDelaySecs: 0 });
+  return addUsers(input, set) ?? reconfigure(input, set, join, copies ? { copies } : {});
 }
+
+const addUsers = (input: PlannerInput, set: SharedSet): Decision | null =>
+  set.state.adoption?.users === 'created'
+    ? null
+    : run(input, set, { kind: 'addSystemUsers' }, 'create the system users; existing users are not changed');
 
 /** Heartbeat errors that waiting does not solve. */
 const MISCONFIGURED = /find address|HostNotFound|not found|SSL|certificate|Authentication failed/i;
