@@ -89,6 +89,8 @@ export async function planOperation(
   const seen = detailedPreview(asked, desired, state, now);
   const over = seen.state.ended.find((e) => e.uid === request.uid);
   const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
+  // An abort ends in the block AdoptionAborted, which is its goal.
+  const aborted = operation.spec.type === 'AbortAdoption' && over?.state === 'Succeeded';
   const waits: DetailedPreview['waits'] =
     why === '' ? seen.waits : [{ on: 'OperationInProgress', detail: why }, ...seen.waits];
   return {
@@ -103,9 +105,9 @@ export async function planOperation(
     ...(await annotatePlan(deps, cluster, state, {
       ...seen,
       waits,
-      refusals: why === '' ? seen.refusals : [],
+      refusals: why === '' && !aborted ? seen.refusals : [],
     })),
-    converges: over?.state === 'Succeeded' && seen.converges,
+    converges: over?.state === 'Succeeded' && (seen.converges || aborted),
   };
 }
 

@@ -30,7 +30,7 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
   if (adoption === undefined || adoption.stage === 'Finished') return null;
   const { stage, externalMembers, clients } = adoption;
   const start = (type: string, title: string) => () => setJob({ title, kind: 'Operation', spec: { type } });
-  const paused = remedies.some(({ command }) => command?.includes('adopt resume'));
+  const paused = remedies.some(({ action }) => action === 'ResumeAdoption');
   const actions = (
     <>
       {(paused || stage === 'Aborting') && (
