@@ -80,14 +80,22 @@ test("an application's operation is killed and audited, and replication is refus
   expect(listed.trimEnd().split('\n').slice(1)).toEqual([expect.stringContaining(op.id)]);
   expect(listed).not.toContain('CANARY');
 
-  const fetcher = await untilCurrentOp(
-    db,
-    ({ namespace, user }) => namespace === 'local.oplog.rs' && user === '__system@local',
-  );
-  expect(fetcher.internal).toBe(true);
-  // Unlike a fetch of the oplog, this operation keeps its id.
-  const applier = await untilCurrentOp(db, ({ operation }) => operation.startsWith('NoopWriter'));
-  expect((await stack.belay(['kill-op', 'orders', applier.id])).err).toContain('cannot be killed');
+  let fetcher = op;
+  // Each fetch of the oplog is a new operation, and may end before the request arrives.
+  await stack.until(async () => {
+    fetcher = await untilCurrentOp(
+      db,
+      ({ namespace, user }) => namespace === 'local.oplog.rs' && user === '__system@local',
+    );
+    const outcome = await stack.server.api
+      .request('POST', routeOf(db, `current-ops/${fetcher.id}/kill`))
+      .then(
+        () => 'killed',
+        ({ code }) => code,
+      );
+    expect(['Refused', 'NotFound']).toContain(outcome);
+    return outcome === 'Refused';
+  }, 'a refusal to kill replication');
   const ofOtherProcess = op.id.replace(/\w+$/, '000000');
   expect((await stack.belay(['kill-op', 'orders', ofOtherProcess])).err).toContain('no longer running');
 
@@ -95,7 +103,7 @@ test("an application's operation is killed and audited, and replication is refus
   expect(await ended).toBe('Interrupted');
   const audit = (await stack.run('audit', '-o', 'wide')).split('\n');
   expect(audit.find((line) => line.includes(op.id))).toMatch(/killOp.*find on shop\.jobs by app@admin/);
-  expect(audit.find((line) => line.includes(applier.id))).toContain('denial');
+  expect(audit.find((line) => line.includes(fetcher.id))).toContain('denial');
 });
 
 test('logs are read by time, as JSON or as readable lines', async () => {

@@ -117,7 +117,10 @@ export async function currentOps(context: Context, name: string, all: boolean): 
   warn(context, report.missing, 'operations');
   const format = structured(context);
   if (format !== null) return terminal.out(await asText(report, format));
-  if (report.operations.length === 0) return terminal.err('no operations of applications are running');
+  if (report.operations.length === 0)
+    return terminal.err(
+      `no operations of applications are running${report.missing.length > 0 ? ' on the members that answered' : ''}`,
+    );
   const wide = context.output === 'wide';
   const rows = report.operations.map((op) =>
     [

@@ -194,6 +194,10 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
   );
 }
 
+/** The log is anchored at its end, so an entry that opens pushes its own summary upwards. */
+const revealSummary = (attributes: HTMLElement | null): void =>
+  attributes?.previousElementSibling?.scrollIntoView({ block: 'nearest' });
+
 const Line = memo(({ text }: { text: string }): ReactNode => {
   const [open, setOpen] = useState(false);
   const entry = readableEntry(text);
@@ -204,7 +208,7 @@ const Line = memo(({ text }: { text: string }): ReactNode => {
       <summary>
         {time.slice(5)} {severity} <span className="component">{component}</span> <b>{message}</b> {details}
       </summary>
-      {open && <pre>{attributeLines(text) || 'No attributes.'}</pre>}
+      {open && <pre ref={revealSummary}>{attributeLines(text) || 'No attributes.'}</pre>}
     </details>
   );
 });

@@ -191,7 +191,12 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
               rows={operations}
               rowKey={({ id }) => id}
               pageSize={5}
-              empty={<div className="muted">No operations of applications are running.</div>}
+              empty={
+                <div className="muted">
+                  No operations of applications are running
+                  {missing.length > 0 && ' on the members that answered'}.
+                </div>
+              }
               columns={{
                 Operation: (op) => <Shape of={op} />,
                 Member: ({ member }) => <span className="member-name">{member}</span>,
