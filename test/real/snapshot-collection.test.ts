@@ -70,7 +70,9 @@ const only = (state: RecordedState, namespace: string): RecordedState =>
 test('the copy has the documents, options and indexes of that time, and the database keeps running', async () => {
   const { pid } = await db.command({ serverStatus: 1 });
   const restore = command('shop.orders', 'shop.orders_old');
-  expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepareCopy.*copyCollection/s);
+  expect((await stack.belay([...restore, '--plan'])).out).toMatch(
+    /into a temporary directory.*new collection shop.orders_old/s,
+  );
   await db.underWrites(() => stack.run(...restore, '--name', 'back'));
   expect((await untilRestore(stack, 'back')).message).toMatch(
     /101 documents .*index at_1 had expireAfterSeconds/,

@@ -28,7 +28,7 @@ export interface CopyRecord {
   readonly uuid?: string;
 }
 
-export interface CopyTarget {
+interface CopyTarget {
   readonly config: () => MemberGoalConfig | null;
   readonly record: () => CopyRecord;
   readonly save: (record: CopyRecord) => void;

@@ -36,7 +36,7 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
   indexes: 'building the indexes',
 };
 
-export interface RecoveryOptions {
+interface RecoveryOptions {
   readonly serviceId: string;
   /** For the reports, in the service's directory. */
   readonly directory: string;

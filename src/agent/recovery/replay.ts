@@ -43,7 +43,7 @@ interface Target {
   readonly time?: Millis;
 }
 
-export interface Recovered {
+interface Recovered {
   /** The last entry of the source that the data contains. */
   readonly last: Cursor;
   /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
