@@ -51,7 +51,7 @@ async function runJob(name: string): Promise<void> {
   await button(name).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('Nothing has changed yet').waitFor();
-  expect(await dialog.innerText()).not.toContain('Apply it anyway');
+  expect(await dialog.textContent()).not.toContain('Apply it anyway');
   const confirmation = dialog.getByLabel('Type orders to confirm');
   if (await confirmation.isVisible()) await confirmation.fill('orders');
   await dialog.getByRole('button', { name: 'Apply plan' }).click();
