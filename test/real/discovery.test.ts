@@ -93,7 +93,7 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
     await expect
       .poll(async () => (await set.states())[second.host], { timeout: stack.patience })
       .not.toBe('SECONDARY');
-    expect(await blockers(set.uri(null), '--keyfile', set.keyFile)).toEqual(['MemberDown']);
+    expect(await blockers(set.uri(null), '--keyfile', set.keyFile)).toEqual([]);
     const watched = await adopt(stack, set.uri(MONITOR), 'orders', '--watch');
     await stack.apply(parse(watched.out));
     await stack.untilPhase('orders', 'Degraded');

@@ -5,6 +5,7 @@ import { resolveVersion } from '../../../model/catalog.ts';
 import { textAt } from '../../../model/paths.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../model/series.ts';
 import type { Finding } from '../../../protocol/discovery.ts';
+import { majority } from '../availability/check.ts';
 import { secretNames, tlsModeOf } from './document.ts';
 import {
   blocker,
@@ -78,10 +79,23 @@ function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[
   const peer = survey.reference.peers.find((each) => each.host === host);
   if (peer === undefined)
     return [warning(code, message, 'it is not a member; remove it from connection strings')];
-  // Watching is useful while a member is down.
   if (peer.healthy) return [blocker(code, `${message}, although the other members reach it`, fix)];
-  const down = survey.watch ? warning : blocker;
-  return [down('MemberDown', `${host} is down`, 'start it, or remove it with rs.remove()')];
+  const down = `${host} is down`;
+  const repair = 'start it, or remove it with rs.remove()';
+  if (survey.watch) return [warning('MemberDown', down, repair)];
+  return takesMajorityWrites(survey)
+    ? [warning('MemberDown', down, 'none is needed, because the adoption replaces it')]
+    : [blocker('MemberDown', `${down}, and the others cannot acknowledge majority writes`, repair)];
+}
+
+/** A takeover begins with such writes. Arbiters raise the majority, but not above the data-bearing voters. */
+function takesMajorityWrites({ reference: { config }, servers }: Survey): boolean {
+  const voters = config.members.filter(({ votes }) => votes === 1);
+  const bearing = voters.filter(({ arbiterOnly }) => !arbiterOnly);
+  const prompt = bearing.filter(
+    (row) => !row.secondaryDelaySecs && !servers.some(({ host, failure }) => host === row.host && failure),
+  );
+  return prompt.length >= Math.min(majority(voters.length), bearing.length);
 }
 
 /** Applies to watching too. */

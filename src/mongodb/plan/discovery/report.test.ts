@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GIB } from '../../../base/units.ts';
-import type { ConfigMember } from '../../../protocol/facts.ts';
+import type { ConfigMember, PeerFacts } from '../../../protocol/facts.ts';
 import { discoveryReport } from './report.ts';
 import type { DiscoveryInput, MemberDetails } from './types.ts';
 
@@ -15,9 +15,11 @@ interface Case {
   readonly rows?: readonly Partial<ConfigMember>[];
   readonly details?: (index: number) => Partial<MemberDetails>;
   readonly input?: Partial<DiscoveryInput>;
+  /** The index of a member that is down. */
+  readonly down?: number;
 }
 
-function report({ rows = [{}, {}, {}], details, input }: Case): ReturnType<typeof discoveryReport> {
+function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType<typeof discoveryReport> {
   const members = rows.map(
     (row, _id): ConfigMember => ({ _id, host: `old${_id}:27017`, votes: 1, priority: 1, ...row }),
   );
@@ -28,10 +30,10 @@ function report({ rows = [{}, {}, {}], details, input }: Case): ReturnType<typeo
     me: host,
     primary: i === 0,
     keyRejected: false,
-    failure: null,
+    failure: i === down ? { cause: 'refused' as const, message: 'connection refused' } : null,
     details: {
       config: { _id: 'rs0', version: 1, members },
-      peers: [],
+      peers: members.map((row, j) => ({ host: row.host, healthy: j !== down }) as PeerFacts),
       options: new Map([['security.keyFile', '/etc/key']]),
       parameters: PARAMETERS,
       version: '8.0.23',
@@ -91,6 +93,17 @@ test.each<[number, Partial<ConfigMember>[]]>([
   const { document, findings } = report({ rows });
   expect(document).toMatchObject({ spec: { members } });
   expect(findings.filter(({ level }) => level === 'blocker')).toEqual([]);
+});
+
+test.each<[string, Partial<ConfigMember>[]]>([
+  ['warning', [{}, {}, {}]],
+  ['warning', [{}, { votes: 0, priority: 0 }]],
+  ['warning', [{}, { arbiterOnly: true, priority: 0 }, {}]],
+  ['blocker', [{}, {}, { arbiterOnly: true, priority: 0 }]],
+  ['blocker', [{}, {}, { hidden: true, priority: 0, secondaryDelaySecs: 3600 }]],
+])('a second member that is down is a %s in %j', (level, rows) => {
+  const { findings } = report({ rows, down: 1 });
+  expect(findings.filter(({ code }) => code === 'MemberDown')).toMatchObject([{ level }]);
 });
 
 test('options that may be secret are named, and their values never shown', () => {
