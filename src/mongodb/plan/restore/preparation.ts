@@ -218,7 +218,7 @@ export function preparationWarnings(input: PlannerInput, preparation: Preparatio
   return [...new Set(reported), ...others];
 }
 
-export interface PreparationProgress {
+interface PreparationProgress {
   readonly message: string;
   readonly doneBytes: number;
   readonly totalBytes: number;
