@@ -264,7 +264,8 @@ export async function restoreCollection(
       }
     }
   };
-  await retried((live) => isCopied(live, job.to, target.record()));
+  // Not retried here: nothing is lost yet, and the control plane may choose another member.
+  await onPrimary(target.config(), signal, (live) => isCopied(live, job.to, target.record()));
   return withRecoveredData(context, job, (scratch) =>
     retried((live) => copy(context, job, target, scratch, live)),
   );

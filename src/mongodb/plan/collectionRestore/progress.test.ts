@@ -103,6 +103,14 @@ test('another member takes over from one that fails or disconnects', () => {
   expect(f.status).toMatchObject({ state: 'Failed', message: 'orders-1, orders-0: text' });
 });
 
+test('a job that is interrupted because its member is down moves at once', () => {
+  const f = new Fixture();
+  f.next();
+  f.report(1, { fault: 'transient' });
+  f.facts([1], { database: { kind: 'unreachable', message: 'timed out' } });
+  expect(f.next()).toEqual(['removeCollectionJob 1', 'restoreCollection 2']);
+});
+
 test('an interrupted job is sent a limited number of times, and a bad source only once', () => {
   const f = new Fixture();
   f.next();

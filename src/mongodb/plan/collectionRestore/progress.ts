@@ -2,7 +2,7 @@
 import { equalValues } from '../../../base/equal.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
-import { views } from '../interpret.ts';
+import { isHealthy, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { describeSource } from '../restore/checks.ts';
 import { DELETED } from '../restore/queue.ts';
@@ -89,6 +89,11 @@ function follow(
   const retry = retryOf(state, 'restoreCollection', name);
   if (report?.fault === 'source') return failed(report.message);
   if (retry?.refused !== undefined) return failed(retry.message);
+  // The agent finds the primary through its own member.
+  const stranded = report?.fault === 'transient' && !isHealthy(view, all);
+  const other = stranded && chooseMember(input, request, [name, ...Object.keys(active.failures)]);
+  const { uid, startedAt, failures } = active;
+  if (other) return { uid, startedAt, failures, attempts: 0, member: other.member.name };
   const exhausted = active.attempts >= ATTEMPTS && needsJob(active, report, now);
   if (report?.fault !== 'member' && !exhausted) return running;
   const reason = retry?.message ?? report?.message ?? 'its agent did not report the job';
