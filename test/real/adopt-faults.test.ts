@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
-import path from 'node:path';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Fields } from '../support/database.ts';
@@ -14,8 +13,9 @@ import {
   startSite,
 } from '../support/external/adoption.ts';
 import { ExternalSet } from '../support/external/replicaSet.ts';
+import { killChild } from '../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
-import { createNetwork, isolated } from '../support/namespaces.ts';
+import { createNetwork, HOSTS, isolated, onHost } from '../support/namespaces.ts';
 import type { Stack } from '../support/stack.ts';
 
 const VERSION = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
@@ -28,7 +28,8 @@ let stack: Stack;
 let set: ExternalSet;
 let original: { readonly entries: readonly Document[]; readonly accounts: readonly Document[] };
 
-const adoption = (spec: Fields = {}): Adoption => new Adoption(stack, set, { version: VERSION, ...spec });
+const adoption = (spec: Fields = {}): Adoption =>
+  new Adoption(stack, set, { version: VERSION, placement: { hosts: HOSTS }, ...spec });
 
 async function expectOriginalSet(orders: Adoption): Promise<void> {
   expect(await stack.object('mongodb', 'orders')).toBeNull();
@@ -37,7 +38,7 @@ async function expectOriginalSet(orders: Adoption): Promise<void> {
 }
 
 async function abort(orders: Adoption): Promise<void> {
-  await stack.run('adopt', 'abort', 'orders');
+  await stack.run('adopt', 'abort', 'orders', '--timeout', '3m');
   await expectOriginalSet(orders);
 }
 
@@ -124,17 +125,16 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
     const filler = Array.from({ length: 30 }, () => ({ bytes: randomBytes(10_000_000) }));
     await client.db('filler').collection('bytes').insertMany(filler);
     await set.command({ fsync: 1 });
-    const volumes = path.join(stack.agentDir('db3'), 'volumes');
-    mkdirSync(volumes, { recursive: true });
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=600m', 'tmpfs', volumes]);
-    await restartAgent(stack, 'db3', 'db3');
-    const orders = adoption(ON_DB3);
+    mkdirSync(stack.agentDir('small'));
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=600m,mode=700', 'tmpfs', stack.agentDir('small')]);
+    await stack.startAgent('small', { address: 'db3', prefix: onHost('db3'), portsFrom: 10 });
+    const orders = adoption({ members: 1, placement: { hosts: ['small'] } });
     await orders.apply({});
     expect(await orders.blocked('DiskFull')).toContain('for its copy of the data');
     expect(await orders.entries()).toEqual(original.entries);
     await abort(orders);
-    execFileSync('umount', [volumes]);
-    await restartAgent(stack, 'db3', 'db3');
+    await killChild(stack.agents.get('small'));
+    execFileSync('umount', [stack.agentDir('small')]);
     await client
       .db('filler')
       .dropDatabase()

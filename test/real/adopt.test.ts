@@ -1,6 +1,9 @@
 /** Takes over two data members and an arbiter. The tests build on each other. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { adopt } from '../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../support/external/adoption.ts';
 import { APP, ExternalSet } from '../support/external/replicaSet.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
@@ -15,6 +18,8 @@ let stack: Stack;
 let set: ExternalSet;
 let orders: Adoption;
 let writer: MajorityWriter;
+/** The output of `belay adopt`. */
+let file: string;
 
 isolated('a running replica set with an arbiter is adopted', import.meta.filename, () => {
   beforeAll(async () => {
@@ -25,7 +30,7 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
       ExternalSet.start({ setName: 'Shop_Prod.1', members, users: [BACKUP] }),
     ]);
     await set.command({ createRole: 'explainRole', privileges: [], roles: ['read'] });
-    orders = new Adoption(stack, set, { version: MONGODB_8, timing: { convergedInterval: '5s' } });
+    orders = new Adoption(stack, set, { version: MONGODB_8 });
     writer = await set.writer();
   });
   afterAll(() => Promise.all([writer?.close(), stack?.stop(), set?.stop()]));
@@ -46,7 +51,11 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
 
   test('the plan shows the write concern, the arbiter and one election, and changes nothing', async () => {
     const before = await set.config();
-    const text = await plan();
+    const { out: document } = await adopt(stack, set.uri(null), 'orders', '--keyfile', set.keyFile);
+    file = path.join(stack.dir, 'orders.yaml');
+    writeFileSync(file, document);
+    const { code, out: text } = await stack.belay(['plan', '-f', file]);
+    expect(code).toBe(10);
     expect(text).toContain('set the default write concern to w: 1');
     expect(text).toContain(`remove the arbiter ${set.member(2).host}`);
     expect(text.match(/step down/g)).toHaveLength(1);
@@ -55,7 +64,7 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
 
   test('the votes move with one election, and existing users and roles stay', async () => {
     const [term, accounts] = [await orders.term(), await orders.accounts()];
-    await orders.apply({});
+    await stack.run('apply', '-f', file);
     await orders.takenOver();
     expect(await orders.term()).toBe(term + 1);
     expect(
@@ -87,6 +96,9 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
       .collection('orders')
       .insertOne({})
       .finally(() => client.close());
+    // The list is refreshed with the status.
+    const { spec } = (await stack.object('mongodb', 'orders')) ?? {};
+    await orders.apply({ ...(spec as object), timing: { convergedInterval: '5s' } });
     await stack.until(
       async () => (await orders.progress())?.clients?.some((c) => c.application === 'checkout') === true,
       'the client in the status',
