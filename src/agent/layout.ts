@@ -32,6 +32,8 @@ export interface Layout {
   operation(id: string): string;
 }
 
+export const OWNER_FILE = 'owner.json';
+
 /** The paths below a data folder; makes the folders. */
 export function openLayout(dataDir: string): Layout {
   const layout = layoutOf(dataDir);
@@ -57,7 +59,7 @@ export function layoutOf(dataDir: string): Layout {
     service: (id) => servicePaths(at('services', id)),
     volume: (id) => ({
       folder: at('volumes', id),
-      owner: at('volumes', id, 'owner.json'),
+      owner: at('volumes', id, OWNER_FILE),
       data: at('volumes', id, 'data'),
     }),
     operation: (id) => at('operations', `${encodeURIComponent(id).replaceAll('.', '%2E')}.json`),

@@ -1,13 +1,13 @@
 /** The services and volumes of this host, as they lie on disk. */
 import { existsSync, readdirSync, renameSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { OwnerMarker, ServiceFacts } from '../../protocol/facts.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from '../files.ts';
-import type { Layout } from '../layout.ts';
+import { type Layout, OWNER_FILE } from '../layout.ts';
 
 /** What is known of a service apart from its snapshot. Nothing in here is secret. */
 export interface ServiceRecord {
@@ -87,7 +87,7 @@ export class Inventory {
   // ── volumes ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   volumeIds(): readonly string[] {
-    return readdirSync(this.#layout.volumes).filter((id) => !isVacant(this.#layout.volume(id).folder));
+    return contentOf(this.#layout.volumes).filter((id) => !isVacant(this.#layout.volume(id).folder));
   }
 
   /** Null: no such volume, or one without a readable owner (then `exists`). */
@@ -198,11 +198,33 @@ export class Inventory {
       throw new BelayError('Invalid', `"${id}" is not a valid ID on this host`, { retry: 'never' });
     if (!existsSync(folder)) return;
     const target = join(this.#layout.trash, `${id}-${process.hrtime.bigint()}`);
-    renameSync(folder, target);
+    try {
+      renameSync(folder, target);
+    } catch (error) {
+      if (!onOwnDisk(error)) throw error;
+      return removeInPlace(folder);
+    }
     syncFolder(join(folder, '..'));
     await rm(target, { recursive: true, force: true });
   }
 }
+
+/** The folder is on another file system than the trash, or is a mount point. */
+const onOwnDisk = (error: unknown): boolean =>
+  ['EXDEV', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '');
+
+/** The owner marker goes last, so that an interrupted deletion can be repeated. A mount point stays, empty. */
+async function removeInPlace(folder: string): Promise<void> {
+  const isMarker = (name: string): number => Number(name === OWNER_FILE);
+  for (const name of contentOf(folder).sort((a, b) => isMarker(a) - isMarker(b))) {
+    await rm(join(folder, name), { recursive: true, force: true });
+    syncFolder(folder);
+  }
+  await rmdir(folder).catch(() => {});
+}
+
+/** The root of an ext4 file system has a `lost+found`, which belongs to root. */
+const contentOf = (folder: string): string[] => readdirSync(folder).filter((name) => name !== 'lost+found');
 
 /** Ids are folder names; nothing that climbs out of its folder is one. */
 export const isId = (id: string): boolean => /^[A-Za-z0-9_-]{1,64}$/.test(id);
@@ -210,7 +232,7 @@ export const isId = (id: string): boolean => /^[A-Za-z0-9_-]{1,64}$/.test(id);
 /** An unreadable folder may hold data. */
 function isVacant(folder: string): boolean {
   try {
-    return readdirSync(folder).length === 0;
+    return contentOf(folder).length === 0;
   } catch {
     return !existsSync(folder);
   }
