@@ -140,7 +140,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
     Restorable: restorable,
     'Range ended': field('rangeEndReason'),
     Size: size,
-    'Restored size': ofSnapshot('restoredBytes', formatBytes),
+    'Full size': ofSnapshot('restoredBytes', formatBytes),
     Member: ({ status }) => textAt(status, 'snapshot', 'member'),
     'Under lock': ofSnapshot('lockedMillis', formatDuration),
     Version: field('mongodbVersion'),

@@ -45,3 +45,11 @@ test('only a usable backup shows a restorable range', async () => {
     expect(await described('Backup', { ...status, problem: { reason } })).not.toContain('Restorable');
   expect(await described('Backup', { ...status, state: 'Missing' })).not.toContain('Restorable');
 });
+
+test('a watched member that is down gets no promised restart and no log command', async () => {
+  const member = { name: 'cart-ext-2', hostName: 'db3', host: 'db3', port: 27017, external: true };
+  const members = [{ ...member, state: 'DOWN', health: 'unhealthy' }];
+  const text = await described('MongoDB', { phase: 'Degraded', members });
+  expect(text).toContain('Next steps\n  check mongod and its log at db3:27017');
+  expect(text).not.toMatch(/restarts it|belay logs/);
+});

@@ -351,7 +351,11 @@ const memberAdvice = (
 ): readonly string[] =>
   members
     .filter((m) => m.hostName !== undefined && !held.has(m.name) && m.health === 'unhealthy')
-    .map((m) => `  ${m.name} ${unhealthyText(m)}; read its log:   ${belay(namespace, 'logs', name, m.name)}`);
+    .map((m) =>
+      m.external
+        ? `  check mongod and its log at ${m.host}:${m.port}; Belay does not run ${m.name}`
+        : `  ${m.name} ${unhealthyText(m)}; read its log:   ${belay(namespace, 'logs', name, m.name)}`,
+    );
 
 function unhealthyText({ state = 'DOWN' }: MemberRow): string {
   if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { ApiObject } from '../connection/client.ts';
 import type { Terminal } from './output.ts';
 import { makePainter, memberLine, progressLines } from './progress.ts';
+import { rowsOf } from './rows.ts';
 
 function screen(columns: number, rows = 24) {
   const drawn: string[] = [];
@@ -74,4 +75,19 @@ test('a finished backup shows its state, not the setup of its replica sets', () 
   const status = { state: 'Succeeded', replicaSets: ['orders'] };
   const backup = { kind: 'Backup', metadata: { name: 'first' }, status } as unknown as ApiObject;
   expect(progressLines(backup)).toEqual(['  first   Succeeded']);
+});
+
+test('a watched replica set shows no provisioning, system users or pending upgrade', () => {
+  const watched = {
+    kind: 'MongoDB',
+    metadata: { name: 'orders', creationTimestamp: '1970-01-01T00:00:00Z' },
+    spec: { version: '8.0', watch: { secretRef: { name: 'orders-watch' } } },
+    status: {
+      phase: 'Ready',
+      members: [{ name: 'orders-ext-0', external: true, state: 'PRIMARY', version: '8.0.23' }],
+      replicaSets: [{ name: 'rs0', stage: 'ready' }],
+    },
+  } as unknown as ApiObject;
+  expect(progressLines(watched)).toEqual(['  orders-ext-0   PRIMARY    lag –']);
+  expect(rowsOf('MongoDB', [watched], false, false, 0).rows[0]).toContain('8.0.23');
 });

@@ -19,7 +19,8 @@ export function memberLine(member: MemberRow, width: number): string {
   const running = member.state !== undefined && member.state !== 'DOWN';
   const steps = [mark(reached >= 0, 'provisioned'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
   const state = (member.state ?? '').padEnd(9);
-  return `  ${member.name.padEnd(width)}   ${steps.join('  ')}   ${state}  ${tailOf(member)}`.trimEnd();
+  const done = member.external ? '' : `${steps.join('  ')}   `;
+  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member)}`.trimEnd();
 }
 
 function tailOf(member: MemberRow): string {
@@ -42,7 +43,8 @@ export function progressLines(object: ApiObject): readonly string[] {
   if (object.kind === 'Backup' || (sets.length === 0 && members.length === 0)) return [phaseLine(object)];
   const width = Math.max(3, ...members.map((m) => m.name.length));
   const lines = members.map((m) => memberLine(m, width));
-  for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
+  if (!members.some(({ external }) => external))
+    for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
   const now = status.now ?? (status.phase === 'Ready' ? undefined : status.message);
   if (now !== undefined && now !== '') lines.push(`  ${'now'.padEnd(width)}   ${now}`);
   return lines;

@@ -1,6 +1,7 @@
 /** How each kind looks as a row. Values are text; `–` stands for nothing. */
 import { formatDuration } from '../../base/units.ts';
 import type { Condition } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { BACKUP_COLUMNS } from '../backup/display.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { age } from './output.ts';
@@ -30,6 +31,8 @@ export interface MemberRow {
   readonly message?: string;
   readonly lastSeen?: string;
   readonly progressPercent?: number;
+  /** Belay does not run it. */
+  readonly external?: boolean;
 }
 /** One replica set, as the status has it. */
 export interface SetRow {
@@ -145,7 +148,8 @@ function versions(o: ApiObject): string {
   const wanted = dash(o.spec['version']);
   const running = (statusOf(o).members ?? []).flatMap((m) => (m.version === undefined ? [] : [m.version]));
   const others = [...new Set(running)].filter((version) => version !== wanted).sort();
-  return others.length === 0 ? wanted : `${others.join(', ')} → ${wanted}`;
+  if (others.length === 0) return wanted;
+  return isWatched(o) ? [...new Set(running)].sort().join(', ') : `${others.join(', ')} → ${wanted}`;
 }
 
 const isSharded = (o: ApiObject): boolean => o.spec['type'] === 'ShardedCluster';
