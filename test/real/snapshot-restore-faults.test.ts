@@ -5,7 +5,7 @@ import { Backups } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { crashControlPlane, killChild } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
-import { contents, insert, range, restoreDocument, untilRestore } from '../support/restores.ts';
+import { contents, insert, range, restore, restoreDocument, untilRestore } from '../support/restores.ts';
 import { snapshotPolicy, spareDirectories, startWithPassword } from '../support/snapshotRestores.ts';
 import { applyPassword, resticProcesses } from '../support/snapshots.ts';
 import { kill, type Stack } from '../support/stack.ts';
@@ -133,4 +133,12 @@ test('a restore survives the death of restic, the agent and the control plane', 
   expect(resticProcesses(stack, 'restore')).toEqual([]);
   await stack.run('restore', 'undo', 'survivor', '--previous-data', 'discard', '--yes');
   await expectUntouched(async () => {});
+});
+
+test('with a safety backup instead of kept directories, it is undone from that backup', async () => {
+  await restore(db, 'safe', { backup: 'first', previousData: 'Backup' });
+  expect(await contents(db)).toEqual({ 'shop.orders': range(100) });
+  expect(spareDirectories(stack)).toEqual([]);
+  await restore(db, 'undo-safe', { undo: 'safe' });
+  expect(await contents(db)).toEqual(CURRENT);
 });
