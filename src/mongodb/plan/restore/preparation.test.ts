@@ -112,6 +112,7 @@ test('all members prepare without a lock, however long it takes, and then switch
   expect(f.next()).toEqual([]);
   expect(f.status).toMatchObject({ state: 'Running', stage: 'prepareData', progress: { doneBytes: GIB } });
   f.report(ALL);
+  expect(f.status.message).toContain('the snapshot is prepared');
   const { epoch } = f.preparation;
   expect(f.next()).toEqual(['beginRestore']);
   const { restore, members } = f.scene().state;

@@ -53,7 +53,10 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
   const preparation = preparationOf(input.state, uid);
   if (preparation === undefined) return statusOf('Waiting', reason, {});
   const progress = input.desired.paused ? null : preparationProgress(input, preparation);
-  const message = `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`;
+  const message =
+    preparation.readyAt === undefined
+      ? `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`
+      : `the snapshot is ${preparation.checkOnly ? 'checked' : 'prepared'}; next: replace the data (${reason})`;
   return { ...statusOf('Running', message, preparation), stage: PREPARING, ...progressStatus(input, uid) };
 }
 
