@@ -1,5 +1,7 @@
 /** FinishAdoption, AbortAdoption and ResumeAdoption. They set the stage, and the planners do the work. */
-import { usesImportedKey } from '../keyfile.ts';
+
+import { hasKeys, usesImportedKey } from '../keyfile.ts';
+import { keysOf } from '../keyIds.ts';
 import type { OperationRule, Progress } from '../operations/rule.ts';
 import type { PlannerInput } from '../planner.ts';
 import { replicaSetName } from '../topology.ts';
@@ -35,8 +37,12 @@ export const FINISH_ADOPTION: OperationRule = {
     );
   },
   begin: begin((state) => withStage(state, 'Finishing')),
-  progress: ({ state }) => {
-    if (!isAdoptionAt(state, 'Finished') || usesImportedKey(state)) return RUNNING;
+  progress: ({ state, all }) => {
+    if (!isAdoptionAt(state, 'Finished')) return RUNNING;
+    const keys = keysOf(state);
+    const restarted = keys.length === 1 ? all.filter((view) => hasKeys(view, keys)).length : 0;
+    if (usesImportedKey(state) || restarted < all.length)
+      return { ...RUNNING, percent: Math.round((100 * restarted) / all.length) };
     const old = state.adoption?.original.map(({ host }) => host).join(', ');
     return ended('Succeeded', `the old key is no longer accepted; you can stop ${old}`);
   },
