@@ -69,6 +69,11 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
   return null;
 }
 
+/** PBM's names of stages that are not plain words. */
+const STAGES: Readonly<Record<string, string>> = {
+  dumpDone: 'the collections are copied; the oplog follows',
+};
+
 async function check(context: JobContext, kind: TransferJob['kind']): Promise<Polled<JobResult>> {
   const { collections } = context;
   const { opid = '', cancel } = context.entry();
@@ -95,7 +100,7 @@ async function check(context: JobContext, kind: TransferJob['kind']): Promise<Po
     await context.process.cli(['cancel-backup']);
     await sleep(CLI_INTERVAL);
   }
-  return { waiting: status };
+  return { waiting: STAGES[status] ?? status };
 }
 
 async function withBackup(context: JobContext, result: JobResult): Promise<JobResult> {

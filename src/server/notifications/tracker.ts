@@ -54,10 +54,15 @@ export class Tracker {
   /** Immediate findings by alert key and cause, kept until they are stored. */
   readonly #latched = new Map<string, { readonly key: string; readonly timed: Timed }>();
   readonly #clearSince = new Map<string, Millis>();
+  /** Conditions that have just ended, by alert key. Each start of a member that keeps crashing ends one for a moment. */
+  readonly #interrupted = new Map<string, { readonly timed: Timed; readonly at: Millis }>();
 
   /** True if an alert may fire or resolve as a result. */
   observe(subject: Subject, { found, undecided }: Findings, now: Millis): boolean {
     const before = this.#current.get(subject);
+    for (const timed of before?.found ?? [])
+      if (timed.finding.since !== undefined && !found.some(({ type }) => type === timed.finding.type))
+        this.#interrupted.set(`${timed.finding.type}/${subject}`, { timed, at: now });
     if (found.length + undecided.length === 0) return this.#current.delete(subject);
     let changed = found.length !== before?.found.length || undecided.join() !== before.undecided.join();
     // A condition whose reason keeps changing must still fire.
@@ -71,11 +76,14 @@ export class Tracker {
       if (known !== undefined && known.finding.after <= after)
         return { ...known, finding: { ...finding, after: known.finding.after } };
       changed = true;
+      const key = `${type}/${subject}`;
+      const ended = this.#interrupted.get(key);
+      if (ended?.timed.finding.cause === cause && now < ended.at + RESOLVE_AFTER)
+        return { ...ended.timed, finding };
       // A stored status may be stale, so even an old problem must be seen for a while.
       const seenAt = Math.min(now + Math.min(after, FIRE_AFTER), ...pending(finding));
       const dueAt = Math.max(since + after, seenAt);
       const fresh = { finding, startedAt: known?.startedAt ?? Math.min(since, now), dueAt };
-      const key = `${type}/${subject}`;
       if (after === 0) this.#latched.set(`${key}/${cause}`, { key, timed: fresh });
       return fresh;
     });
@@ -154,6 +162,8 @@ export class Tracker {
       }
     }
     for (const key of this.#clearSince.keys()) if (!before[key] && !open[key]) this.#clearSince.delete(key);
+    for (const [key, { at }] of this.#interrupted)
+      if (now >= at + RESOLVE_AFTER) this.#interrupted.delete(key);
     return { open, alerts: [...alerts.values()], nextAt };
   }
 }
