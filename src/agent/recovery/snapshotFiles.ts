@@ -69,7 +69,8 @@ export async function restoreFiles(context: RecoveryContext, source: RecoverySou
   const target = dataPathOf(context);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
-  const args = ['restore', tree, `--target=${target}`, '--verify', '--exclude-xattr=*'];
+  // restic checks the hash of every block before writing it. --verify would hash the page cache a second time.
+  const args = ['restore', tree, `--target=${target}`, '--exclude-xattr=*'];
   await read(context, source, args, ({ bytes_restored: done }) => {
     if (typeof done === 'number') context.progress('files', done, size);
   });
