@@ -9,7 +9,7 @@ import { withoutBackupSteps } from './plan.ts';
 import { oplogPruning } from './retention.ts';
 import { snapshotRefusal } from './snapshots.ts';
 import { withBackup } from './state.ts';
-import { backupCondition, backupStatuses } from './status.ts';
+import { backupCondition, backupStatuses, backupWarnings } from './status.ts';
 import type { BackupStatus, DesiredBackup } from './types.ts';
 
 const SNAPSHOT = { type: 'snapshot' } as const;
@@ -89,6 +89,15 @@ describe('the member', () => {
     disconnect(f, 2);
     expect(started(f).state.backup?.job).toBeNull();
     expect(statusOf(f, 's')?.message).toContain(`writes would stall without ${nameOf(f, 1)}`);
+  });
+
+  test('cannot be found: the database warns, and suggests a logical backup', () => {
+    const f = new BackupFixture();
+    addTaken(f, 'earlier', 1);
+    f.add('s', 'Waiting', SNAPSHOT);
+    expect(backupWarnings(f.scene())).toEqual([]);
+    disconnect(f, 2);
+    expect(backupWarnings(f.scene())).toEqual([expect.stringMatching(/^snapshot s .*belay backup create/)]);
   });
 
   test('of two voters needs the permission to interrupt', () => {

@@ -25,7 +25,7 @@ import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
-import { isSnapshot, outdatedAgent, snapshotRefusal } from './snapshots.ts';
+import { isSnapshot, outdatedAgent, snapshotRefusal, snapshotWait } from './snapshots.ts';
 import { backupState, isBackupAction, snapshotMember } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 
@@ -154,9 +154,20 @@ export function backupCondition(
 
 export function backupWarnings(input: PlannerInput): readonly string[] {
   const { backup, name, deleting } = input.desired;
-  if (backup === undefined || deleting !== null || goodBackups(input).length > 0) return [];
+  if (backup === undefined || deleting !== null) return [];
+  if (goodBackups(input).length > 0) return snapshotWarnings(input);
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
   return [`${name} has no usable backup${unscheduled}; take one with: ${backUpText(input.desired)}`];
+}
+
+/** While a member is down, a snapshot can wait for hours although BackupReady is True. */
+function snapshotWarnings(input: PlannerInput): readonly string[] {
+  const waiting = unfinishedBackups(input).find(isSnapshot);
+  if (waiting === undefined || snapshotMember(input.state) !== null || databaseObstacle(input)) return [];
+  if (snapshotWait(input, storageNameOf(input, waiting)) === null) return [];
+  return [
+    `snapshot ${waiting.name} cannot start, and its status says why; take a logical backup with: ${backUpText(input.desired)}`,
+  ];
 }
 
 function policyObstacle(input: PlannerInput): Obstacle | null {
