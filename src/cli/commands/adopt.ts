@@ -40,7 +40,8 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   if (output === 'json') terminal.out(await asText(report, 'json'));
   else {
     if (report.document !== null) terminal.out(await asText(report.document, 'yaml'));
-    if (!context.quiet || blockers > 0) terminal.err(describe(report, blockers, options).join('\n'));
+    if (!context.quiet || blockers > 0)
+      terminal.err(describe(report, blockers, namespace, options).join('\n'));
   }
   if (blockers > 0) throw new Exit(EXIT.refused);
 }
@@ -48,6 +49,7 @@ export async function discover(context: Context, name: string, options: AdoptOpt
 function describe(
   report: DiscoveryReport,
   blockers: number,
+  namespace: string,
   { watch, dryRun }: AdoptOptions,
 ): readonly string[] {
   const { replicaSet: set, findings, secrets } = report;
@@ -68,7 +70,7 @@ function describe(
     inLine(`${level} ${code}: ${message}`),
     inLine(`  fix: ${fix}`),
   ]);
-  const apply = belay(null, 'apply', '-f', 'FILE');
+  const apply = belay(namespace, 'apply', '-f', 'FILE');
   const next =
     blockers > 0
       ? `Fix ${formatCount(blockers, 'blocker')} and run this command again. Nothing was changed.`
@@ -77,7 +79,7 @@ function describe(
         : `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.\n${
             watch
               ? `Save the document, and start watching with ${apply}.`
-              : `Save the document, review ${belay(null, 'plan', '-f', 'FILE')}, and start with ${apply}.`
+              : `Save the document, review ${belay(namespace, 'plan', '-f', 'FILE')}, and start with ${apply}.`
           }`;
   return [...summary, ...listed, ...(listed.length > 0 ? [''] : []), next];
 }

@@ -1,8 +1,10 @@
 /** A replica set that Belay only observes. */
 import { z } from 'zod';
+import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { nameText } from '../fields.ts';
+import { DEFAULT_NAMESPACE } from '../meta.ts';
 import { isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
 
 /** The keys of the Secret that `spec.watch.secretRef` names. */
@@ -25,8 +27,11 @@ export const watchSchema = z.strictObject({
 export const isWatched = (database: { readonly spec?: unknown } | null | undefined): boolean =>
   isMap(mapAt(database, 'spec')['watch']);
 
-export const watchedText = (name: string): string =>
-  `${name} is only watched, so Belay cannot change it or log in for you; to manage it, run belay adopt ${name}`;
+const adoptCommand = (namespace: string, name: string): string =>
+  belay(namespace, 'adopt', name, '--keyfile', 'FILE');
+
+export const watchedText = (namespace: string, name: string): string =>
+  `${name} is only watched, so Belay cannot change it or log in for you; to manage it, run ${adoptCommand(namespace, name)}`;
 
 /** The fields that mean something for a watched replica set. */
 const WATCHED_FIELDS = ['type', 'members', 'replicaSetName', 'version', 'watch', 'maintenance', 'timing'];
@@ -49,10 +54,11 @@ export function watchProblems(spec: Loose, defaults: Loose): readonly Problem[] 
 
 /** For a change from or to a watched database. Without `spec.adoption`, Belay would create an empty one in its place. */
 export function watchChangeProblems(before: Loose, next: Loose): readonly Problem[] {
-  const name = textAt(before, 'metadata', 'name');
+  const name = textAt(before, 'metadata', 'name') ?? 'NAME';
+  const namespace = textAt(before, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE;
   if (!isWatched(before))
     return [{ path: 'spec.watch', message: 'cannot be added to a database that Belay manages' }];
   if (next['watch'] !== undefined || next['adoption'] !== undefined) return [];
-  const message = `can only be replaced by spec.adoption: run belay adopt ${name}; to stop watching, delete ${name}, which leaves the replica set as it is`;
+  const message = `can only be replaced by spec.adoption: run ${adoptCommand(namespace, name)}; to stop watching, delete ${name}, which leaves the replica set as it is`;
   return [{ path: 'spec.watch', message }];
 }

@@ -41,7 +41,7 @@ export function orphanedUsers(
       user,
       cluster === null
         ? `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`
-        : watchedText(name),
+        : watchedText(namespace, name),
     );
     const value = withTransitionTimes(drafted, user.status, deps.clock.now());
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });

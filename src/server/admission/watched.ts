@@ -7,7 +7,9 @@ import { textAt } from '../../model/paths.ts';
 
 export function refuseWatched(database: StoredObject | null): void {
   if (database !== null && isWatched(database))
-    throw new BelayError('Refused', watchedText(database.metadata.name), { retry: 'never' });
+    throw new BelayError('Refused', watchedText(database.metadata.namespace, database.metadata.name), {
+      retry: 'never',
+    });
 }
 
 /** For users, backups, restores and drills. */
