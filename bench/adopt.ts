@@ -30,7 +30,10 @@ export async function run(): Promise<readonly BenchResult[]> {
       ratioAtMost: 1.2,
       detail: { against: 'a script', megabytes: MEGABYTES, load: load() },
     }),
-    none('adopt: acknowledged writes lost', belay.lost, { ...belay, scriptGapMillis: script.longestGapMillis }),
+    none('adopt: acknowledged writes lost', belay.lost, {
+      ...belay,
+      scriptGapMillis: script.longestGapMillis,
+    }),
   ];
 }
 
@@ -40,7 +43,9 @@ async function withSet(work: (set: ExternalSet) => Promise<Timed>): Promise<Time
     const client = await set.connect();
     const collection = client.db('bulk').collection('data', { writeConcern: { w: 3 } });
     for (let bytes = 0; bytes < MEGABYTES * 2 ** 20; bytes += BATCH * DOCUMENT_BYTES)
-      await collection.insertMany(Array.from({ length: BATCH }, () => ({ bytes: randomBytes(DOCUMENT_BYTES) })));
+      await collection.insertMany(
+        Array.from({ length: BATCH }, () => ({ bytes: randomBytes(DOCUMENT_BYTES) })),
+      );
     await client.close();
     for (const member of set.members) await set.commandOn(member, { fsync: 1 });
     return await work(set);
@@ -66,7 +71,10 @@ async function byBelay(set: ExternalSet): Promise<Timed> {
   const stack = await Stack.start();
   stack.patience = 30 * 60_000;
   try {
-    const orders = new Adoption(stack, set, { version: MONGODB_8, storage: { size: `${2 * MEGABYTES + 512}Mi` } });
+    const orders = new Adoption(stack, set, {
+      version: MONGODB_8,
+      storage: { size: `${2 * MEGABYTES + 512}Mi` },
+    });
     await orders.storeKey();
     return await timed(set, async () => {
       await orders.apply({});
@@ -80,7 +88,8 @@ async function byBelay(set: ExternalSet): Promise<Timed> {
 async function byScript(set: ExternalSet): Promise<Timed> {
   const client = await set.connect();
   const [primary, ...secondaries] = set.members.map(({ host }) => host);
-  const reconfigure = (change: (members: Document[]) => Document[]): Promise<void> => reconfigureWith(client, change);
+  const reconfigure = (change: (members: Document[]) => Document[]): Promise<void> =>
+    reconfigureWith(client, change);
   const update = (host: string | undefined, fields: Document): Promise<void> =>
     reconfigure((members) => members.map((m) => (m['host'] === host ? { ...m, ...fields } : m)));
   const withoutVote = { votes: 0, priority: 0, hidden: true };
@@ -105,13 +114,19 @@ async function byScript(set: ExternalSet): Promise<Timed> {
   }
 }
 
-async function reconfigureWith(client: MongoClient, change: (members: Document[]) => Document[]): Promise<void> {
+async function reconfigureWith(
+  client: MongoClient,
+  change: (members: Document[]) => Document[],
+): Promise<void> {
   const admin = client.db('admin');
   const { config } = await admin.command({ replSetGetConfig: 1 });
-  await admin.command({ replSetReconfig: { ...config, version: config.version + 1, members: change(config.members) } });
+  await admin.command({
+    replSetReconfig: { ...config, version: config.version + 1, members: change(config.members) },
+  });
 }
 
 async function untilSecondary(client: MongoClient, { host }: ExternalMember): Promise<void> {
   const isSecondary = (m: Document): boolean => m['name'] === host && m['stateStr'] === 'SECONDARY';
-  while (!(await client.db('admin').command({ replSetGetStatus: 1 }))['members'].some(isSecondary)) await sleep(200);
+  while (!(await client.db('admin').command({ replSetGetStatus: 1 }))['members'].some(isSecondary))
+    await sleep(200);
 }

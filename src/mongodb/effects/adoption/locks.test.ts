@@ -18,6 +18,11 @@ test('a lock on a watched member applies to the same process in an adoption', ()
   };
   const informer = { all: () => [watched] } as unknown as Informer;
   const original = ['a:27017', 'b:27017'].map((host, _id) => ({ _id, host, votes: 1 as const, priority: 1 }));
-  const state = { ...initialState(desired()), adoption: { ...NEW_ADOPTION, stage: 'Moving' as const, original } };
-  expect(externalLocks(gate, informer, { desired: desired(), state })).toEqual([{ member: 'b:27017', ...holder }]);
+  const state = {
+    ...initialState(desired()),
+    adoption: { ...NEW_ADOPTION, stage: 'Moving' as const, original },
+  };
+  expect(externalLocks(gate, informer, { desired: desired(), state })).toEqual([
+    { member: 'b:27017', ...holder },
+  ]);
 });

@@ -1,8 +1,8 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../model/index.ts';
-import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
 import type { PbmBackup, PbmJob } from '../../../protocol/pbm.ts';
 import type { SnapshotSource } from '../../../protocol/snapshot.ts';
+import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
 import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
