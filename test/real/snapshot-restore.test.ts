@@ -42,7 +42,7 @@ async function expectServing(marks: readonly number[]): Promise<void> {
 test('every member is seeded to a point in time', async () => {
   const time = await timeBetweenMarks(db, base);
   const restore = ['restore', 'create', 'orders', '--time', time];
-  expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepareData.*openSnapshot/s);
+  expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepare data.*open snapshot/s);
   expect(await stack.run(...restore, '--name', 'back', '--yes')).not.toContain('warning');
   await expectServing([1]);
 });
