@@ -1,4 +1,5 @@
 /** What the repository must not hold: paths of one machine, hosts of package registries, and talk about how it was written. */
+import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -39,7 +40,11 @@ const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
 
 test('no file holds a path of one machine, a registry host, or talk about how it was written', () => {
   const found = trackedFiles(ROOT).flatMap((name) => {
-    const lines = readFileSync(path.join(ROOT, name), 'utf8').split('\n');
+    const bytes = readFileSync(path.join(ROOT, name));
+    // Compressed pixels spell short words by chance, so only long runs of text count in a binary file.
+    const lines = isUtf8(bytes)
+      ? bytes.toString().split('\n')
+      : (bytes.toString('latin1').match(/[ -~]{24,}/g) ?? []);
     return lines.flatMap((line, i) =>
       FORBIDDEN.filter(([pattern]) => pattern.test(line)).map(([, what]) => `${name}:${i + 1} ${what}`),
     );
