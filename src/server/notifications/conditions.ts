@@ -225,7 +225,7 @@ const backupFailing: Rule = (database) => {
   if (
     !isProblem(condition) ||
     reason === 'NoPrimary' ||
-    (inMaintenance && /^(Agent|Starting|Pitr)/.test(reason))
+    (inMaintenance && /^(Agent|Starting|Pitr|SnapshotWaiting)/.test(reason))
   )
     return ['BackupFailing'];
   const after = reason.startsWith('LastBackup')

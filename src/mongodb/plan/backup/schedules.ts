@@ -1,8 +1,9 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
 
 import { hash } from '../../../base/rng.ts';
-import { formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { stable } from '../configInputs.ts';
+import { hasEnded } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
 import { nextCronRun } from '../windows.ts';
@@ -10,14 +11,15 @@ import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } f
 import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
-import { isSnapshot, prefersSnapshots, snapshotWait } from './snapshots.ts';
+import { isSnapshot, prefersSnapshots, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots.ts';
 import { backupState, snapshotMember, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
 
 /** The first base backup and three replacements. */
 export const BASE_ATTEMPTS = 4;
 const BASE_RETRY: Millis = MINUTE;
-const BASE_SNAPSHOT_WAIT: Millis = 5 * MINUTE;
+/** How long a base snapshot waits for a member that shows no sign of coming back. */
+const DOWN_MEMBER_WAIT: Millis = 20 * SECOND;
 /** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
 export const SLICING_START: Millis = 3 * MINUTE;
 
@@ -118,7 +120,8 @@ function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' 
   const { since = 0, attempts = 0 } = backupState(input.state).base ?? {};
   if (!prefersSnapshots(input) || attempts >= BASE_ATTEMPTS / 2) return 'logical';
   if (snapshotWait(input, storage) === null) return 'snapshot';
-  return input.now - since < BASE_SNAPSHOT_WAIT ? null : 'logical';
+  const anyDown = input.all.some((view) => view.facts === null || hasEnded(view));
+  return input.now - since < (anyDown ? DOWN_MEMBER_WAIT : SNAPSHOT_PATIENCE) ? null : 'logical';
 }
 
 function isBaseDue(input: PlannerInput, storage: string): boolean {

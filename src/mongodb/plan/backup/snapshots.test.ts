@@ -100,6 +100,22 @@ describe('the member', () => {
     expect(backupWarnings(f.scene())).toEqual([expect.stringMatching(/^snapshot s .*belay backup create/)]);
   });
 
+  test('cannot be found for five minutes: BackupReady is False until another backup has succeeded', () => {
+    const f = new BackupFixture();
+    addTaken(f, 'earlier', 1);
+    f.add('s', 'Waiting', SNAPSHOT);
+    disconnect(f, 2);
+    expect(backupCondition(f.scene()).status).toBe('True');
+    f.now += 6 * MINUTE;
+    expect(backupCondition(f.scene())).toMatchObject({
+      status: 'False',
+      reason: 'SnapshotWaiting',
+      message: expect.stringContaining('a logical backup needs no lock'),
+    });
+    f.add('logical', 'Succeeded');
+    expect(backupCondition(f.scene()).status).toBe('True');
+  });
+
   test('of two voters needs the permission to interrupt', () => {
     const scene = new BackupFixture().scene();
     const desired = { ...scene.desired, members: scene.desired.members.slice(1) };
@@ -176,7 +192,7 @@ describe('the oplog', () => {
     disconnect(f, 2);
     f.add('s', 'Waiting', SNAPSHOT);
     expect(f.steps()).toEqual([]);
-    f.now += 6 * MINUTE;
+    f.now += MINUTE / 2;
     expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'logical' }]);
   });
 

@@ -1,5 +1,5 @@
 /** Chooses the member of a snapshot, and decides when it may be locked. */
-import { formatMoment, type Millis } from '../../../base/units.ts';
+import { formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { noPasswordText, SHARDED_SNAPSHOT } from '../../../model/kinds/snapshotRules.ts';
 import { checkAvailability, fullyHealthy } from '../availability/check.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../interpret.ts';
@@ -8,6 +8,9 @@ import { fileLayoutOf } from '../restore/fileLayout.ts';
 import { componentOf } from '../topology.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
+
+/** A member that is only restarting is back within this time. */
+export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
 
 export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
 

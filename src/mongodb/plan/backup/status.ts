@@ -25,7 +25,7 @@ import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
-import { isSnapshot, outdatedAgent, snapshotRefusal, snapshotWait } from './snapshots.ts';
+import { isSnapshot, outdatedAgent, SNAPSHOT_PATIENCE, snapshotRefusal, snapshotWait } from './snapshots.ts';
 import { backupState, isBackupAction, snapshotMember } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 
@@ -131,7 +131,11 @@ export function backupCondition(
 ): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
   const type = 'BackupReady';
   const obstacle =
-    databaseObstacle(input) ?? policyObstacle(input) ?? lastBackupObstacle(input) ?? pitrObstacle(input);
+    databaseObstacle(input) ??
+    policyObstacle(input) ??
+    lastBackupObstacle(input) ??
+    pitrObstacle(input) ??
+    snapshotObstacle(input);
   if (obstacle !== null) {
     const failure =
       obstacle.reason === 'Starting'
@@ -160,14 +164,28 @@ export function backupWarnings(input: PlannerInput): readonly string[] {
   return [`${name} has no usable backup${unscheduled}; take one with: ${backUpText(input.desired)}`];
 }
 
-/** While a member is down, a snapshot can wait for hours although BackupReady is True. */
+/** The first snapshot for which no member can be locked. */
+function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; readonly why: string } | null {
+  const backup = unfinishedBackups(input).find(isSnapshot);
+  if (backup === undefined || snapshotMember(input.state) !== null || databaseObstacle(input)) return null;
+  const why = snapshotWait(input, storageNameOf(input, backup));
+  return why === null ? null : { backup, why };
+}
+
 function snapshotWarnings(input: PlannerInput): readonly string[] {
-  const waiting = unfinishedBackups(input).find(isSnapshot);
-  if (waiting === undefined || snapshotMember(input.state) !== null || databaseObstacle(input)) return [];
-  if (snapshotWait(input, storageNameOf(input, waiting)) === null) return [];
+  const { name } = stuckSnapshot(input)?.backup ?? {};
+  if (name === undefined) return [];
   return [
-    `snapshot ${waiting.name} cannot start, and its status says why; take a logical backup with: ${backUpText(input.desired)}`,
+    `snapshot ${name} cannot start, and its status says why; take a logical backup with: ${backUpText(input.desired)}`,
   ];
+}
+
+/** Any backup that has succeeded since the snapshot was due covers for it. */
+function snapshotObstacle(input: PlannerInput): Obstacle | null {
+  const stuck = stuckSnapshot(input);
+  if (stuck === null || input.now - stuck.backup.createdAt < SNAPSHOT_PATIENCE) return null;
+  if (timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt) return null;
+  return { reason: 'SnapshotWaiting', message: `snapshot ${stuck.backup.name} cannot start: ${stuck.why}` };
 }
 
 function policyObstacle(input: PlannerInput): Obstacle | null {
@@ -229,7 +247,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
 }
 
 /** Reasons of BackupReady that need an operator's attention. */
-const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm|SnapshotRefused)/;
+const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm|Snapshot)/;
 
 export function backupEvents(
   input: PlannerInput,
