@@ -126,6 +126,17 @@ export const NO_STATE_UPDATES = {
   predictResult: (): StepResult => ({}),
 };
 
+/** A step that starts or removes a job of a member's agent. The agent's report decides whether it is sent again. */
+export const MEMBER_JOB = {
+  target: memberTarget,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged,
+  describe: noImpact,
+  neverResumed: true,
+} as const;
+
 /** The state updates of an infrastructure step: it stays in `state.pending` until its operation ends. */
 export const PENDING_OPERATION = {
   ...NO_STATE_UPDATES,

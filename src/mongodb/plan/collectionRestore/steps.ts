@@ -2,15 +2,7 @@
 import type { Plan } from '../decisions.ts';
 import { refuse } from '../guard.ts';
 import { backingOff, type PlannerInput } from '../planner.ts';
-import {
-  memberTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
-  type StepTable,
-  unchanged,
-} from '../stepDefinition.ts';
+import { MEMBER_JOB, type StepTable } from '../stepDefinition.ts';
 import type { State } from '../types.ts';
 import { reportOf, requestIdOf } from './checks.ts';
 import { needsJob } from './progress.ts';
@@ -46,19 +38,9 @@ export function planCollectionRestores(input: PlannerInput, plan: Plan): Plan {
   return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
 }
 
-const COMMON = {
-  target: memberTarget,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
-  predict: unchanged,
-  describe: noImpact,
-  neverResumed: true,
-} as const;
-
 export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
   restoreCollection: {
-    ...COMMON,
+    ...MEMBER_JOB,
     guard: ({ member, request }, { state }) =>
       isWanted(state, member, requestIdOf(request.uid)) ? null : refuse('Stale', 'the restore has moved on'),
     onIntent: (state, _, { now }) => {
@@ -69,7 +51,7 @@ export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
     },
   },
   removeCollectionJob: {
-    ...COMMON,
+    ...MEMBER_JOB,
     guard: ({ member, requestId }, { state }) =>
       isWanted(state, member, requestId) ? refuse('Stale', 'the job is needed') : null,
   },

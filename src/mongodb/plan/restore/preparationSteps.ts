@@ -3,15 +3,7 @@ import type { RecoveryReport } from '../../../protocol/recovery.ts';
 import { refuse } from '../guard.ts';
 import { type MemberView, views } from '../interpret.ts';
 import { backingOff, type PlannerInput } from '../planner.ts';
-import {
-  memberTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
-  type StepTable,
-  unchanged,
-} from '../stepDefinition.ts';
+import { MEMBER_JOB, type StepTable } from '../stepDefinition.ts';
 import { keptMember } from './members.ts';
 import { entryOf, membersToStart, PREPARATION_ID, requestIdOf } from './preparation.ts';
 import { withRestore } from './state.ts';
@@ -46,19 +38,9 @@ export function preparationSteps(input: PlannerInput): readonly PreparationStep[
   return [...cancels, ...starts].filter(({ kind, member }) => backingOff(input, kind, member) === null);
 }
 
-const COMMON = {
-  target: memberTarget,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
-  predict: unchanged,
-  describe: noImpact,
-  neverResumed: true,
-} as const;
-
 export const PREPARATION_STEPS: StepTable<PreparationStep> = {
   prepareData: {
-    ...COMMON,
+    ...MEMBER_JOB,
     guard: ({ requestId }, { state: { restore } }) =>
       restore?.preparation !== undefined && requestIdOf(restore.preparation) === requestId
         ? null
@@ -73,7 +55,7 @@ export const PREPARATION_STEPS: StepTable<PreparationStep> = {
     },
   },
   cancelPreparation: {
-    ...COMMON,
+    ...MEMBER_JOB,
     guard: ({ member, requestId }, cluster) => {
       const input = { ...cluster, all: views(cluster.state, cluster.observed) };
       const view = input.all.find((each) => each.member.name === member);
