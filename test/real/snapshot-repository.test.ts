@@ -1,10 +1,11 @@
-/** The repair of a repository, on real restic. */
+/** The repair and deletion of a repository, on real restic. */
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
   globSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -15,6 +16,8 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { runRestic } from '../../src/agent/restic/cli.ts';
 import { damagedSnapshots, repairRepository } from '../../src/agent/restic/repository.ts';
+import { deleteBackups } from '../../src/agent/storage/backups.ts';
+import { directoryFiles } from '../../src/agent/storage/files.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB } from '../../src/base/units.ts';
 import { resticBuild } from '../support/restic.ts';
@@ -46,4 +49,7 @@ test('changed bytes are found by reading the data, and the next snapshot replace
   expect(await damagedSnapshots(restic, run.signal)).toEqual([String(id).slice(0, 8)]);
   await runRestic(restic, ['backup', '--force', data], run);
   expect(await repairRepository(restic, true, run)).toBe(false);
+
+  await deleteBackups(directoryFiles(root, run.signal));
+  expect(readdirSync(root).sort()).toEqual(['data', 'work']);
 });

@@ -4,6 +4,7 @@ import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
 import { OPLOG_CHECK_FILE, readOplogCheck, splitRanges, withChangedChunks } from '../oplog/breaks.ts';
 import { type BackupMetadata, backupOf, rangesOf } from '../pbm/metadata.ts';
 import { Redactor } from '../pbm/redact.ts';
+import { REPOSITORY } from '../restic/cli.ts';
 import { SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
 import { DamagedFile } from './documents.ts';
@@ -98,4 +99,6 @@ export async function deleteBackups(files: StorageFiles, name?: string): Promise
       keys.filter((key) => (METADATA.test(key) || SNAPSHOT_FILE.test(key)) === metadata),
       (key) => files.remove(key),
     );
+  // restic creates its directories before it needs them.
+  if (name === undefined) await files.removeEmpty?.(`${REPOSITORY}/`);
 }

@@ -17,6 +17,8 @@ export interface StorageFiles {
   write(key: string, data: string | Buffer): Promise<void>;
   /** Succeeds if the file does not exist. */
   remove(key: string): Promise<void>;
+  /** Removes a directory and those below it, as far as they hold no files. Object stores have no directories. */
+  removeEmpty?(directory: string): Promise<void>;
   close?(): void;
 }
 
@@ -64,6 +66,12 @@ export function directoryFiles(root: string, signal: AbortSignal): StorageFiles 
       // rmdir fails unless the directory is empty.
       for (let parent = dirname(key); parent !== '.'; parent = dirname(parent))
         await rmdir(join(root, parent)).catch(() => {});
+    },
+    async removeEmpty(directory) {
+      const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);
+      for (const entry of entries ?? [])
+        if (entry.isDirectory()) await this.removeEmpty?.(`${directory}${entry.name}/`);
+      await rmdir(pathOf(directory)).catch(() => {});
     },
   };
 }
