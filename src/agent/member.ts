@@ -1,15 +1,14 @@
 /** One member on this host: its snapshot, its process, its database, and what is reported of them. */
 
-import { isDeepStrictEqual } from 'node:util';
 import { hostPort } from '../base/address.ts';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
-import type { Bytes, Millis } from '../base/units.ts';
+import type { Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
 import { DEFAULT_TIMING } from '../model/kinds/timing.ts';
-import type { MemberFacts, VolumeFacts } from '../protocol/facts.ts';
+import type { MemberFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
   DatabaseCommand,
@@ -24,21 +23,21 @@ import { isRepairCommand, runRepair } from './commands/repair.ts';
 import { runCommand } from './commands/run.ts';
 import { checkSnapshot, runOf } from './config/snapshotRules.ts';
 import { FirstElection } from './database/firstElection.ts';
-import { ClientPool, clientCertificate } from './database/mongo.ts';
+import { ClientPool } from './database/mongo.ts';
 import { Observer } from './database/observer.ts';
 import { withProbedPeers } from './database/peers.ts';
-import { servedCertificate } from './database/served.ts';
 import { readStartupWarnings, type StartupWarning } from './database/startupWarnings.ts';
 import { redirectSecondaries } from './database/syncSources.ts';
 import { atomicWrite, PRIVATE, readJson, readText } from './files.ts';
 import type { Executables } from './host/executables.ts';
 import type { Inventory, ServiceRecord } from './host/inventory.ts';
-import { readSpace, steadySpace, usedBytes } from './host/space.ts';
+import { readSpace } from './host/space.ts';
 import type { ResticBuild } from './install/restic.ts';
 import type { ServicePaths } from './layout.ts';
-import { COUNT_EVERY, USED_STEP } from './limits.ts';
+import { MemberCertificate } from './memberCertificate.ts';
 import { MemberData } from './memberData.ts';
-import { certificateOf, redactSecrets, volumeProblem, writeCertificates, writeFiles } from './memberFiles.ts';
+import { redactSecrets, volumeProblem, writeFiles } from './memberFiles.ts';
+import { MemberVolume } from './memberVolume.ts';
 import { Diagnostics } from './monitor/diagnostics.ts';
 import { Sampler } from './monitor/sampler.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
@@ -83,12 +82,12 @@ export class Member {
   readonly #data: MemberData;
   readonly #settings: MemberSettings;
   readonly #recoveries: Recoveries;
+  readonly #certificate: MemberCertificate;
+  readonly #volume: MemberVolume;
   readonly #commands = new CommandQueue();
   #snapshot: MemberGoalConfig | null = null;
   /** The last config before a switch of data directories, whose keyfile the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
-  #certificate: MemberFacts['certificate'] = null;
-  #volume: VolumeFacts | null = null;
   #foreign: string | null = null;
   #enforced: MemberFacts['enforced'];
   #observedPid: number | null = null;
@@ -96,13 +95,21 @@ export class Member {
   #inspectedPid: number | null = null;
   #identified: string | null = null;
   #newestRun: string | null = null;
-  #usedBytes: Bytes | null = null;
-  #countedAt: Millis | null = null;
 
   constructor(options: MemberOptions) {
     this.#options = options;
     const { serviceId, paths, clock, log } = options;
     this.#data = new MemberData(options);
+    this.#volume = new MemberVolume({ ...options, changed: () => this.#report() });
+    this.#certificate = new MemberCertificate({
+      paths,
+      config: () => this.#snapshot,
+      ownsPort: (config) => this.#ownsPort(config),
+      // pbm-agent must be seen restarting before the step ends, or a job could be sent to the old process.
+      beforeRotation: () => this.#pbm.wake(),
+      rotated: () => this.#supervisor.tookCertificates(),
+      changed: () => this.#report(),
+    });
     this.#clients = new ClientPool(clock);
     this.#firstElection = new FirstElection(clock, log);
     this.#supervisor = new Supervisor({
@@ -178,7 +185,7 @@ export class Member {
         this.#noteRun(this.#supervisor.version);
         this.#supervisor.confirm();
         // A renewal changes the certificate without changing the config version.
-        if (this.#snapshot && this.#certificate) void this.#lookAtCertificate(this.#snapshot);
+        if (this.#snapshot && this.#certificate.facts) void this.#certificate.refresh(this.#snapshot);
       },
       lost: () => this.#supervisor.look(),
       suspended: () => this.pid !== null && isSuspended(this.pid),
@@ -190,7 +197,7 @@ export class Member {
     });
   }
 
-  /** Takes up what is on disk: the cached snapshot and a process that still runs. No control plane is needed. */
+  /** Loads the cached configuration and adopts a running process. No control plane is needed. */
   open(): void {
     const cached = readJson(this.#options.paths.snapshot);
     if (cached !== null) this.#keep(hideSnapshot(cached));
@@ -220,8 +227,8 @@ export class Member {
       configError,
       process,
       database: this.#observer.facts,
-      certificate: this.#certificate,
-      volume: this.#volume,
+      certificate: this.#certificate.facts,
+      volume: this.#volume.facts,
       newestRun: this.#newestRun,
       commands: ['applySettings', 'switchover'],
       ...this.#assigned,
@@ -248,7 +255,7 @@ export class Member {
     return this.#supervisor.pid;
   }
 
-  /** There is something to say of its database; of one without a process there is at once. */
+  /** Resolves after the first observation of the database, or at once if no process runs. */
   async looked(): Promise<void> {
     if (this.pid !== null) await this.#observer.looked;
   }
@@ -266,9 +273,9 @@ export class Member {
   // ── snapshot ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Takes a snapshot: on disk when this returns, taken over after that. Errors: `OwnershipConflict` (never) for another
-   * member's, `StaleSnapshot` (never) for one older than what is here, `ServiceNotFound` (later) while it is being removed. The same version again replaces what is here: the
-   * control plane may have died between giving it and remembering that.
+   * Stores a configuration, which is applied afterwards. The same version may be sent again, because the control plane may have
+   * crashed before recording it. Errors: `OwnershipConflict` (never) for another member's, `StaleSnapshot` (never) for an older
+   * version, `ServiceNotFound` (later) while the member is being removed.
    */
   publish(snapshot: MemberGoalConfig): void {
     const { serviceId, paths } = this.#options;
@@ -292,14 +299,14 @@ export class Member {
     if (this.#data.mustSwitch(snapshot)) this.#outgoing ??= this.#snapshot;
     this.#keep(snapshot);
     if (fresh) this.#foreign = null;
-    // Certificates that were taken before are not those that are here now, also when the same step asks again.
+    // The certificates may have changed, so a repeated step must load them again.
     if (fresh) this.#commands.forget('rotateCertificates');
     this.reload(fresh);
   }
 
   /**
-   * S3: whoever wants it restarted saw it lead nobody, which may be over. Errors: `MemberIsPrimary` (later) while it leads its
-   * set, or has answered until now and does not say whether it does; one that does not run or answer leads nobody.
+   * S3: the member may have been elected since the restart was planned. Throws `MemberIsPrimary` (later) if it is primary, or
+   * was reachable and now does not answer.
    */
   async refusePrimary(): Promise<void> {
     const snapshot = this.#snapshot;
@@ -363,7 +370,7 @@ export class Member {
     await this.#data.prepare(snapshot);
     this.#identified = null;
     this.#newestRun = null;
-    this.#countedAt = null;
+    this.#volume.expireUsage();
     this.#firstElection.expect();
     this.look();
   }
@@ -388,7 +395,7 @@ export class Member {
     } else if (configVersion !== this.#observedVersion && snapshot) this.#observer.update(snapshot);
     if (configVersion !== this.#observedVersion) {
       this.#observedVersion = configVersion;
-      if (snapshot?.configVersion === configVersion) void this.#lookAtCertificate(snapshot);
+      if (snapshot?.configVersion === configVersion) void this.#certificate.refresh(snapshot);
     }
     this.#report();
   }
@@ -403,17 +410,6 @@ export class Member {
   get #isAdopted(): boolean {
     const { facts } = this.#supervisor;
     return facts.kind === 'running' && facts.adopted;
-  }
-
-  /** What is reported is what the process presents; without TLS, what it would. */
-  async #lookAtCertificate(snapshot: MemberGoalConfig): Promise<void> {
-    const served =
-      snapshot.tlsMode === 'disabled'
-        ? null
-        : await servedCertificate(snapshot.port, clientCertificate(snapshot).clientPem);
-    if (snapshot !== this.#snapshot || !this.#ownsPort(snapshot)) return;
-    this.#certificate = served ?? certificateOf(snapshot);
-    this.#report();
   }
 
   /** Once for each process, when it answers: by then systemd has moved it into its scope. */
@@ -452,7 +448,7 @@ export class Member {
     this.#report();
   }
 
-  /** Kept with the data before anybody is told that it answers: after a crash it is known what may have written there. */
+  /** Records the release series in the volume before the member is reported as up, so that it is known after a crash. */
   #noteRun(version: string | null): void {
     const series = seriesOf(version ?? '');
     if (series === undefined || Number(series) <= Number(this.#newestRun ?? 0)) return;
@@ -478,7 +474,7 @@ export class Member {
     this.#identified = replicaSetId;
   }
 
-  /** False while somebody else answers where the member's own process ought to; what they say is not of its data. */
+  /** False while another process listens on the member's port. */
   #ownsPort({ port }: MemberGoalConfig): boolean {
     return listenerFor(port, this.#supervisor.pid).kind !== 'other';
   }
@@ -489,7 +485,6 @@ export class Member {
     return holder === null ? null : `port ${port} is in use by ${holder}`;
   }
 
-  /** Only for what the process that runs on the data itself says of it. */
   #refuseData(message: string): void {
     if (this.#foreign !== null || !this.#snapshot || !this.#ownsPort(this.#snapshot)) return;
     this.#foreign = message;
@@ -550,75 +545,18 @@ export class Member {
     const context = { snapshot, clients: this.#clients, ownsPort: () => this.#ownsPort(snapshot) };
     const run = (): Promise<CommandOutcome> =>
       runCommand(context, command, { ...options, clock: this.#options.clock });
-    return command.kind === 'rotateCertificates' ? this.#rotateCertificates(command, snapshot, run) : run();
-  }
-
-  /** Files first, then the server's own command, then the proof: what it presents from now on. */
-  async #rotateCertificates(
-    { configVersion }: Extract<MemberCommand, { kind: 'rotateCertificates' }>,
-    snapshot: MemberGoalConfig,
-    run: () => Promise<CommandOutcome>,
-  ): Promise<CommandOutcome> {
-    if (snapshot.configVersion !== configVersion)
-      return refusedHere(
-        'StaleSnapshot',
-        `the agent does not have configuration ${configVersion}`,
-        'transient',
-      );
-    // pbm-agent must be seen restarting before this step ends, or a job could be sent to the old process.
-    this.#pbm.wake();
-    writeCertificates(this.#options.paths, snapshot);
-    const outcome = await run();
-    if (outcome.kind !== 'done') return outcome;
-    const served = await servedCertificate(snapshot.port, clientCertificate(snapshot).clientPem);
-    if (served === null) return refusedHere('MemberNotRunning', 'the member is not responding', 'transient');
-    if (served.fingerprint !== certificateOf(snapshot)?.fingerprint)
-      return refusedHere(
-        'CertificateNotTaken',
-        'the process has not loaded the new certificate',
-        'permanent',
-      );
-    if (snapshot === this.#snapshot) {
-      this.#certificate = served;
-      this.#supervisor.tookCertificates();
-      this.#report();
-    }
-    return outcome;
+    return command.kind === 'rotateCertificates' ? this.#certificate.rotate(command, snapshot, run) : run();
   }
 
   // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Disk and log, every now and then. */
+  /** Called periodically: checks the disk and rotates the log. */
   look(): void {
     void this.#stopIfSuperseded();
-    const record = this.#record;
-    const space = record ? readSpace(this.#options.inventory.dataPath(record.volumeId)) : null;
-    const told = steadySpace(this.#volume, space);
-    const used = this.#usedBytes === null ? {} : { usedBytes: this.#usedBytes };
-    const volume =
-      record && told
-        ? { id: record.volumeId, totalBytes: told.totalBytes, freeBytes: told.freeBytes, ...used }
-        : null;
-    if (record) void this.#count(this.#options.inventory.dataPath(record.volumeId));
-    if (!isDeepStrictEqual(volume, this.#volume)) {
-      this.#volume = volume;
-      this.#report();
-    }
+    this.#volume.refresh();
     if (this.#observer.facts?.kind === 'reachable') void this.#settings.profileNewDatabases();
     const { pid } = this.#supervisor;
     if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
-  }
-
-  /** What the volume holds, when it was not counted for a while. */
-  async #count(dataPath: string): Promise<void> {
-    const now = this.#options.clock.now();
-    if (this.#countedAt !== null && now - this.#countedAt < COUNT_EVERY) return;
-    this.#countedAt = now;
-    const used = await usedBytes(dataPath);
-    const told = this.#usedBytes;
-    if (told !== null && Math.abs(used - told) < told * USED_STEP) return;
-    this.#usedBytes = used;
-    this.look();
   }
 
   /** Stops the process for good. */
@@ -627,7 +565,7 @@ export class Member {
     await this.close();
   }
 
-  /** Lets go; the process runs on. Resolves when a snapshot no longer has it locked. */
+  /** Leaves the process running. Resolves when a snapshot no longer has it locked. */
   close(): Promise<void> {
     this.sampler.close();
     this.diagnostics.close();

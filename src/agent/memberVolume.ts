@@ -1,0 +1,57 @@
+/** The disk space that a member reports. Small changes are left out, so that an idle member sends nothing. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../base/clock.ts';
+import type { Bytes, Millis } from '../base/units.ts';
+import type { VolumeFacts } from '../protocol/facts.ts';
+import type { Inventory } from './host/inventory.ts';
+import { readSpace, steadySpace, usedBytes } from './host/space.ts';
+import { COUNT_EVERY, USED_STEP } from './limits.ts';
+
+interface Options {
+  readonly serviceId: string;
+  readonly inventory: Inventory;
+  readonly clock: Clock;
+  readonly changed: () => void;
+}
+
+export class MemberVolume {
+  facts: VolumeFacts | null = null;
+  readonly #options: Options;
+  #usedBytes: Bytes | null = null;
+  #countedAt: Millis | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  refresh(): void {
+    const { inventory, serviceId, changed } = this.#options;
+    const id = inventory.service(serviceId)?.volumeId;
+    const space = steadySpace(this.facts, id === undefined ? null : readSpace(inventory.dataPath(id)));
+    const used = this.#usedBytes === null ? {} : { usedBytes: this.#usedBytes };
+    const facts =
+      id !== undefined && space
+        ? { id, totalBytes: space.totalBytes, freeBytes: space.freeBytes, ...used }
+        : null;
+    if (id !== undefined) void this.#count(inventory.dataPath(id));
+    if (isDeepStrictEqual(facts, this.facts)) return;
+    this.facts = facts;
+    changed();
+  }
+
+  /** The next refresh adds up the files again. */
+  expireUsage(): void {
+    this.#countedAt = null;
+  }
+
+  async #count(dataPath: string): Promise<void> {
+    const now = this.#options.clock.now();
+    if (this.#countedAt !== null && now - this.#countedAt < COUNT_EVERY) return;
+    this.#countedAt = now;
+    const used = await usedBytes(dataPath);
+    const reported = this.#usedBytes;
+    if (reported !== null && Math.abs(used - reported) < reported * USED_STEP) return;
+    this.#usedBytes = used;
+    this.refresh();
+  }
+}
