@@ -53,3 +53,10 @@ test('a watched member that is down gets no promised restart and no log command'
   expect(text).toContain('Next steps\n  check mongod and its log at db3:27017');
   expect(text).not.toMatch(/restarts it|belay logs/);
 });
+
+test('a long message that the conditions repeat is printed once', async () => {
+  const message = `cart-2 stopped: its data files are damaged: ${'WiredTiger error '.repeat(8)}`.trim();
+  const conditions = ['Ready', 'Blocked'].map((type) => ({ type, status: 'False', reason: 'X', message }));
+  const text = await described('MongoDB', { phase: 'Degraded', message, conditions });
+  expect(text.split(message)).toHaveLength(2);
+});

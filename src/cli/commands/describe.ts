@@ -12,6 +12,8 @@ import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
 
 /** Events shown with a description. */
 const EVENTS = '15';
+/** A longer message is printed once. */
+const LONG_MESSAGE = 120;
 
 /** `belay describe KIND NAME`: the object's details, next steps and events. */
 export async function describe(context: Context, words: readonly string[]): Promise<void> {
@@ -184,11 +186,18 @@ async function specLines(kind: string, object: ApiObject): Promise<readonly stri
 function conditionLines(status: StatusRow): readonly string[] {
   const conditions = status.conditions ?? [];
   if (conditions.length === 0) return [];
+  const isRepeated = (message: string): boolean =>
+    message.length > LONG_MESSAGE && status.message?.includes(message) === true;
   return [
     'Conditions',
     table(
       null,
-      conditions.map((c) => [`  ${c.type}`, c.status, c.reason, c.message]),
+      conditions.map((c) => [
+        `  ${c.type}`,
+        c.status,
+        c.reason,
+        isRepeated(c.message) ? 'see Phase' : c.message,
+      ]),
     ),
   ];
 }
