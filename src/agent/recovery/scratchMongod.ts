@@ -31,6 +31,13 @@ const FILE_OPTIONS = [
   `${ENGINE_CONFIG}.zstdCompressionLevel`,
 ];
 
+const CACHE = {
+  [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25,
+  // No reader needs the cache, so changed pages may fill most of it. They are then written less often.
+  [`${ENGINE_CONFIG}.configString`]:
+    'eviction_dirty_target=60,eviction_dirty_trigger=80,eviction_updates_target=40,eviction_updates_trigger=60',
+};
+
 const PARAMETERS = {
   ttlMonitorEnabled: false,
   disableLogicalSessionCacheRefresh: true,
@@ -54,7 +61,7 @@ const configPathOf = (directory: string): string => join(directory, 'scratch.con
 function configOf({ options }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
   const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
   return {
-    ...nestConfig({ ...Object.fromEntries(kept), [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25 }),
+    ...nestConfig({ ...Object.fromEntries(kept), ...CACHE }),
     net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
     ...(replicaSet && { replication: { replSetName: replicaSet } }),
     setParameter: { ...PARAMETERS, ...parameters },
