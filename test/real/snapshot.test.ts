@@ -95,6 +95,13 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
   expect(await stack.run('backup', 'describe', 'second')).toMatch(/Under lock +\d/);
   expect(second.snapshot?.member).toBe(first.snapshot?.member);
   expect(second.snapshot?.addedBytes).toBeLessThan(first.snapshot?.addedBytes ?? 0);
+  await backups.untilSummary(({ lastSuccessful }) => lastSuccessful?.name === 'second');
+  const headers = { authorization: `Bearer ${stack.server.token}` };
+  const metrics = await (await fetch(`${stack.server.url}/api/v1/metrics`, { headers })).text();
+  const sample = (name: string): number =>
+    Number(new RegExp(`^${name}\\{.*\\} (.+)$`, 'm').exec(metrics)?.[1]);
+  expect(sample('belay_snapshot_added_bytes')).toBe(second.snapshot?.addedBytes);
+  expect(sample('belay_snapshot_locked_seconds')).toBeCloseTo((second.snapshot?.lockedMillis ?? 0) / 1000);
 });
 
 test('deleting the oldest snapshot prunes the repository, and keeps the oplog that the next one needs', async () => {
