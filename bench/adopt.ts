@@ -9,13 +9,13 @@ import { type ExternalMember, ExternalSet } from '../test/support/external/repli
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
 import type { WriterReport } from '../test/support/writer.ts';
-import { type BenchResult, compared, load, none, say, sleep } from './lib.ts';
+import { type BenchResult, compared, cpuMillis, load, none, say, sleep } from './lib.ts';
 
 export const name = 'adopt';
 
 const MEGABYTES = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
 const DOCUMENT_BYTES = 16 * 1024;
-const BATCH = 64;
+const BATCH = 1024;
 
 interface Timed extends WriterReport {
   readonly millis: number;
@@ -76,9 +76,14 @@ async function byBelay(set: ExternalSet): Promise<Timed> {
       storage: { size: `${2 * MEGABYTES + 512}Mi` },
     });
     await orders.storeKey();
+    const belay = [stack.server.process.pid, stack.agents.get('local')?.pid] as number[];
+    const before = belay.map(cpuMillis);
     return await timed(set, async () => {
       await orders.apply({});
       await stack.until(async () => (await orders.progress())?.stage === 'AwaitingFinish', 'the takeover');
+      say(
+        `CPU of the control plane and agent: ${belay.map((pid, i) => cpuMillis(pid) - (before[i] ?? 0))} ms`,
+      );
     });
   } finally {
     await stack.stop();

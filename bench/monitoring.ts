@@ -19,7 +19,7 @@ export const name = 'monitoring';
 
 const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 120);
 const ENTRIES = Number(process.env['BELAY_BENCH_ENTRIES'] ?? 20_000);
-const ROUND_MILLIS = 250;
+const ROUND_MILLIS = 500;
 const CLIENTS = 8;
 const DOCUMENTS = 10_000;
 const MIB = 2 ** 20;
@@ -72,8 +72,8 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
   });
   await Promise.all([sleep(Math.min(10, SECONDS) * 1000), ...Object.keys(POLLS).map(poll)]);
 
-  const managed = { operations: 0, millis: 0, rounds: 0 };
-  const alone = { ...managed };
+  const managed = { operations: 0, millis: 0, rates: [] as number[] };
+  const alone = { ...managed, rates: [] as number[] };
   const polls: Promise<void>[] = [];
   const cpuBefore = cpu();
   for (let at = 0; at < (SECONDS * 1000) / ROUND_MILLIS; at++) {
@@ -81,12 +81,13 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
     const side = at % 4 === 0 || at % 4 === 3 ? managed : alone;
     for (const pid of belay) kill(pid, side === managed ? 'SIGCONT' : 'SIGSTOP');
     for (const [route, seconds] of Object.entries(POLLS))
-      if (side === managed && (side.rounds * ROUND_MILLIS) % (seconds * 1000) === 0) polls.push(poll(route));
+      if (side === managed && (side.rates.length * ROUND_MILLIS) % (seconds * 1000) === 0)
+        polls.push(poll(route));
     const [before, started] = [done, performance.now()];
     await sleep(ROUND_MILLIS);
     side.operations += done - before;
     side.millis += performance.now() - started;
-    side.rounds++;
+    side.rates.push((done - before) / (performance.now() - started));
   }
   for (const pid of belay) kill(pid, 'SIGCONT');
   const belayCorePercent = round((100 * (cpu() - cpuBefore)) / managed.millis);
@@ -96,8 +97,22 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
   const rate = ({ operations, millis }: typeof managed): number => (1000 * operations) / millis;
   return compared('monitoring: throughput under Belay', rate(managed), 'operations/s', rate(alone), {
     ratioAtLeast: 0.97,
-    detail: { seconds: SECONDS, belayCorePercent, slowEntries: await counted(stack), load: load() },
+    detail: {
+      seconds: SECONDS,
+      standardError: standardError(managed.rates, alone.rates),
+      belayCorePercent,
+      slowEntries: await counted(stack),
+      load: load(),
+    },
   });
+}
+
+/** Of the ratio, from pairs of neighbouring rounds. */
+function standardError(managed: readonly number[], alone: readonly number[]): number {
+  const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0) / values.length;
+  const differences = managed.map((rate, i) => (rate - (alone[i] ?? rate)) / mean(alone));
+  const bias = mean(differences);
+  return round(Math.sqrt(mean(differences.map((each) => (each - bias) ** 2)) / differences.length));
 }
 
 /** Waits until the agent has read the whole log. */

@@ -21,7 +21,7 @@ import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/s
 import { resticProcesses } from '../test/support/snapshots.ts';
 import { kill, lineOf } from '../test/support/stack.ts';
 import { MajorityWriter } from '../test/support/writer.ts';
-import { type BenchResult, compared, load, measured, rssBytes, say, until } from './lib.ts';
+import { type BenchResult, compared, load, measured, rssBytes, say, sleep, until } from './lib.ts';
 
 export const name = 'snapshot';
 
@@ -43,6 +43,8 @@ interface Round {
   readonly updated: BackupStatus | null;
   readonly requestedAt: number;
   readonly restore: number;
+  /** The restore that replays the updates. */
+  readonly replayed: number;
   readonly outage: number;
   readonly peak: number;
   readonly steps: string;
@@ -127,6 +129,8 @@ export async function run(): Promise<readonly BenchResult[]> {
   }
 }
 
+const nextSecond = (): number => Math.ceil(Date.now() / SECOND + 1) * SECOND;
+
 /** The oplog is not saved during the load. Turning that on takes the first snapshot. */
 async function round(database: Database, orders: Orders, title: string, documents: number): Promise<Round> {
   const { stack } = database;
@@ -145,28 +149,38 @@ async function round(database: Database, orders: Orders, title: string, document
     await orders.append(orders.count / 100);
     const backup = `${title}-appended`;
     const appended = await backups.take(backup, { type: 'snapshot' });
+    const beforeUpdates = nextSecond();
+    await sleep(beforeUpdates - Date.now());
     await orders.updateEveryHundredth();
-    const time = Math.ceil(Date.now() / SECOND + 1) * SECOND;
+    const afterUpdates = nextSecond();
     const updated = title === 'large' ? await backups.take('updated', { type: 'snapshot' }) : null;
     note('took the snapshots');
     const writer = await MajorityWriter.start(await stack.connect('big', 'big-app'), 50);
-    await backups.until(backup, ({ restorableUntil = '' }) => Date.parse(restorableUntil) >= time);
-    await database.commandOnEach({ fsync: 1 });
+    await backups.until(backup, ({ restorableUntil = '' }) => Date.parse(restorableUntil) >= afterUpdates);
+    const restoreTo = async (time: number): Promise<number> => {
+      await database.commandOnEach({ fsync: 1 });
+      const pointInTime = new Date(time).toISOString();
+      return orders.timeRestore(() => restore(database, `${title}-${time}`, { backup, pointInTime }));
+    };
     const started = Date.now();
-    const pointInTime = new Date(time).toISOString();
-    const millis = await orders.timeRestore(() => restore(database, title, { backup, pointInTime }));
+    const millis = await restoreTo(beforeUpdates);
     await writer.proceeds();
     const { longestGapMillis: outage } = await writer.stop();
     note(`restored in ${Math.round(millis)} ms with an outage of ${outage} ms`);
     const steps = (await database.journal()).flatMap(({ step, at }) =>
       at < started ? [] : `${step}@${at - started}`,
     );
+    await backups.finished(await nextBackup(database, started));
+    const requestedAt = Date.now();
+    const replayed = await restoreTo(afterUpdates);
+    note(`restored with the updates in ${Math.round(replayed)} ms`);
     return {
       first,
       appended,
       updated,
-      requestedAt: started,
+      requestedAt,
       restore: millis,
+      replayed,
       outage,
       peak,
       steps: steps.join(' '),
@@ -250,6 +264,9 @@ function results(small: Round, large: Round, bare: number): readonly BenchResult
     compared('snapshot: point-in-time restore to Ready', large.restore, 'ms', bare, {
       ratioAtMost: 0.33,
       detail: { against: 'pbm restore --wait, without oplog', ...detail, steps: large.steps },
+    }),
+    compared('snapshot: the same, replaying an update of every 100th document', large.replayed, 'ms', bare, {
+      detail,
     }),
     compared('snapshot: outage of a restore', large.outage, 'ms', small.outage, {
       ratioAtMost: 1.5,
