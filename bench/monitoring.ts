@@ -17,7 +17,7 @@ import { type BenchResult, compared, cpuMillis, load, round, rssBytes, sleep, un
 
 export const name = 'monitoring';
 
-const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 120);
+const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 300);
 const ENTRIES = Number(process.env['BELAY_BENCH_ENTRIES'] ?? 20_000);
 const ROUND_MILLIS = 500;
 const CLIENTS = 8;

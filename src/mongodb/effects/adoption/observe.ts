@@ -4,6 +4,7 @@ import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../protocol/external.ts';
+import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import { isAdoptionAt } from '../../plan/adoption/state.ts';
 import { externalHosts } from '../../plan/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../plan/adoption/types.ts';
@@ -27,7 +28,10 @@ interface Cluster {
 
 /** How many hosts try to find the primary. */
 const MOST_HOSTS = 3;
+/** So that a seed that does not respond delays few reconciles. */
 const CLIENTS_KEPT: Millis = 5 * SECOND;
+/** So that progress reports do not each cause a round of commands on every member. */
+const INSPECTION_KEPT: Millis = 3 * SECOND;
 
 /** `complete`: for admission and previews, which may have to plan an abort. */
 export async function observeAdoption(
@@ -41,12 +45,51 @@ export async function observeAdoption(
   const access = await externalAccess({ ...cluster, credentials: deps.credentials }, read, deps.clock.now());
   if (!access.ok)
     return { adoption: { via: null, members: [], failure: { cause: 'secret', message: access.error } } };
-  const onlyClients = isAdoptionAt(state, 'AwaitingFinish') && !complete && desired.deleting === null;
-  return {
-    adoption: await (onlyClients
-      ? recentClients(deps, cluster, state.adoption, access.value)
-      : inspect(deps, cluster, access.value)),
-  };
+  const { adoption } = state;
+  if (complete || desired.deleting !== null) return { adoption: await inspect(deps, cluster, access.value) };
+  if (isAdoptionAt(state, 'AwaitingFinish'))
+    return {
+      adoption: await recent(deps, adoption, CLIENTS_KEPT, () => listClients(deps, cluster, access.value)),
+    };
+  const kept = awaitsInitialSync(cluster, observations.get(adoption)?.found) ? INSPECTION_KEPT : 0;
+  return { adoption: await recent(deps, adoption, kept, () => inspect(deps, cluster, access.value)) };
+}
+
+/** A reconfiguration or another stage replaces the key, which discards the observation. */
+const observations = new WeakMap<AdoptionState, { readonly at: Millis; readonly found: ObservedAdoption }>();
+
+async function recent(
+  { clock }: Deps,
+  adoption: AdoptionState,
+  maxAge: Millis,
+  observe: () => Promise<ObservedAdoption>,
+): Promise<ObservedAdoption> {
+  const known = observations.get(adoption);
+  if (known !== undefined && Math.abs(clock.now() - known.at) < maxAge) return known.found;
+  const found = await observe();
+  observations.set(adoption, { at: clock.now(), found });
+  return found;
+}
+
+/** No vote has moved, and none can while a new member is in initial sync. Its agent reports when that ends. */
+function awaitsInitialSync({ state, members }: Cluster, last: ObservedAdoption | undefined): boolean {
+  const managed = state.members.map(memberHost);
+  const syncs = (database?: DatabaseFacts | null): boolean =>
+    database?.kind === 'reachable' && database.state === 'STARTUP2';
+  const voting = last?.members.some(
+    ({ database }) =>
+      database.kind === 'reachable' &&
+      database.config?.members.some(({ host, votes }) => votes > 0 && managed.includes(host)),
+  );
+  return (
+    isAdoptionAt(state, 'Moving') &&
+    voting === false &&
+    state.members.some(
+      (member, i) =>
+        syncs(view(member, members[i] ?? null).database) &&
+        syncs(last?.members.find(({ host }) => host === managed[i])?.database),
+    )
+  );
 }
 
 /** The hosts of members come first: their view of the network is the one that matters. */
@@ -113,24 +156,12 @@ async function unreachableFromNewMembers(
   return Object.fromEntries(await Promise.all(entries));
 }
 
-/** Cached, so that a seed that does not respond delays few reconciles. */
-const listed = new WeakMap<AdoptionState, { readonly at: Millis; readonly found: ObservedAdoption }>();
-
-async function recentClients(
-  deps: Deps,
-  cluster: Cluster,
-  adoption: AdoptionState,
-  access: ExternalAccess,
-): Promise<ObservedAdoption> {
-  const known = listed.get(adoption);
-  if (known !== undefined && Math.abs(deps.clock.now() - known.at) < CLIENTS_KEPT) return known.found;
+async function listClients(deps: Deps, cluster: Cluster, access: ExternalAccess): Promise<ObservedAdoption> {
   const [via = null] = inspectingHosts(deps, cluster);
   const { state, members } = cluster;
   const config = configOf(state.members.map((member, i) => view(member, members[i] ?? null)));
   const request = { ...access, hosts: externalHosts(state, config), depth: 'clients' } as const;
   const seeds = via === null ? [] : await ask(deps, via, request).catch(() => []);
   const lists = seeds.flatMap(({ clients }) => (clients === undefined ? [] : [clients]));
-  const found = { via, members: [], ...(lists.length > 0 && { clients: lists.flat() }) };
-  listed.set(adoption, { at: deps.clock.now(), found });
-  return found;
+  return { via, members: [], ...(lists.length > 0 && { clients: lists.flat() }) };
 }
