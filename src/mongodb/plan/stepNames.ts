@@ -10,6 +10,7 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     giveLogins: 'send passwords',
     import: 'provision',
     keepLogins: 'store passwords',
+    lockSnapshot: 'lock member for snapshot',
     pbmGoal: 'configure backup agent',
     pbmJob: 'configure backups',
     pbmTask: 'backup task',

@@ -75,7 +75,7 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
     quorums.some(({ healthyVoters, needed }) => healthyVoters < needed) ||
     steps.some(({ reason }) => reason === 'Suspending');
   const millis = steps.reduce((sum, { expected }) => sum + (expected?.millis ?? 0), 0);
-  const partial = steps.some(({ expected }) => expected === null);
+  const partial = steps.some(({ expected }) => expected === null) || !steps.some(({ expected }) => expected);
   return (
     <div className="stats">
       {outage ? (

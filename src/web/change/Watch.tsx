@@ -8,7 +8,7 @@ import { Topology } from '../database/Topology.tsx';
 import { Card, Loaded, Notice, SmallButton, State } from '../ui/parts.tsx';
 import { Changes, Steps } from './PlanView.tsx';
 import { isActive, progressOf, type Run, saveRun } from './run.ts';
-import { stepTitle } from './steps.ts';
+import { journalLabel } from './steps.ts';
 
 export function Watch({ database, run }: { database: MongoDB; run: Run }): ReactNode {
   const { data, error } = useQuery({
@@ -74,10 +74,7 @@ export function Watch({ database, run }: { database: MongoDB; run: Run }): React
                 {unplanned.length > 0 && (
                   <div className="muted small">
                     Also run, beyond the reviewed plan:{' '}
-                    {[...new Set(unplanned.map(({ step, target }) => `${stepTitle(step)} ${target}`))].join(
-                      ', ',
-                    )}
-                    .
+                    {[...new Set(unplanned.map((entry) => journalLabel(entry).join(' ').trim()))].join(', ')}.
                   </div>
                 )}
                 {isActive(state) && (

@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import type { Plan, PlanStep } from '../../protocol/responses.ts';
 import type { JournalEntry } from '../api/types.ts';
 import { rebase, withFields } from './draft.ts';
-import { isRestart, matchJournal, needsNewReview } from './steps.ts';
+import { isRestart, journalLabel, matchJournal, needsNewReview } from './steps.ts';
 
 const step = (verb: string, ...targets: string[]): PlanStep => ({
   number: 1,
@@ -80,4 +80,13 @@ test('an upgrade counts as a restart, and the configuration that follows it does
   const upgrade = { ...step('reload', 'a'), verb: 'upgrade' };
   const reload = { ...step('reload', 'a'), impact: 'no additional downtime: the member is already down' };
   expect([upgrade, reload, step('publish', 'a')].filter(isRestart)).toEqual([upgrade]);
+});
+
+test.each([
+  ['pbmJob', 'backup nightly-1', ['Start backup', 'nightly-1']],
+  ['pbmJob', 'configure 3171786727', ['Configure backups', '']],
+  ['pbmJob', 'addProfile offsite 12345', ['Add backup storage', 'offsite']],
+  ['reload', 'orders-1', ['Restart', 'orders-1']],
+])('the journal names %s of %s without internal words', (step, target, label) => {
+  expect(journalLabel({ step, target })).toEqual(label);
 });

@@ -8,6 +8,27 @@ import type { JournalEntry } from '../api/types.ts';
 export const stepTitle = (kind: string): string =>
   stepName(kind).replace(/^./, (first) => first.toUpperCase());
 
+const BACKUP_TASKS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    backup: 'Start backup',
+    addProfile: 'Add backup storage',
+    removeProfile: 'Remove backup storage',
+    deleteBackup: 'Delete backup',
+    deletePitr: 'Delete old oplog',
+  }),
+);
+
+/** The title of a journal entry, and its target if that means something to a user. */
+export function journalLabel({
+  step,
+  target,
+}: Pick<JournalEntry, 'step' | 'target'>): readonly [string, string] {
+  if (step !== 'pbmJob') return [stepTitle(step), step === 'applyUser' ? '' : target];
+  const [task = '', name = ''] = target.split(' ');
+  const title = BACKUP_TASKS.get(task);
+  return title === undefined ? [stepTitle(step), ''] : [title, name];
+}
+
 export const isDisruptive = ({ impact }: PlanStep): boolean => impact !== 'nothing goes down';
 export const isRestart = ({ impact }: PlanStep): boolean => impact.includes('restarts');
 export const isDestructive = ({ impact }: PlanStep): boolean => /cannot be undone|destroys/.test(impact);

@@ -3,7 +3,7 @@ import type { BelayEvent, Operation } from '../../model/index.ts';
 import { objectPath, request, useAction, useGet, useRelated } from '../api/client.ts';
 import type { JournalEntry, List } from '../api/types.ts';
 import { isActive, useRun } from '../change/run.ts';
-import { stepTitle } from '../change/steps.ts';
+import { journalLabel } from '../change/steps.ts';
 import { Watch } from '../change/Watch.tsx';
 import { capitalize, utc, words } from '../ui/format.ts';
 import {
@@ -66,11 +66,14 @@ export function Activity({ database }: DatabaseProps): ReactNode {
               empty={<Empty title="No step has run yet" />}
               columns={{
                 'Time (UTC)': ({ at }) => <time>{utc(at)}</time>,
-                Step: ({ step, target }) => (
-                  <>
-                    {stepTitle(step)} {step !== 'applyUser' && <code>{target}</code>}
-                  </>
-                ),
+                Step: (entry) => {
+                  const [title, target] = journalLabel(entry);
+                  return (
+                    <>
+                      {title} {target && <code>{target}</code>}
+                    </>
+                  );
+                },
                 Details: ({ reason, outcome }) => (
                   <>
                     {words(reason)}
