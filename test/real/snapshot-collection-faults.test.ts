@@ -82,7 +82,7 @@ test('a wrong password and a damaged pack are reported', async () => {
   const [pack = ''] = packs.sort((a, b) => statSync(b).size - statSync(a).size);
   const content = readFileSync(pack);
   chmodSync(pack, 0o600);
-  writeFileSync(pack, Buffer.from(content).fill(0, 0, content.length / 2));
+  writeFileSync(pack, Buffer.from(content).fill(0, 0, content.length >> 1));
   await request('damaged');
   const { message } = await untilRestore(stack, 'damaged').finally(() => writeFileSync(pack, content));
   expect(message).toContain('the snapshot is missing or damaged');

@@ -6,7 +6,7 @@ import { Database } from '../support/database.ts';
 import { killHost, startHost } from '../support/hosts.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../support/restores.ts';
-import { initialSyncs, snapshotPolicy, startWithPassword } from '../support/snapshotRestores.ts';
+import { initialSyncs, nextBackup, snapshotPolicy, startWithPassword } from '../support/snapshotRestores.ts';
 import { resticProcesses } from '../support/snapshots.ts';
 import type { Stack } from '../support/stack.ts';
 
@@ -70,4 +70,16 @@ test('when all hosts are lost, new members on other hosts are seeded', async () 
   await restore(db, 'elsewhere', { backup: 'first' });
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
   expect(await initialSyncs(db)).toEqual([0, 0, 0]);
+});
+
+test('after a restore with a dead host, a logical backup soon becomes the base of the saved oplog', async () => {
+  const backups = new Backups(db);
+  await db.change(snapshotPolicy('disk', true));
+  await backups.untilSummary(({ pitr, running }) => pitr === 'Running' && running === undefined);
+  await killHost(stack, 'db6');
+  await stack.apply(restoreDocument(db, 'degraded', { backup: 'first' }));
+  expect(await untilRestore(stack, 'degraded')).toMatchObject({ state: 'Succeeded' });
+  const base = await nextBackup(db, Date.now());
+  expect((await stack.object('backups', base))?.spec).toMatchObject({ type: 'logical' });
+  await backups.until(base, ({ restorableUntil }) => restorableUntil !== undefined);
 });

@@ -111,6 +111,12 @@ const storageStatus = z.strictObject({
     .array(z.string())
     .optional()
     .describe('UIDs of the Backups whose files were missing at the last check.'),
+  unchecked: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'UIDs of the Backups that the last check skipped, because no host of their database was connected.',
+    ),
   findings: z
     .array(
       z.strictObject({

@@ -15,7 +15,8 @@ import type { BackupStatus } from '../../plan/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
 import { backupSpecOf, backupStatusOf, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { dedicatedHostsOf, storageStatusOf, succeeded } from './storages.ts';
+import { hostsOfFolder } from './storageHosts.ts';
+import { storageStatusOf, succeeded } from './storages.ts';
 
 const RETRY: Millis = 15 * SECOND;
 const DELETE_LIMIT: Millis = 5 * MINUTE;
@@ -89,11 +90,11 @@ async function deleteFiles(
   backup: StoredObject,
   attached: boolean,
 ): Promise<string | null> {
-  const { storage: name, prefix, pbmName, source } = backupStatusOf(backup);
+  const { storage: name, prefix, pbmName } = backupStatusOf(backup);
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
   const { namespace } = backup.metadata;
   const users = backupIndex.usersOf({ namespace, name });
-  const hosts = [...(source?.hosts ?? []), ...dedicatedHostsOf(users)];
+  const hosts = hostsOfFolder([backup], users);
   try {
     const storage = await storages.resolve(namespace, name, prefix);
     const others = users.filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === prefix);

@@ -125,6 +125,7 @@ async function observeStorage(
     conditions = [],
     missing = [],
     findings = [],
+    unchecked = [],
   } = storageStatusOf(storage);
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
@@ -138,5 +139,6 @@ async function observeStorage(
     problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
     missing,
     findings,
+    unchecked,
   };
 }

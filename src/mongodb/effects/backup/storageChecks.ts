@@ -13,7 +13,8 @@ import { rangeAfter } from '../../plan/backup/ranges.ts';
 import type { StorageFinding } from '../../plan/backup/types.ts';
 import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { dedicatedHostsOf, passwordSecretOf, storageStatusOf, succeeded } from './storages.ts';
+import { hostsOf, hostsOfFolder } from './storageHosts.ts';
+import { passwordSecretOf, storageStatusOf, succeeded } from './storages.ts';
 
 const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
@@ -25,6 +26,7 @@ interface Listing {
   readonly at: Millis;
   readonly missing: readonly string[];
   readonly findings: readonly StorageFinding[];
+  readonly unchecked?: readonly string[];
 }
 
 export class StorageChecks implements Reconciler {
@@ -59,6 +61,7 @@ export class StorageChecks implements Reconciler {
         wasCompleted(backupStatusOf(user)),
     );
     let { missing = [], findings = [] } = storageStatusOf(object);
+    let unchecked: readonly string[] = [];
     let ready = {
       type: 'Ready',
       status: 'True',
@@ -75,6 +78,7 @@ export class StorageChecks implements Reconciler {
       const listings = await this.#list(object, backups, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
+      unchecked = listings.flatMap((listing) => listing.unchecked ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
       ready = { ...ready, status: 'False', reason: code, message };
@@ -88,6 +92,11 @@ export class StorageChecks implements Reconciler {
       conditions: [ready],
       warnings: [
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
+        ...(unchecked.length === 0
+          ? []
+          : [
+              `${unchecked.length} of its backups cannot be checked, because no host of their database is connected`,
+            ]),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
               'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
@@ -98,12 +107,15 @@ export class StorageChecks implements Reconciler {
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       missing,
       findings,
+      ...(unchecked.length > 0 && { unchecked }),
     };
     await store.commit({
       fence,
       status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
     });
-    return clock.now() + (ready.status === 'True' ? CHECK_INTERVAL : RETRY_INTERVAL);
+    return (
+      clock.now() + (ready.status === 'True' && unchecked.length === 0 ? CHECK_INTERVAL : RETRY_INTERVAL)
+    );
   }
 
   async #list(
@@ -114,7 +126,7 @@ export class StorageChecks implements Reconciler {
     const { storages, backupIndex, informer } = this.#deps;
     const { metadata } = object;
     const password = await storages.passwordRevision(object);
-    const dedicated = dedicatedHostsOf(backupIndex.usersOf(metadata));
+    const users = backupIndex.usersOf(metadata);
     const listings = new Map<string, Listing>();
     for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
       const inputs = JSON.stringify([
@@ -130,21 +142,12 @@ export class StorageChecks implements Reconciler {
         const snapshots = hasSnapshots(expected) && {
           snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
         };
-        const { found } = succeeded(
-          await storages.run(
-            { kind: 'list', storage, ...snapshots },
-            [...hostsOf(expected), ...dedicated],
-            LIST_LIMIT,
-          ),
-        );
-        listing = {
-          inputs,
-          at: now,
-          ...compare(
-            expected,
-            found.find(({ prefix }) => prefix === ''),
-          ),
-        };
+        const result = await storages
+          .run({ kind: 'list', storage, ...snapshots }, hostsOfFolder(expected, users), LIST_LIMIT)
+          .catch(nullIfNoHost);
+        const stored = result && succeeded(result).found.find(({ prefix }) => prefix === '');
+        listing =
+          stored === null ? notListed(object, expected) : { inputs, at: now, ...compare(expected, stored) };
       }
       listings.set(folder, listing);
     }
@@ -161,6 +164,24 @@ export const backupActivity = (database: StoredObject | null): string =>
     )
     .map(({ reason }) => reason)
     .join();
+
+function nullIfNoHost(failure: unknown): null {
+  if (asBelayError(failure).code === 'AgentNotConnected') return null;
+  throw failure;
+}
+
+/** A database whose hosts are all down keeps its last results, and does not stop the backups of the others. */
+function notListed(storage: StoredObject, backups: readonly StoredObject[]): Listing {
+  const { missing = [], findings = [] } = storageStatusOf(storage);
+  const uids = new Set(backups.map(({ metadata }) => metadata.uid));
+  return {
+    inputs: '',
+    at: 0,
+    missing: missing.filter((uid) => uids.has(uid)),
+    findings: findings.filter(({ uid }) => uids.has(uid)),
+    unchecked: [...uids],
+  };
+}
 
 function compare(
   expected: readonly StoredObject[],
@@ -183,15 +204,4 @@ function compare(
       findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
   }
   return { missing, findings };
-}
-
-function hostsOf(users: readonly StoredObject[]): readonly string[] {
-  const hosts = users.flatMap((user) =>
-    user.kind === 'Backup'
-      ? (backupStatusOf(user).source?.hosts ?? [])
-      : ((user.status as MongoDBStatus | null)?.members ?? []).flatMap(({ role, hostName }) =>
-          role === 'router' ? [] : (hostName ?? []),
-        ),
-  );
-  return [...new Set(hosts)];
 }

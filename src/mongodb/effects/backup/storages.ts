@@ -12,6 +12,7 @@ import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { CAPABILITIES } from '../../../model/platforms.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
+import { isDeclaredLost } from '../lostHosts.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
 
@@ -75,6 +76,14 @@ export const dedicatedHostsOf = (users: readonly StoredObject[]): readonly strin
   users
     .flatMap(({ kind, status }) => (kind === 'MongoDB' && (status as MongoDBStatus | null)?.members) || [])
     .flatMap(({ role, hostName = '' }) => (role !== 'router' && isDedicatedHost(hostName) ? hostName : []));
+
+function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
+  const text = 'no host that can reach the storage is connected';
+  const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
+  return storage.type === 'filesystem' && hosts.length > 0
+    ? `${text}; start the agent on ${hosts.join(' or ')}, or run belay host lost for those that will not return`
+    : text;
+}
 
 /** Runs storage commands in the control plane's own process. */
 export interface LocalAccess {
@@ -155,7 +164,7 @@ export class Storages {
     return secret === null ? null : this.#secrets.fingerprint(secret);
   }
 
-  /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are gone. */
+  /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are deleted or lost. */
   async run(
     command: StorageCommand,
     preferred: readonly string[],
@@ -165,27 +174,29 @@ export class Storages {
       .hosts()
       .filter(({ connected, facts }) => connected && facts.backups === 'supported')
       .filter(({ facts }) => facts.snapshots || command.snapshots === undefined)
-      .sort((a, b) => Number(b.facts.snapshots ?? false) - Number(a.facts.snapshots ?? false))
+      .sort(
+        (a, b) =>
+          Number(b.facts.snapshots ?? false) - Number(a.facts.snapshots ?? false) ||
+          preferred.indexOf(a.facts.name) - preferred.indexOf(b.facts.name),
+      )
       .map(({ facts }) => facts.name);
     const host =
       usable.find((name) => preferred.includes(name)) ??
-      (command.storage.type === 'filesystem' && (await this.#anyExists(preferred))
+      (command.storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))
         ? undefined
         : usable.find((name) => !isDedicatedHost(name)));
     if (host === undefined && this.#local !== undefined && this.#reachable.has(command.storage))
       return this.#local.run(command, timeoutMillis);
     if (host === undefined || this.#agents.storage === undefined)
-      throw new BelayError('AgentNotConnected', 'no host that can reach the storage is connected', {
-        retry: 'later',
-      });
+      throw new BelayError('AgentNotConnected', noHostText(command, preferred), { retry: 'later' });
     return this.#agents.storage(host, command, { timeoutMillis });
   }
 
-  async #anyExists(hosts: readonly string[]): Promise<boolean> {
+  async #anyMayReturn(hosts: readonly string[]): Promise<boolean> {
     const objects = await Promise.all(
       hosts.map((name) => this.#store.get({ kind: 'Host', namespace: 'default', name })),
     );
-    return objects.some((object) => object !== null);
+    return objects.some((object) => object !== null && !isDeclaredLost(object));
   }
 }
 

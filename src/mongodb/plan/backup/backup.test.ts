@@ -129,7 +129,7 @@ describe('retention', () => {
     f.add('old', 'Succeeded', NIGHTLY);
     f.add('new', 'Succeeded', NIGHTLY);
     expect(f.expired()).toEqual(['old']);
-    for (const storage of [{ missing: ['new'] }, { checkedAt: f.now - 1 }]) {
+    for (const storage of [{ missing: ['new'] }, { unchecked: ['new'] }, { checkedAt: f.now - 1 }]) {
       f.storage = storage;
       expect(f.expired()).toEqual([]);
     }

@@ -65,8 +65,9 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
 function scheduleRuns(
   input: PlannerInput,
 ): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
-  const confirmed = goodBackups(input).filter(({ status }) => {
+  const confirmed = goodBackups(input).filter(({ uid, status }) => {
     const storage = storageOf(input, status.storage);
+    if (storage?.unchecked?.includes(uid)) return false;
     return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
   });
   return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({

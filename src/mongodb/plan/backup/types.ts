@@ -42,6 +42,8 @@ export interface ObservedStorage {
   /** Uids of the Backups whose files are gone. */
   readonly missing: readonly string[];
   readonly findings?: readonly StorageFinding[];
+  /** Uids of the Backups that the last check skipped. */
+  readonly unchecked?: readonly string[];
 }
 
 export interface Obstacle {
