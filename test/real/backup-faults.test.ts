@@ -219,7 +219,7 @@ describe.concurrent('mistakes:', () => {
       expect(await database.blocked('BackupCleanup')).toContain('--keep-backups');
       await applyKeys(stack, 'main', s3.accessKeyId, s3.secretAccessKey);
       await stack.untilGone('orders');
-      expect(await s3.keys()).toEqual([]);
+      await expect.poll(() => s3.keys()).toEqual([]);
       expect(await stack.server.api.get(objectPath('backups', 'default'))).toMatchObject({ items: [] });
     },
   );

@@ -123,5 +123,5 @@ test('DEL-09 A11.8 kept backups outlive the database, and the oplog goes with th
   });
   expect((await s3.keys()).join()).toContain('/pbmPitr/');
   await backups.delete(base);
-  expect(await s3.keys()).toEqual([]);
+  await expect.poll(() => s3.keys()).toEqual([]);
 });

@@ -118,7 +118,7 @@ test('wrong keys, an unknown CA and a missing bucket are reported', async () => 
   expect(await onHost({ kind: 'check', storage: { ...storage, bucket: 'absent' } })).toMatchObject({
     message: expect.stringContaining('NoSuchBucket'),
   });
-  expect(await s3.keys()).toEqual([]);
+  await expect.poll(() => s3.keys()).toEqual([]);
   const { message } = await run(
     'wrong',
     { kind: 'configure', storage: wrong, pitr: { enabled: false } },

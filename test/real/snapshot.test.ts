@@ -178,5 +178,5 @@ test('a kept snapshot outlives its database, and takes the repository with it ev
     message: expect.stringContaining('password'),
   });
   await backups.delete('second');
-  expect(await s3.keys()).toEqual([]);
+  await expect.poll(() => s3.keys()).toEqual([]);
 });
