@@ -150,13 +150,16 @@ const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest)
     ? nextStage(input, restore, restore.stage)
     : fail(input, restore, report.message, report.state === 'unknown');
 
+const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
+
 function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
   const { state, now } = input;
   const { stage, waitingSince, outcome } = restore;
   const { limit, tasks, busy } = STAGES[stage];
   if (busy?.(input)) return waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (waitingSince === null) return withActive(state, { waitingSince: now });
-  const overdue = now - waitingSince >= limit || awaitsLostHosts(input, restore);
+  const lost = awaitsLostHosts(input, restore);
+  const overdue = now - waitingSince >= limit || lost;
   if (outcome === undefined) {
     if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
       return fail(input, restore, obstacle, false);
@@ -165,7 +168,8 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
       return nextStage(input, restore, stage);
     const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
-    return fail(input, restore, `${obstacle} (gave up after ${formatDuration(limit)})`, mayHaveStarted);
+    const why = lost ? LOST_HOSTS : `${obstacle} (gave up after ${formatDuration(limit)})`;
+    return fail(input, restore, why, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
   if (STAGES[stage].optional) return fail(input, restore, obstacle, false);

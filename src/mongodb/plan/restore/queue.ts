@@ -9,6 +9,7 @@ import type { Decision } from '../decisions.ts';
 import { isHealthy, type MemberView, majority } from '../interpret.ts';
 import { rotationUnderWay } from '../operations/rotateUsers.ts';
 import type { PlannerInput } from '../planner.ts';
+import { isOnLostHost } from '../repair/lostHosts.ts';
 import { planRollout } from '../rollout/rollout.ts';
 import { workingRouter } from '../sharding/routers.ts';
 import { stepText } from '../stepNames.ts';
@@ -34,6 +35,8 @@ export const DELETED = 'the database is being deleted';
 
 /** How long a restore lets an operation or a rollout finish. Either may be stuck on the damage that it repairs. */
 const YIELD_LIMIT: Millis = 2 * MINUTE;
+/** Above the time after which a silent agent is disconnected. */
+const DISCONNECT_LIMIT: Millis = MINUTE;
 
 /** The requests that have neither begun nor ended, oldest first. */
 export const queuedRestores = ({
@@ -146,8 +149,15 @@ function otherObstacle(input: PlannerInput, request: AcceptedRestore): string | 
   const yields = now - waitingSince(input, request) < YIELD_LIMIT && hasPrimaries(input);
   return (
     (yields ? workInProgress(input) : null) ??
+    (now - waitingSince(input, request) < DISCONNECT_LIMIT ? lingeringHost(input) : null) ??
     (request.switches ? switchObstacle(input) : inPlaceObstacle(input, request))
   );
+}
+
+/** A dead host counts as connected until its connection times out, and a restore that began on it would fail. */
+function lingeringHost({ all, observed }: PlannerInput): string | null {
+  const member = all.find((view) => view.observed?.connected && isOnLostHost(observed, view.member))?.member;
+  return member === undefined ? null : `host ${member.host} is declared lost, but still appears connected`;
 }
 
 function workInProgress(input: PlannerInput): string | null {
