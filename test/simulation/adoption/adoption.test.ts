@@ -77,8 +77,8 @@ test.each(Object.entries(TOPOLOGIES))(
   },
 );
 
-/** 36 resumes an abort that has dropped the system users. */
-test.each([...new Set([...SEEDS, 36])])(
+/** 36 resumes an abort that has dropped the system users. In 70 and 385, a reconfiguration takes effect after the abort began. */
+test.each([...new Set([...SEEDS, 36, 70, 385])])(
   'crashes, lost messages and dying members at any step: seed %i',
   async (seed) => {
     const rng = makeRng(seed);

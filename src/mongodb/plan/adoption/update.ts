@@ -40,9 +40,9 @@ export function updateAdoption(before: State, desired: Desired, observed: Observ
   return withReplicaSet(withStage(state, 'AwaitingFinish'), set.config._id, { stage: 'users' });
 }
 
-/** Accepts the next observed configuration, and retries refused steps at once. */
+/** Accepts the next observed configuration, and retries refused steps at once. One that was sent may still take effect. */
 export const withStage = (state: State, stage: AdoptionState['stage']): State => ({
-  ...withAdoption(state, { stage, known: undefined, sent: [] }),
+  ...withAdoption(state, { stage, known: undefined }),
   retries: state.retries.filter(({ member }) => member !== state.replicaSets[0]?.name),
 });
 
