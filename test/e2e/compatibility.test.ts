@@ -21,6 +21,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
   ],
   // A wildcard matches these names, and also those with a slash.
   '0.2.0': [/^lost: Ops Manager GET \S*\/groups\/byName\/:name$/],
+  '0.2.0-d9a6a3c': [],
 };
 
 let current: Interfaces;

@@ -11,6 +11,8 @@ import { ROOT } from './stack.ts';
 const COMMITS = {
   '0.1.0': '887da1a527767221f4154f7f66ef640f9f217fc9',
   '0.2.0': 'dca3b7f9773080a320948cdf455bb02b70a41b3b',
+  // The second build that reports 0.2.0.
+  '0.2.0-d9a6a3c': 'd9a6a3cb2938ec61f3563cc4503934e60e672f2a',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
