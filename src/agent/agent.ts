@@ -13,6 +13,7 @@ import {
   FenceGate,
 } from '../channel/index.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
+import { FEATURES, type Feature } from '../protocol/features.ts';
 import { systemClock } from './clock.ts';
 import { containerMemory } from './config/containerMemory.ts';
 import { Preflights } from './config/preflight.ts';
@@ -329,6 +330,7 @@ class Agent implements LocalAgent {
       },
       installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
       restic: () => this.#restic(),
+      features: this.#features,
       bindIp: this.#options.bindIp ?? null,
       beforeStart: () => this.#routes.filterMemberPorts(),
       warningsChanged: () => this.#refreshHost(),
@@ -380,6 +382,13 @@ class Agent implements LocalAgent {
     if (!pbmInstaller)
       throw new BelayError('Unsupported', 'backups need real MongoDB, and this host runs the simulator');
     return obtainPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter), mongodVersion, progress);
+  }
+
+  get #features(): readonly Feature[] {
+    const { pbmInstaller, resticInstaller } = this.#options;
+    return FEATURES.filter(
+      (feature) => (feature !== 'backups' || pbmInstaller) && (feature !== 'snapshots' || resticInstaller),
+    );
   }
 
   async #restic(): Promise<ResticBuild> {
@@ -455,6 +464,8 @@ class Agent implements LocalAgent {
     const unusable = [...(installer?.unusable ?? [])];
     const host: HostFacts = {
       ...read,
+      features: this.#features,
+      // For a control plane that does not read `features`.
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
       confinesPbm: true,
       snapshots: Boolean(this.#options.resticInstaller),

@@ -9,6 +9,7 @@ import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.
 import { seriesOf } from '../model/index.ts';
 import { DEFAULT_TIMING } from '../model/kinds/timing.ts';
 import type { MemberFacts } from '../protocol/facts.ts';
+import type { Feature } from '../protocol/features.ts';
 import type {
   CommandOutcome,
   DatabaseCommand,
@@ -58,6 +59,7 @@ export interface MemberOptions {
   readonly executables: Executables;
   readonly installPbm: PbmProcessOptions['install'];
   readonly restic: () => Promise<ResticBuild>;
+  readonly features: readonly Feature[];
   /** What "all addresses" means on this host; null: all. */
   readonly bindIp: readonly string[] | null;
   readonly clock: Clock;
@@ -230,6 +232,7 @@ export class Member {
       certificate: this.#certificate.facts,
       volume: this.#volume.facts,
       newestRun: this.#newestRun,
+      features: this.#options.features,
       commands: ['applySettings', 'switchover'],
       ...this.#assigned,
       ...this.#pbm.facts,

@@ -220,7 +220,9 @@ export interface MemberFacts {
     readonly cacheGb: number;
     readonly restartToken: string | null;
   };
-  /** The commands that the agent knows, of those that older agents lack. */
+  /** As in `HostFacts`. */
+  readonly features?: readonly string[];
+  /** Superseded by `features`. */
   readonly commands?: readonly string[];
   /** How the previous process ended, if it was killed. */
   readonly killed?: KillFacts;
@@ -270,6 +272,8 @@ export interface HostFacts {
   /** As in `ObservedHost`. Absent if the agent opens no public routes. */
   readonly publicAddresses?: readonly string[];
   readonly agentVersion: string;
+  /** Read it with `supports`. A newer agent may list unknown names. */
+  readonly features?: readonly string[];
   readonly os: string;
   readonly cpus: number;
   readonly memoryBytes: Bytes;

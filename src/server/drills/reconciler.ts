@@ -26,6 +26,7 @@ import {
 } from '../../mongodb/plan/drill/plan.ts';
 import { withResult } from '../../mongodb/plan/drill/summary.ts';
 import { dataCheckSchema } from '../../protocol/dataCheck.ts';
+import { supports } from '../../protocol/features.ts';
 import { admit } from '../admission/admission.ts';
 import { withExactVersion } from '../admission/versions.ts';
 import {
@@ -97,7 +98,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
-      connected && facts.backups === 'supported' ? facts : [],
+      connected && supports(facts, 'backups') ? facts : [],
     ),
   };
   return { ...deps, drill, source, scratch, input, fence };

@@ -6,6 +6,7 @@ import type { Informer } from '../../../engine/informer.ts';
 import type { Subject } from '../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { storageLocation } from '../../../protocol/pbm.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/backup/types.ts';
 import type { Desired, State } from '../../plan/index.ts';
@@ -76,8 +77,8 @@ export async function observeBackups(
       storages,
       caPem: [...new Set(cas)].sort().join('\n'),
       ...storagePathsOf(deps, state, own),
-      unsupportedHosts: hosts.filter((host) => host.backups !== 'supported').map(({ name }) => name),
-      hostsWithoutSnapshots: hosts.filter((host) => !host.snapshots).map(({ name }) => name),
+      unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
+      hostsWithoutSnapshots: hosts.filter((host) => lacks(host, 'snapshots')).map(({ name }) => name),
       waitingTask:
         deps.gate?.waitingForBackup?.(
           state.replicaSets.map((set) => replicaSetKey(namespace, desired.name, set.name)),

@@ -2,6 +2,7 @@ import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { ObservedBackups } from '../../plan/backup/types.ts';
 import type { State } from '../../plan/index.ts';
 import { folderOf, storageSpecOf } from './storages.ts';
@@ -14,7 +15,7 @@ export function storagePathsOf(
 ): Pick<ObservedBackups, 'storagePaths'> {
   // An older agent would drop the paths from its goal, and lack them after its upgrade. A dedicated host has nothing to hide.
   const confines = (host: string): boolean =>
-    !isDedicatedHost(host) && agents.host(host)?.facts.confinesPbm === true;
+    !isDedicatedHost(host) && supports(agents.host(host)?.facts, 'confinePbm');
   const begins = state.members.length > 0 && state.members.every(({ host }) => confines(host ?? ''));
   // The first paths restart pbm-agent, so they wait for a running job.
   if (state.backup?.storagePaths === undefined && (!begins || state.backup?.job)) return {};

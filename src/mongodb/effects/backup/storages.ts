@@ -10,6 +10,7 @@ import type { Store, StoredObject } from '../../../engine/store.ts';
 import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
 import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { CAPABILITIES } from '../../../model/platforms.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
 import { isDeclaredLost } from '../lostHosts.ts';
@@ -172,11 +173,11 @@ export class Storages {
   ): Promise<StorageResult> {
     const usable = this.#agents
       .hosts()
-      .filter(({ connected, facts }) => connected && facts.backups === 'supported')
-      .filter(({ facts }) => facts.snapshots || command.snapshots === undefined)
+      .filter(({ connected, facts }) => connected && supports(facts, 'backups'))
+      .filter(({ facts }) => supports(facts, 'snapshots') || command.snapshots === undefined)
       .sort(
         (a, b) =>
-          Number(b.facts.snapshots ?? false) - Number(a.facts.snapshots ?? false) ||
+          Number(supports(b.facts, 'snapshots')) - Number(supports(a.facts, 'snapshots')) ||
           preferred.indexOf(a.facts.name) - preferred.indexOf(b.facts.name),
       )
       .map(({ facts }) => facts.name);

@@ -1,4 +1,5 @@
 /** Effects that start members on their data directories and make that data usable. */
+import { lacks } from '../../../protocol/features.ts';
 import { systemPrefix } from '../../plan/adoption/state.ts';
 import { configServerList } from '../../plan/configInputs.ts';
 import type { Desired, MemberCommand, MemberState, State } from '../../plan/index.ts';
@@ -18,7 +19,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
     const target = member(work, name);
     const settings = currentSettings(work.state, target);
     const facts = work.reading.members.find((each) => each.name === name)?.facts;
-    if (target.data === undefined || facts == null || facts.data !== undefined)
+    if (target.data === undefined || !lacks(facts, 'dataDirectories'))
       return publish(work, name, configVersion, { settings });
     // An older agent would start the member on its old data.
     await publish(work, name, configVersion, { settings, run: 'stopped' });

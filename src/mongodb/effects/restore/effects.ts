@@ -1,6 +1,7 @@
 import { asBelayError, BelayError, check } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { type PbmJob, type PbmStorage, type StorageResult, storageLocation } from '../../../protocol/pbm.ts';
 import { systemPrefix } from '../../plan/adoption/state.ts';
 import { viewsOfSet } from '../../plan/cluster.ts';
@@ -231,10 +232,7 @@ async function checkFiles(
   { time, namespaces, skipChecks = false }: Pick<ActiveRestore, 'time' | 'namespaces' | 'skipChecks'>,
 ): Promise<Extract<StorageResult, { ok: true }>> {
   const hosts = work.state.members.flatMap(({ host, lost }) => (lost ? [] : (host ?? [])));
-  const unsupported = hosts.find((host) => {
-    const report = work.agents.host(host);
-    return report !== null && report.facts.backups !== 'supported';
-  });
+  const unsupported = hosts.find((host) => lacks(work.agents.host(host)?.facts, 'backups'));
   if (unsupported !== undefined)
     throw new BelayError(
       NOT_RESTORABLE,

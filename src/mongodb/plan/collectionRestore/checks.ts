@@ -1,5 +1,7 @@
 /** Whether a collection can be restored, and on which member. */
+
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
 import { isHealthy, type MemberView, stateOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
@@ -49,7 +51,7 @@ export function collectionProblems(
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
   const [roomiest] = reporting
-    .filter(({ facts }) => facts?.recoveries !== undefined)
+    .filter(({ facts }) => supports(facts, 'recoveryJobs'))
     .sort((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)
     return reporting.length === 0
@@ -88,7 +90,7 @@ export function chooseMember(
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
-      .filter((view) => view.facts?.recoveries !== undefined && isHealthy(view, all))
+      .filter((view) => supports(view.facts, 'recoveryJobs') && isHealthy(view, all))
       .filter((view) => freeSpace(view) >= spaceNeeded(request))
       .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
   );

@@ -1,4 +1,5 @@
 import { formatBytes } from '../../../base/units.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { findView } from '../cluster.ts';
 import {
   configOf,
@@ -25,7 +26,7 @@ export const RESYNC: OperationRule = {
   refuse: (input, request) => {
     const view = findView(input, nameOf(request));
     if (view === undefined) return `member ${nameOf(request)} does not exist`;
-    if (!isRouter(view.member) && view.facts !== null && view.facts.data === undefined)
+    if (!isRouter(view.member) && lacks(view.facts, 'dataDirectories'))
       return `the agent on host ${view.member.host} must be upgraded first`;
     return rebuildRefusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
   },

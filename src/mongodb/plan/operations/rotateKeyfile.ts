@@ -1,3 +1,4 @@
+import { lacks } from '../../../protocol/features.ts';
 import { hasKeys, withKeys } from '../keyfile.ts';
 import { keysOf } from '../keyIds.ts';
 import { restartRefusal } from './restart.ts';
@@ -12,7 +13,7 @@ export const ROTATE_KEYFILE: OperationRule = {
     if (input.state.keyfile?.hold)
       return 'the external members need the current key; finishing the adoption rotates it';
     // These agents would take the list of keys for one password.
-    const old = input.all.find(({ facts }) => facts !== null && facts.data === undefined);
+    const old = input.all.find(({ facts }) => lacks(facts, 'twoKeys'));
     return old === undefined
       ? restartRefusal(input, [])
       : `the agent of ${old.member.name} does not support two keys; upgrade it first`;

@@ -1,5 +1,7 @@
 /** Switchover: makes a chosen member the primary of its replica set. */
+
 import { formatDuration, type Millis, SECOND } from '../../../base/units.ts';
+import { supports } from '../../../protocol/features.ts';
 import { type Cluster, findView, viewsOfSet } from '../cluster.ts';
 import type { Decision, StepOf } from '../decisions.ts';
 import { refuse } from '../guard.ts';
@@ -46,7 +48,7 @@ function obstacle(cluster: Cluster, name: string): string | null {
   if (primary === null) return `${view.member.replicaSet} has no primary to step down`;
   const reason = configObstacle(view, members) ?? healthObstacle(cluster, view, members);
   if (reason !== null) return `${name} cannot become primary: ${reason}`;
-  return view.facts?.commands?.includes('switchover') === true
+  return supports(view.facts, 'switchover')
     ? null
     : `the agent of ${name} is too old for a switchover; upgrade it`;
 }

@@ -2,6 +2,7 @@
 
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { adoptionObstacle } from '../adoption/state.ts';
 import { viewsOfSet } from '../cluster.ts';
 import { type MemberView, majority } from '../interpret.ts';
@@ -94,7 +95,7 @@ function chooseMethod(
 ): RestoreMethod | string {
   const { state, all } = input;
   if (awaitsClone(state) && state.restore?.hold === undefined) return { switches: false, keeps: 'nothing' };
-  const outdated = all.find(({ facts }) => facts !== null && facts.data === undefined)?.member;
+  const outdated = all.find(({ facts }) => lacks(facts, 'dataDirectories'))?.member;
   const switches = namespaces.length === 0 && outdated === undefined;
   if (previousData === 'Discard') return { switches, keeps: 'nothing' };
   const maySetAside = switches && previousData !== 'Backup';

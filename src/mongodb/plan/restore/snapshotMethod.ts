@@ -1,6 +1,8 @@
 /** Decides which members have room to prepare a snapshot's data, and what happens to the current data. */
+
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { type MemberView, majority } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { RestoreProblem } from './checks.ts';
@@ -31,7 +33,7 @@ export function snapshotMethod(
   noBackup: string | null,
 ): Result<RestoreMethod, RestoreProblem> {
   const { state, all } = input;
-  const outdated = all.find(({ facts }) => facts !== null && facts.recoveries === undefined)?.member;
+  const outdated = all.find(({ facts }) => lacks(facts, 'recoveryJobs'))?.member;
   if (outdated !== undefined)
     return err({
       field: 'backup',

@@ -1,6 +1,8 @@
 /** mongod reads replication.oplogSizeMB only when it creates the oplog. Later changes need replSetResizeOplog on each member. */
+
 import { valueAt } from '../../../model/paths.ts';
 import { MIN_OPLOG_RESIZE_MB } from '../../../model/serverOptions.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { Step } from '../decisions.ts';
 import { isHealthy, type MemberView, stateOf } from '../interpret.ts';
 import { act, backingOff, type Planner, verdict } from '../planner.ts';
@@ -17,7 +19,7 @@ export function pendingOplogSize(desired: Desired, member: MemberState): number 
 /** Why this member's oplog is left alone, or null when it can be resized. */
 export function resizeObstacle(desired: Desired, { facts }: MemberView): string | null {
   if (desired.earlierRevision !== undefined) return 'the next spec change applies it';
-  return facts?.enforced === undefined ? 'upgrade the agent to apply it' : null;
+  return supports(facts, 'resizeOplog') ? null : 'upgrade the agent to apply it';
 }
 
 /** Resizes secondaries before primaries. An unhealthy member holds up no other: it may need a larger oplog on its sync source. */

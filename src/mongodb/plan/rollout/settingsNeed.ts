@@ -1,7 +1,9 @@
 /** Decides whether a member's pending config can be applied without a restart. */
+
 import { flattenConfig, managedKey } from '../../../model/managedKeys.ts';
 import type { Loose } from '../../../model/paths.ts';
 import { type SettingsChange, settingsChange } from '../../../model/runtimeSettings.ts';
+import { supports } from '../../../protocol/features.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../protocol/settings.ts';
 import type { Cluster } from '../cluster.ts';
 import { goalHash, optionsIn, restartToken, stable } from '../configInputs.ts';
@@ -39,8 +41,7 @@ const isOutdated = (state: State, member: MemberState): boolean =>
 export const settingsRetry = (state: State, { name }: MemberState): RetryState | null =>
   retryOf(state, 'applySettings', name);
 
-const supportsSettings = ({ observed }: MemberView): boolean =>
-  observed?.facts?.commands?.includes('applySettings') === true;
+const supportsSettings = ({ observed }: MemberView): boolean => supports(observed?.facts, 'applySettings');
 
 const hasFailed = (view: MemberView): boolean => hasEnded(view) || view.facts?.configError != null;
 

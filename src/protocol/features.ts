@@ -1,0 +1,72 @@
+/** The features of agents. The control plane uses a feature only on an agent that supports it. */
+import type { HostFacts, MemberFacts } from './facts.ts';
+
+/** A current agent reports these names with its host and with each member. A released name never changes. */
+export const FEATURES = [
+  /** Reads a member's status on request. */
+  'observe',
+  /** Serves samples and logs. */
+  'monitor',
+  /** Serves slow queries and current operations. */
+  'queries',
+  /** Relays connections for data access. */
+  'tunnel',
+  'resizeOplog',
+  /** Sets the authentication restrictions and other options of a user. */
+  'userOptions',
+  /** Runs PBM and storage commands. An agent that runs the simulator lacks it. */
+  'backups',
+  /** Takes, lists and deletes snapshots. An agent that runs the simulator lacks it. */
+  'snapshots',
+  /** Confines pbm-agent to `PbmGoal.storagePaths`. */
+  'confinePbm',
+  /** Starts a member on another data directory, and keeps the previous one. */
+  'dataDirectories',
+  /** Runs the jobs that restore a snapshot or a collection. */
+  'recoveryJobs',
+  /** Accepts a keyfile with two keys. */
+  'twoKeys',
+  /** Connects to the members of an external replica set. */
+  'adoption',
+  'applySettings',
+  'switchover',
+] as const;
+
+export type Feature = (typeof FEATURES)[number];
+
+type Report = Partial<HostFacts & MemberFacts>;
+
+/** Two generations of agents, each recognised by a field of its host reports and one of its member reports. */
+const hasSnapshotFields = ({ confinesPbm, data }: Report): boolean =>
+  confinesPbm === true || data !== undefined;
+const hasBackupFields = (report: Report): boolean =>
+  report.backups !== undefined || report.enforced !== undefined || hasSnapshotFields(report);
+
+/** Agents up to 0.2.0 report no list, so their features follow from their fields. A new feature needs no entry. */
+const IMPLIED: Readonly<Partial<Record<Feature, (report: Report) => boolean>>> = {
+  observe: hasBackupFields,
+  monitor: hasBackupFields,
+  tunnel: hasBackupFields,
+  userOptions: hasBackupFields,
+  resizeOplog: ({ enforced }) => enforced !== undefined,
+  backups: ({ backups }) => backups === 'supported',
+  snapshots: ({ snapshots }) => snapshots === true,
+  queries: hasSnapshotFields,
+  confinePbm: hasSnapshotFields,
+  dataDirectories: hasSnapshotFields,
+  twoKeys: hasSnapshotFields,
+  adoption: hasSnapshotFields,
+  recoveryJobs: ({ recoveries }) => recoveries !== undefined,
+  applySettings: ({ commands }) => commands?.includes('applySettings') === true,
+  switchover: ({ commands }) => commands?.includes('switchover') === true,
+};
+
+/** Whether the agent that sent a report has the feature. Without a report it is unknown, and the result is false. */
+export function supports(report: HostFacts | MemberFacts | null | undefined, feature: Feature): boolean {
+  if (report == null) return false;
+  return report.features?.includes(feature) === true || IMPLIED[feature]?.(report) === true;
+}
+
+/** The agent has sent a report and is known not to have the feature. */
+export const lacks = (report: HostFacts | MemberFacts | null | undefined, feature: Feature): boolean =>
+  report != null && !supports(report, feature);
