@@ -2,6 +2,7 @@ import type { Problem } from '../base/error.ts';
 import type { ConversionResult, ReportEntry, Target } from './convert/conversion.ts';
 import { readSecretDocument, type SecretDocument, skipReason } from './convert/kubernetes.ts';
 import { convertMongodbCom, MONGODB_COM } from './convert/mongodbCom.ts';
+import { hasOptionalCertificates, resolveCertificates } from './convert/optionalCertificates.ts';
 import { refuseOtherOperator } from './convert/otherOperators.ts';
 import { specSizeProblem } from './input/limits.ts';
 import { withCpuStrings } from './input/numericCpu.ts';
@@ -75,6 +76,12 @@ export function validate(document: unknown, options: ValidateOptions = {}): Vali
     return checkConverted(
       document,
       convertMongodbCom(document, options.current, options.target, options.lacksCertificates),
+      options,
+    );
+  if (apiVersion === API_VERSION && hasOptionalCertificates(document))
+    return checkConverted(
+      document,
+      resolveCertificates(document, options.current, options.lacksCertificates),
       options,
     );
   const refusal = refuseOtherOperator(document);

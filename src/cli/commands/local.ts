@@ -1,5 +1,6 @@
 /** Verbs that need no control plane: explain, catalog, convert. */
 import { BelayError, type Problem } from '../../base/error.ts';
+import { withOptionalCertificates } from '../../model/convert/optionalCertificates.ts';
 import {
   CATALOG,
   convertMongodbCom,
@@ -149,5 +150,5 @@ async function nameOf(document: unknown): Promise<string> {
 /** Without the defaults a person did not write. */
 function toBelayDocument(value: unknown): unknown {
   const foreign = (value as { apiVersion?: unknown }).apiVersion === MONGODB_COM;
-  return foreign ? convertMongodbCom(value as Readonly<Record<string, unknown>>).document : value;
+  return foreign ? withOptionalCertificates(convertMongodbCom(mapAt(value)).document ?? {}) : value;
 }

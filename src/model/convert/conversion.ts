@@ -1,5 +1,6 @@
 import type { Problem } from '../../base/error.ts';
 import { formatPath, isMap, type Loose, mapAt, splitPath, textAt } from '../paths.ts';
+import { redact } from '../redact.ts';
 
 /** How one field of an operator resource was converted. */
 export interface ReportEntry {
@@ -128,4 +129,12 @@ export function keptFields(annotations: Loose): Loose {
   } catch {
     return {};
   }
+}
+
+/** The annotation's new value. A stored annotation stays unless it is replaced, so it becomes `{}` when no field is left. */
+export function keptAnnotation(kept: Loose, stored: unknown): string | undefined {
+  const needed = [kept, keptFields(mapAt(stored, 'metadata', 'annotations'))].some(
+    (fields) => Object.keys(fields).length > 0,
+  );
+  return needed ? JSON.stringify(redact(kept)) : undefined;
 }

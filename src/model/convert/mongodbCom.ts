@@ -4,14 +4,13 @@ import { resolveVersion } from '../catalog.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
 import { API_VERSION } from '../meta.ts';
 import { isMap, type Loose, mapAt, textAt, valueAt, withoutNulls } from '../paths.ts';
-import { redact } from '../redact.ts';
 import { seriesOf } from '../series.ts';
 import { convertBackup } from './backup.ts';
 import {
   Conversion,
   type ConversionResult,
   KEPT_FIELDS_ANNOTATION,
-  keptFields,
+  keptAnnotation,
   ORIGIN_ANNOTATION,
   type Target,
   unsupported,
@@ -85,11 +84,7 @@ function convert<Schema extends z.ZodObject>(
       path,
       message: 'unknown field, has no effect; if it belongs in spec, indent it',
     });
-  // A stored annotation stays unless it is replaced.
-  const keeps = [conversion.kept, keptFields(mapAt(stored, 'metadata', 'annotations'))].some(
-    (fields) => Object.keys(fields).length > 0,
-  );
-  const kept = keeps ? JSON.stringify(redact(conversion.kept)) : undefined;
+  const kept = keptAnnotation(conversion.kept, stored);
   return {
     problems: [...malformed, ...conversion.problems.filter(isNew)],
     warnings: conversion.warnings,

@@ -102,7 +102,11 @@ interface Move {
 }
 
 /** Supplied and client certificates on hosts. In pods, the operator mounts the Secrets. */
-function convertCertificates(spec: Spec, conversion: Conversion, stored: unknown): void {
+export function convertCertificates(
+  spec: Pick<Spec, 'security'>,
+  conversion: Conversion,
+  stored: unknown,
+): void {
   const { certsSecretPrefix: prefix, tls, authentication } = spec.security ?? {};
   const moves: Move[] = [];
   const issued =

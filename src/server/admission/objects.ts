@@ -34,7 +34,12 @@ import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
-import { certificateProblems, lacksCertificates } from './suppliedCertificates.ts';
+import {
+  certificateProblems,
+  lacksCertificates,
+  missingCertificateWarnings,
+  unusedCertificateWarnings,
+} from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { type VersionedDocument, withExactVersion } from './versions.ts';
 import { refuseWatched, refuseWatchedTarget } from './watched.ts';
@@ -165,13 +170,8 @@ async function applyOver(
     ...(await lostHostProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
   ];
-  const admitted = admit(
-    document,
-    current,
-    deps.clock.now(),
-    clashes,
-    await lacksCertificates(deps, document, current),
-  );
+  const noCertificates = await lacksCertificates(deps, document, current);
+  const admitted = admit(document, current, deps.clock.now(), clashes, noCertificates);
   const unusable = await certificateProblems(deps, admitted, current);
   if (unusable.length > 0) throw invalid(document, unusable);
   if (admitted.kind === 'nothing')
@@ -180,7 +180,8 @@ async function applyOver(
     const { namespace, name } = admitted.secret;
     authorizeDocument(conditions, { metadata: { namespace } }, null);
     const result = await applySecret(deps, admitted.secret, conditions);
-    return { ...result, object: null, name: { kind: 'Secret', namespace, name } };
+    const warnings = [...result.warnings, ...(await unusedCertificateWarnings(deps, admitted.secret))];
+    return { ...result, warnings, object: null, name: { kind: 'Secret', namespace, name } };
   }
   // Conversion can produce references that the given document spelled differently.
   authorizeDocument(
@@ -208,7 +209,15 @@ async function applyOver(
       : await backupWarnings(deps, admitted.key, admitted.spec);
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
-    return { ...all, warnings: [...all.warnings, ...ungrantable, ...missing] };
+    return {
+      ...all,
+      warnings: [
+        ...all.warnings,
+        ...ungrantable,
+        ...missing,
+        ...(noCertificates ? missingCertificateWarnings(admitted) : []),
+      ],
+    };
   };
   if (conditions.dryRun) return told(dryRunResult(found, current));
   conditions.beforeWrite?.({ ...dryRunResult(found, current), ...(current && { previous: current }) });

@@ -1,9 +1,11 @@
 /** Refuses an unusable supplied certificate when its Secret is applied, or when a database starts to use it. */
 import { isDeepStrictEqual } from 'node:util';
+import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { keptFields } from '../../model/convert/conversion.ts';
 import { DEFAULT_NAMESPACE, type MongoDBSpec, type SecretDocument } from '../../model/index.ts';
-import { textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
 import { NAMED_SECRETS, namedSecret } from '../../mongodb/effects/names.ts';
 import { type ReadSecret, readChains } from '../../mongodb/effects/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/tls/supplied.ts';
@@ -16,13 +18,14 @@ type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 const desiredOf = ({ metadata, spec }: StoredObject): Desired =>
   desiredFrom({ metadata, spec: spec as MongoDBSpec });
 
-/** Whether a `mongodb.com/v1` document starts to use a certificate prefix for which no Secret exists. */
+/** Whether a document starts to use a certificate prefix for which no Secret exists. */
 export async function lacksCertificates(
   { secrets }: Deps,
   document: unknown,
   current: StoredObject | null,
 ): Promise<boolean> {
-  const prefix = textAt(document, 'spec', 'security', 'certsSecretPrefix');
+  const security = mapAt(document, 'spec', 'security');
+  const prefix = textAt(security, 'certsSecretPrefix') ?? textAt(security, 'tls', 'certsSecretPrefix');
   const key = keyOf(document, DEFAULT_NAMESPACE);
   if (
     !prefix ||
@@ -32,6 +35,35 @@ export async function lacksCertificates(
     return false;
   const names = await secrets.list(`${NAMED_SECRETS}${key.namespace}/${prefix}-${key.name}-`);
   return !names.some((name) => name.endsWith('-cert/tls.crt'));
+}
+
+/** For a database that requires its Secrets. */
+export function missingCertificateWarnings({
+  key,
+  spec,
+}: Extract<Admitted, { kind: 'object' }>): readonly Problem[] {
+  const prefix = textAt(spec, 'security', 'tls', 'certsSecretPrefix');
+  if (prefix === undefined || textAt(spec, 'platform') === 'kubernetes') return [];
+  const message = `Secret ${prefix}-${key.name}-cert does not exist yet, and the database waits for it; apply the Secret, or remove this field so that Belay issues the certificates`;
+  return [{ path: 'spec.security.tls.certsSecretPrefix', message }];
+}
+
+/** For a Secret that arrives after its database has begun to use Belay's certificates. */
+export async function unusedCertificateWarnings(
+  { store }: Deps,
+  secret: SecretDocument,
+): Promise<readonly Problem[]> {
+  const warnings: Problem[] = [];
+  for (const key of possibleDatabases(secret)) {
+    const database = await store.get(key);
+    const prefix = textAt(keptFields(database?.metadata.annotations ?? {}), 'security.certsSecretPrefix');
+    if (prefix && secret.name.startsWith(`${prefix}-${key.name}-`))
+      warnings.push({
+        path: 'metadata.name',
+        message: `${key.name} does not use this Secret, because it was created without it; to use it, set spec.security.tls.certsSecretPrefix: ${prefix} with ${belay(key.namespace, 'edit', 'mongodb', key.name)}`,
+      });
+  }
+  return warnings;
 }
 
 export async function certificateProblems(
