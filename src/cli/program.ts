@@ -519,6 +519,7 @@ function processVerbs(program: Command, io: Io): void {
     )
     .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm, restic or mcp')
     .option('--archive <file>', 'install from this release archive')
+    .option('--mongodb <series>', 'with pbm: choose the release for this MongoDB series (default: 8.0)')
     .action(async (version, o) => (await import('./commands/install.ts')).install(version, o, io));
   listen(
     installing(withNetworkFlags(program.command('up'))).description(

@@ -7,6 +7,9 @@ const FALSE_SUCCESSES = [
   { fixedIn: '2.11.0', of: 'a point-in-time restore whose oplog replay failed (PBM-1497)' },
 ];
 
+/** Whether the release lists, and therefore replays, the oplog files of a backup in random order. */
+export const listsUnordered = (pbm: string): boolean => compareVersions(pbm, '2.11.0') >= 0;
+
 const RESTORES: Readonly<Record<BackupKind, string>> = {
   logical: 'from a logical backup',
   physical: 'from a physical backup',

@@ -30,6 +30,8 @@ export const FEATURES = [
   'adoption',
   'applySettings',
   'switchover',
+  /** Does not depend on the order in which PBM lists oplog files. */
+  'orderedReplay',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

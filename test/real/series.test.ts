@@ -1,4 +1,4 @@
-/** MongoDB 8.3 with PBM 2.9.1. The tests build on each other. */
+/** MongoDB 8.3 with PBM 2.11.0. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../support/database.ts';
 import { MONGODB_8, MONGODB_8_3 } from '../support/mongodb.ts';
@@ -49,7 +49,7 @@ test('a new 8.3 database is backed up and restored, with a warning about its PBM
   });
   await insert(db, 'shop.items', [1]);
   await backUp(db, 'first');
-  expect((await db.status()).warnings?.join()).toContain('PBM 2.9.1 is not known to support MongoDB 8.3');
+  expect((await db.status()).warnings?.join()).toContain('PBM 2.11.0 is not known to support MongoDB 8.3');
   await insert(db, 'shop.items', [2]);
   await restore(db, 'back', { backup: 'first' });
   expect(await contents(db)).toEqual({ 'shop.items': [1] });

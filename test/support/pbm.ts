@@ -1,18 +1,26 @@
 /** Real PBM for the tests that need it. The first use builds it with Go, which takes a few minutes; later uses find it cached. */
-import { findPbm, installPbm, type PbmBuild, pbmInstaller } from '../../src/agent/install/pbm.ts';
+import { delimiter } from 'node:path';
+import { findPbm, type PbmBuild, pbmInstaller } from '../../src/agent/install/pbm.ts';
 import { resticEnvironment } from './restic.ts';
 
 const installer = pbmInstaller({ installSources: 'mirror,go' }, process.env);
 
-export const pbmBuild = async (): Promise<PbmBuild> =>
-  (await findPbm(installer, '')) ?? installPbm(installer, (message) => process.stderr.write(`${message}\n`));
+const TESTED_PBM = '2.11.0';
+/** Another release for every agent of a test run, such as 2.9.1. */
+const chosen = process.env['BELAY_TEST_PBM'] || undefined;
 
-/** The variables with which an agent finds PBM and restic. */
-export async function pbmEnvironment(): Promise<Record<string, string>> {
-  await pbmBuild();
+export async function pbmBuild(version: string = chosen ?? TESTED_PBM): Promise<PbmBuild> {
+  const root = await installer.install(version, (message) => process.stderr.write(`${message}\n`));
+  return (await findPbm(installer, root))!;
+}
+
+/** The variables with which an agent finds PBM and restic. Without a version, it takes the cached release for its MongoDB series. */
+export async function pbmEnvironment(version: string | undefined = chosen): Promise<Record<string, string>> {
+  const { directory } = await pbmBuild(version);
   return {
     ...(await resticEnvironment()),
     BELAY_PBM_DIR: String(installer.directories[0]),
+    ...(version && { PATH: [directory, process.env['PATH']].join(delimiter) }),
     AWS_EC2_METADATA_DISABLED: 'true',
   };
 }

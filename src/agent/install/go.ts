@@ -6,10 +6,9 @@ import { MIB, MINUTE } from '../../base/units.ts';
 import { isWritable } from './cache.ts';
 import type { Source } from './source.ts';
 
-/** `packages` are `path@version` and report `version`. `spareHome` holds Go's caches when HOME is not writable. */
+/** `builds` has the packages, as `path@version`, by the version that they report. `spareHome` holds Go's caches when HOME is not writable. */
 export function goSource(
-  version: string,
-  packages: readonly string[],
+  builds: ReadonlyMap<string, readonly string[]>,
   own: NodeJS.ProcessEnv,
   spareHome: string,
 ): Source {
@@ -27,9 +26,11 @@ export function goSource(
   return {
     name: 'go',
     maxAge: MINUTE,
-    versions: (signal) => go(['version'], signal).then(() => [version]),
+    versions: (signal) => go(['version'], signal).then(() => [...builds.keys()]),
     install: async (job) => {
-      if (job.version !== version) throw new Error(`only ${version} is built from source`);
+      const packages = builds.get(job.version);
+      if (packages === undefined)
+        throw new Error(`only ${[...builds.keys()].join(' and ')} can be built from source`);
       job.progress('building with Go, which takes a few minutes');
       await go(['install', ...packages], job.signal, { GOBIN: join(job.target, 'bin') });
     },

@@ -16,11 +16,14 @@ import { Installer } from './installer.ts';
 import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
 import type { InstallJob, Software, Source } from './source.ts';
 
-/** PBM's 2.x tags are not valid Go module versions, so a commit is pinned. */
-const GO_PACKAGES = ['pbm', 'pbm-agent'].map(
-  (name) => `github.com/percona/percona-backup-mongodb/cmd/${name}@v1.8.1-0.20250429102026-063dab6cc946`,
-);
-const GO_VERSION = '2.9.1';
+/** PBM's 2.x tags are not valid Go module versions, so commits are pinned. */
+const goPackages = (commit: string): readonly string[] =>
+  ['pbm', 'pbm-agent'].map((name) => `github.com/percona/percona-backup-mongodb/cmd/${name}@${commit}`);
+const GO_BUILDS = new Map([
+  ['2.11.0', goPackages('v1.8.1-0.20250925114718-2f499a6a31c8')],
+  // For MongoDB 6.0.
+  ['2.9.1', goPackages('v1.8.1-0.20250429102026-063dab6cc946')],
+]);
 /** An unreachable source must not hold up a pbm-agent that has a build to run. */
 const UPGRADE_PROBE_WAIT = 5 * SECOND;
 
@@ -84,7 +87,7 @@ export function pbmInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDi
   const sources = chooseSources(flags, env, versionOf, {
     conda: [],
     vendor: [pbmVendorSource()],
-    go: [goSource(GO_VERSION, GO_PACKAGES, env, join(directories.find(isWritable) ?? cache, '.go'))],
+    go: [goSource(GO_BUILDS, env, join(directories.find(isWritable) ?? cache, '.go'))],
   });
   return new Installer(PBM, directories, sources);
 }

@@ -63,7 +63,13 @@ export function resticInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dat
   const sources = chooseSources(flags, env, versionOf, {
     conda: [condaSource('restic', env, join(directory, '.conda'))],
     vendor: [resticVendorSource()],
-    go: [goSource(PINNED, [`github.com/restic/restic/cmd/restic@v${PINNED}`], env, join(directory, '.go'))],
+    go: [
+      goSource(
+        new Map([[PINNED, [`github.com/restic/restic/cmd/restic@v${PINNED}`]]]),
+        env,
+        join(directory, '.go'),
+      ),
+    ],
   });
   return new Installer(RESTIC, directories, sources);
 }

@@ -54,6 +54,9 @@ export const endOf = ({ meta, time }: RestoreTarget): bigint =>
 const endsAt = (ts: bigint, reason: string): NotRestorable =>
   new NotRestorable(`its restorable range ends at ${formatMoment(timeOf(ts))}: ${reason}`);
 
+export const ownOplogFiles = (files: StorageFiles, backup: string, set: string): Promise<OplogFile[]> =>
+  oplogFiles(files, `${backup}/${set}/oplog/`);
+
 /** The backup's own oplog files, then the chunks that continue them. `ambiguous`: other chunks cover the same time. */
 async function filesToReplay(
   files: StorageFiles,
@@ -61,7 +64,7 @@ async function filesToReplay(
   set: string,
 ): Promise<{ readonly chain: readonly OplogFile[]; readonly ambiguous: boolean }> {
   const { meta, time } = target;
-  const chain = await oplogFiles(files, `${meta.name}/${set}/oplog/`);
+  const chain = await ownOplogFiles(files, meta.name, set);
   const broken = chain.some((file, i) => chain[i - 1]?.end_ts.lessThan(file.start_ts));
   if (meta.type === 'logical' && (broken || chain.length === 0))
     throw new DamagedFile(`${meta.name}/${set}/oplog`);
@@ -122,15 +125,27 @@ function physicalReason({ meta }: RestoreTarget, entry: RawDocument): string | n
 }
 
 /**
- * Passes the corrected entries of one replica set to `write`. Returns null for a backup without a catalog: a physical one,
- * or one that an old PBM took. Throws NotRestorable or DamagedFile.
+ * Returns null for a backup without a catalog: a physical one, or one that an old PBM took. Throws NotRestorable or
+ * DamagedFile.
  */
 export async function inspectRestore(
   files: StorageFiles,
   target: RestoreTarget,
   set: string,
-  write?: (entry: RawDocument) => Promise<void>,
 ): Promise<Corrections | null> {
+  const entries = correctedEntries(files, target, set);
+  for (;;) {
+    const { done, value } = await entries.next();
+    if (done) return value;
+  }
+}
+
+/** The entries that PBM should replay on one replica set. Returns the result of `inspectRestore`. */
+export async function* correctedEntries(
+  files: StorageFiles,
+  target: RestoreTarget,
+  set: string,
+): AsyncGenerator<RawDocument, Corrections | null> {
   const { meta } = target;
   const specifications = await readSpecifications(files, meta.name, set);
   const manifest = await readManifest(files, meta.name);
@@ -146,7 +161,7 @@ export async function inspectRestore(
       corrections?.superseded.add(entry, entry.uint64('ts'));
   for await (const entry of entriesToReplay(files, target, chain))
     for (const corrected of corrections?.correct(entry, entry.uint64('ts') <= backupEnd) ?? [])
-      await write?.(corrected);
+      yield corrected;
   if (corrections === null) return null;
   corrections.needed ||= ambiguous;
   checkCollections(target, corrections);

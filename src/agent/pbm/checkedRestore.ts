@@ -1,14 +1,20 @@
 /** A logical restore whose result equals the source: PBM replays a corrected copy of the oplog, then the catalog is repaired. */
 import { createHash } from 'node:crypto';
-import { promisify } from 'node:util';
-import { zstdCompress } from 'node:zlib';
 import { asBelayError } from '../../base/error.ts';
-import { type Bytes, MIB, MINUTE } from '../../base/units.ts';
+import { MINUTE } from '../../base/units.ts';
+import { joined, removeCopy, writeCopy } from '../oplog/copy.ts';
 import type { Corrections } from '../oplog/corrections.ts';
-import { endOf, inspectRestore, isRefusal, isSelected, type RestoreTarget } from '../oplog/inspect.ts';
+import {
+  correctedEntries,
+  endOf,
+  inspectRestore,
+  isRefusal,
+  isSelected,
+  ownOplogFiles,
+  type RestoreTarget,
+} from '../oplog/inspect.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { repairDumpIndex } from '../storage/dumpIndex.ts';
-import type { StorageFiles } from '../storage/files.ts';
 import { readMetadata } from '../storage/layout.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
@@ -18,16 +24,14 @@ import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
 
-const PART_SIZE: Bytes = 16 * MIB;
-
 interface Inspection {
   readonly target: RestoreTarget;
-  /** By the source's replica set name. */
+  /** By the source's replica set name. Empty if the checks are skipped, or the backup has no catalog. */
   readonly sets: ReadonlyMap<string, Corrections>;
 }
 
 export async function runCheckedRestore(context: JobContext, job: RestoreJob): Promise<JobResult> {
-  if (job.physical || job.skipChecks) return runTransfer(context, job);
+  if (job.physical) return runTransfer(context, job);
   // Inside the backup, so that a copy left by a lost host is deleted with it.
   const directory = `${job.backup}/belay-restore-${createHash('sha256').update(context.entry().request.id).digest('hex').slice(0, 16)}/`;
   try {
@@ -36,15 +40,17 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
     if (inspection && context.entry().cancel) return { state: 'cancelled', message: '' };
     const { time: _, ...untimed } = job;
     const result = await runTransfer(context, {
-      ...(context.entry().corrected ? { ...untimed, backup: aliasOf(job.backup) } : job),
+      ...(context.entry().corrected ? untimed : job),
+      backup: usesCopy(context) ? aliasOf(job.backup) : job.backup,
       orderedInserts: inspection !== undefined && hasCappedData(inspection),
     });
-    return result.state === 'succeeded' ? await repair(context, job, inspection) : result;
+    return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
   } finally {
-    if (context.entry().corrected !== undefined && !context.signal.aborted)
-      await removeCopy(context, directory).catch(() => {});
+    if (usesCopy(context) && !context.signal.aborted) await cleanUp(context, directory).catch(() => {});
   }
 }
+
+const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
 
 /** Retries errors of the storage and the database for a minute. */
 async function retrying<T>(context: JobContext, work: () => Promise<T>): Promise<T> {
@@ -59,7 +65,10 @@ async function retrying<T>(context: JobContext, work: () => Promise<T>): Promise
   return result;
 }
 
-const inspect = (context: JobContext, { backup, time, namespaces }: RestoreJob): Promise<Inspection> =>
+const inspect = (
+  context: JobContext,
+  { backup, time, namespaces, skipChecks }: RestoreJob,
+): Promise<Inspection> =>
   retrying(context, () =>
     context.access.withStorage(async (files) => {
       context.progress('reading the oplog');
@@ -67,7 +76,7 @@ const inspect = (context: JobContext, { backup, time, namespaces }: RestoreJob):
       if (meta === null) throw new DamagedFile(`${backup}.pbm.json`);
       const target = { meta, time, namespaces };
       const sets = new Map<string, Corrections>();
-      for (const { name } of meta.replsets) {
+      for (const { name } of skipChecks ? [] : meta.replsets) {
         const corrections = await inspectRestore(files, target, name);
         if (corrections !== null) sets.set(name, corrections);
       }
@@ -85,53 +94,33 @@ const hasCappedData = ({ target, sets }: Inspection): boolean =>
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
   const corrected = sets.size === replsets.length && [...sets.values()].some(({ needed }) => needed);
-  if (corrected) context.save({ corrected });
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
-      if (!corrected) return;
-      context.progress('writing a corrected copy of the oplog');
-      for (const set of sets.keys()) await writeCopy(files, target, set, directory + set);
-      await context.collections.addAlias(name, directory, endOf(target));
+      const own = await Promise.all(
+        replsets.map(async ({ name: set }) => ({ set, chain: await ownOplogFiles(files, name, set) })),
+      );
+      context.save({ corrected, joined: !corrected && own.some(({ chain }) => chain.length > 1) });
+      if (!usesCopy(context)) return;
+      context.progress(`writing a ${corrected ? 'corrected ' : ''}copy of the oplog`);
+      for (const { set, chain } of own) {
+        const entries = corrected ? correctedEntries(files, target, set) : joined(files, chain);
+        await writeCopy(files, `${directory}${set}/`, entries);
+      }
+      await context.collections.addAlias(name, directory, endOf(corrected ? target : { meta: target.meta }));
     }),
   ).catch((error: unknown) => {
-    throw new Error(
-      `cannot write the corrected oplog; make the storage writable, with room for it, or create a restore with --skip-checks (spec.skipChecks), which may fail or leave documents, indexes and collection options that differ from the source: ${asBelayError(error).message}`,
-    );
+    if (isRefusal(error)) throw error;
+    const fix = context.entry().joined
+      ? 'cannot join the oplog files of the backup, which PBM may otherwise replay out of order; make the storage writable, with room for a copy of them'
+      : 'cannot write the corrected oplog; make the storage writable, with room for it, or create a restore with --skip-checks (spec.skipChecks), which may fail or leave documents, indexes and collection options that differ from the source';
+    throw new Error(`${fix}: ${asBelayError(error).message}`);
   });
 }
 
-async function writeCopy(
-  files: StorageFiles,
-  target: RestoreTarget,
-  set: string,
-  directory: string,
-): Promise<void> {
-  let entries: Buffer[] = [];
-  let size = 0;
-  let parts = 0;
-  const flush = async (): Promise<void> => {
-    // PBM requires two timestamps in the name, but only uses the alphabetical order.
-    const stamp = `19700101000001-${100_000_000 + parts++}`;
-    await files.write(
-      `${directory}/${stamp}.${stamp}.zst`,
-      await promisify(zstdCompress)(Buffer.concat(entries)),
-    );
-    [entries, size] = [[], 0];
-  };
-  await inspectRestore(files, target, set, async ({ bytes }) => {
-    if (size >= PART_SIZE) await flush();
-    entries.push(bytes);
-    size += bytes.length;
-  });
-  await flush();
-}
-
-async function removeCopy({ collections, access }: JobContext, directory: string): Promise<void> {
+async function cleanUp({ collections, access }: JobContext, directory: string): Promise<void> {
   await collections.removeAliases();
-  await access.withStorage(async (files) => {
-    for await (const { key } of files.list(directory)) await files.remove(key);
-  });
+  await access.withStorage((files) => removeCopy(files, directory));
 }
 
 /** Never throws, because PBM has ended and the outcome is known. */

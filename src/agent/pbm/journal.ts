@@ -21,8 +21,10 @@ export interface JournalEntry {
   readonly sentAfter?: string;
   /** PBM's id of the backup or restore operation. */
   readonly opid?: string;
-  /** The restore uses a corrected copy of the oplog. */
+  /** The restore uses a corrected copy of the oplog, up to its point in time. */
   readonly corrected?: boolean;
+  /** The restore uses a copy of the backup's own oplog files, joined into one. */
+  readonly joined?: boolean;
   readonly cancel?: boolean;
   /** The member of a snapshot has its maintenance lock. */
   readonly mayLock?: boolean;

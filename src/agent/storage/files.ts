@@ -14,7 +14,8 @@ export interface StorageFiles {
   /** Null if the file does not exist. The caller destroys the stream. */
   stream(key: string): Promise<Readable | null>;
   size(key: string): Promise<number>;
-  write(key: string, data: string | Buffer): Promise<void>;
+  /** The file appears whole or not at all. */
+  write(key: string, data: string | Buffer | AsyncIterable<Buffer>): Promise<void>;
   /** Succeeds if the file does not exist. */
   remove(key: string): Promise<void>;
   /** Removes a directory and those below it, as far as they hold no files. Object stores have no directories. */

@@ -1,6 +1,5 @@
 /** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
 
-import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates } from 'node:tls';
@@ -8,6 +7,7 @@ import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/c
 import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import type { StorageFiles } from './files.ts';
+import { uploadStream, withChecksum } from './s3Upload.ts';
 
 type S3Storage = Extract<PbmStorage, { type: 's3' }>;
 
@@ -80,14 +80,15 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
         (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
       ),
     size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,
-    write: async (key, Body) => {
+    write: async (key, data) => {
       const encryption = sse && {
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,
         SSEKMSKeyId: sse.kmsKeyId,
       };
-      // A bucket with Object Lock refuses uploads without a checksum.
-      const ContentMD5 = createHash('md5').update(Body).digest('base64');
-      await client.putObject({ Bucket, Key: root + key, Body, ContentMD5, ...encryption }, options);
+      const request = { Bucket, Key: root + key, ...encryption };
+      if (typeof data === 'string' || Buffer.isBuffer(data))
+        await client.putObject({ ...request, ...withChecksum(data) }, options);
+      else await uploadStream(client, request, data, abortSignal);
     },
     remove: async (key) => {
       await client.deleteObject({ Bucket, Key: root + key }, options);

@@ -8,6 +8,7 @@ import { installPbm, pbmInstaller } from '../../agent/install/pbm.ts';
 import { installRestic, resticInstaller } from '../../agent/install/restic.ts';
 import { BelayError } from '../../base/error.ts';
 import { chooseBuild, resolveVersion } from '../../model/index.ts';
+import { findSeries, SUPPORTED_SERIES } from '../../model/series.ts';
 import { MCP_VERSION } from '../../server/mcp/installation.ts';
 import { terminalOf } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -21,7 +22,19 @@ const TOOLS = new Map([
 ]);
 
 /** Prints progress on stderr and the directory of the executables on stdout. */
-export async function install(wanted: string, flags: InstallFlags, io: Io): Promise<void> {
+export async function install(
+  wanted: string,
+  flags: InstallFlags & { readonly mongodb?: string },
+  io: Io,
+): Promise<void> {
+  if (flags.mongodb !== undefined && (wanted !== 'pbm' || findSeries(flags.mongodb) === undefined))
+    throw new BelayError(
+      'Usage',
+      wanted === 'pbm'
+        ? `--mongodb: "${flags.mongodb}" is not a MongoDB series`
+        : '--mongodb applies only to pbm',
+      { retry: 'never', fix: `run belay install pbm --mongodb with one of ${SUPPORTED_SERIES.join(', ')}` },
+    );
   const terminal = terminalOf(io, true);
   const parsed = TOOLS.has(wanted) ? null : resolveVersion(wanted);
   if (parsed?.kind === 'refused')
@@ -43,7 +56,7 @@ export async function install(wanted: string, flags: InstallFlags, io: Io): Prom
       return;
     }
     if (parsed === null) {
-      const build = await installPbm(installer, terminal.err);
+      const build = await installPbm(installer, terminal.err, flags.mongodb);
       terminal.err(`PBM ${build.version} is installed`);
       terminal.out(build.directory);
       return;

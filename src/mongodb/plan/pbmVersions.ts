@@ -1,5 +1,6 @@
 /** Compares the PBM releases that the members run with what the database's backups need. */
-import { backupKinds, pbmRefusal, pbmWarnings } from '../../model/pbmSupport.ts';
+import { backupKinds, listsUnordered, pbmRefusal, pbmWarnings } from '../../model/pbmSupport.ts';
+import { lacks } from '../../protocol/features.ts';
 import type { MemberView } from './interpret.ts';
 import type { RestoreRequest } from './restore/types.ts';
 import type { Desired } from './types.ts';
@@ -17,8 +18,21 @@ export const runningPbm = (all: Input['all']): readonly string[] =>
     ),
   ].sort();
 
-export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] =>
-  desired.backup === undefined ? [] : pbmWarnings(runningPbm(all), desired.version);
+/** Whether a given restore is affected depends on its files, which only the agent reads. */
+export function replayOrderWarnings(all: Input['all']): readonly string[] {
+  const outdated = all.some(({ facts }) => lacks(facts, 'orderedReplay'));
+  const pbm = runningPbm(all).findLast(listsUnordered);
+  return outdated && pbm !== undefined
+    ? [
+        `with PBM ${pbm} and agents older than 0.3.0, a logical restore can succeed with lost updates and deleted documents; upgrade this database's agents before you restore`,
+      ]
+    : [];
+}
+
+export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] => [
+  ...(desired.backup === undefined ? [] : pbmWarnings(runningPbm(all), desired.version)),
+  ...replayOrderWarnings(all),
+];
 
 /** Why the backups of `spec.backup` could not be restored. */
 export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {

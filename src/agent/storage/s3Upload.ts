@@ -1,0 +1,69 @@
+/** Streams data of unknown length into one S3 object, with one part in memory. */
+import { createHash } from 'node:crypto';
+import type { CompletedPart, CreateMultipartUploadRequest, S3 } from '@aws-sdk/client-s3';
+import { type Bytes, GIB, MIB, MINUTE } from '../../base/units.ts';
+
+/** Some services require parts of equal size. */
+const PART_SIZE: Bytes = 16 * MIB;
+const MAX_PARTS = 10_000;
+
+/** A bucket with Object Lock refuses uploads without a checksum. */
+export const withChecksum = <T extends string | Buffer>(Body: T): { Body: T; ContentMD5: string } => ({
+  Body,
+  ContentMD5: createHash('md5').update(Body).digest('base64'),
+});
+
+/** Only the last part is short, and it may be empty. Each part overwrites the one before. */
+async function* partsOf(data: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const part = Buffer.allocUnsafe(PART_SIZE);
+  let filled = 0;
+  for await (const chunk of data)
+    for (let offset = 0; offset < chunk.length; ) {
+      if (filled === PART_SIZE) {
+        yield part;
+        filled = 0;
+      }
+      const copied = chunk.copy(part, filled, offset);
+      filled += copied;
+      offset += copied;
+    }
+  yield part.subarray(0, filled);
+}
+
+export async function uploadStream(
+  client: S3,
+  request: CreateMultipartUploadRequest,
+  data: AsyncIterable<Buffer>,
+  abortSignal: AbortSignal,
+): Promise<void> {
+  const { Bucket, Key } = request;
+  const Parts: CompletedPart[] = [];
+  let UploadId: string | undefined;
+  try {
+    for await (const part of partsOf(data)) {
+      if (UploadId === undefined && part.length < PART_SIZE) {
+        await client.putObject({ ...request, ...withChecksum(part) }, { abortSignal });
+        return;
+      }
+      if (Parts.length === MAX_PARTS)
+        throw new Error(`${Key} would be larger than ${Math.floor((MAX_PARTS * PART_SIZE) / GIB)} GiB`);
+      UploadId ??= (await client.createMultipartUpload(request, { abortSignal })).UploadId;
+      const PartNumber = Parts.length + 1;
+      const { ETag } = await client.uploadPart(
+        { Bucket, Key, UploadId, PartNumber, ...withChecksum(part) },
+        { abortSignal },
+      );
+      Parts.push({ PartNumber, ETag });
+    }
+    await client.completeMultipartUpload(
+      { Bucket, Key, UploadId, MultipartUpload: { Parts } },
+      { abortSignal },
+    );
+  } catch (error) {
+    if (UploadId !== undefined)
+      await client
+        .abortMultipartUpload({ Bucket, Key, UploadId }, { abortSignal: AbortSignal.timeout(MINUTE) })
+        .catch(() => {});
+    throw error;
+  }
+}
