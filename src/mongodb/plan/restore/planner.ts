@@ -19,8 +19,9 @@ import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
 import { preparationOf, preparationProgress } from './preparation.ts';
+import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
-import { isAfter, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
+import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { restoreOwnsPbm } from './state.ts';
 import type { ActiveRestore, RestoreHold, StageStepKind } from './types.ts';
 
@@ -41,12 +42,9 @@ export const planActiveRestore: Planner = (input) => {
   const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
   const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
   const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
-  const preparing =
-    restore.source === null ||
-    restore.source.snapshot !== undefined ||
-    !isAfter(restore.stage, 'initiateSets');
+  const usesPbm = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
   return verdict(
-    [block, own, ...(preparing ? [] : pbmGoals(input)), ...runtimes(input, restore)],
+    [block, own, ...(usesPbm ? pbmGoals(input) : []), ...runtimes(input, restore)],
     restore.exclusive,
   );
 };

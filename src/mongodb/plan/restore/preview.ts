@@ -7,7 +7,8 @@ import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
 import { describeSource, formatTime } from './checks.ts';
 import { describePreparation, PREPARING } from './preparation.ts';
-import { isAfter, isNeeded, STAGE_ORDER, STAGES, unsavedOplogWarning } from './stages.ts';
+import { includesStage, stagesOf, unsavedOplogWarning } from './procedures.ts';
+import { STAGES } from './stages.ts';
 import { keptFor, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 import { reportedConcerns } from './switch.ts';
@@ -26,14 +27,15 @@ export function previewRestore(
   const restore: ActiveRestore = { ...newRestore(request, input.now), location, touched: true, outcome };
   // A successful restore ends the hold before its last stages.
   const after = { ...input, state: withRestore(input.state, { hold: undefined }) };
+  const load = stagesOf(restore).filter(
+    ({ section, needed }) => section === 'load' && needed(restore, input),
+  );
   const done = {
     ...restore,
-    blocked: isNeeded('blockWrites', restore, input),
+    blocked: includesStage(load, 'blockWrites'),
     defaultConcerns: reportedConcerns(input),
   };
-  const stages = STAGE_ORDER.filter((stage) =>
-    isAfter(stage, 'restoreData') ? isNeeded(stage, done, after) : isNeeded(stage, restore, input),
-  );
+  const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
   const { source, time, before = 'nothing' } = request;
   const data = source && describeSource(source, time);
   const preparation = {
@@ -43,7 +45,7 @@ export function previewRestore(
   } as const;
   return [
     ...(before === 'nothing' ? [] : [preparation]),
-    ...stages.map((stage) => ({
+    ...[...load, ...later].map(({ stage }) => ({
       verb: stage,
       detail: ((stage === 'restoreData' || stage === 'loadSnapshot') && data) || STAGES[stage].description,
       impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,

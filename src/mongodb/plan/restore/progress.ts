@@ -30,18 +30,16 @@ import {
   preparationWarnings,
   startPreparation,
 } from './preparation.ts';
-import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import {
-  isAfter,
-  isNeeded,
-  jobId,
-  openTasks,
-  reportedJob,
-  STAGE_ORDER,
-  STAGES,
-  stageObstacle,
+  includesStage,
+  isPast,
+  type PlannedStage,
+  remainingStages,
+  stagesOf,
   unsavedOplogWarning,
-} from './stages.ts';
+} from './procedures.ts';
+import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
+import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
 import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';
@@ -90,8 +88,8 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
-  if (restore.stage === 'verifyBackup' && !isNeeded(restore.stage, restore, input))
-    return nextStage(input, restore, restore.stage);
+  if (restore.stage === 'verifyBackup' && !includesStage(stagesOf(restore), restore.stage))
+    return nextStage(input, restore);
   const failure = snapshotFailure(input, restore);
   if (failure !== null) return fail(input, restore, failure, false);
   const moved =
@@ -104,7 +102,7 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
   if (obstacle !== null) return enforceLimit(input, restore, obstacle);
   return STAGES[restore.stage].job || openTasks(input, restore).length > 0
     ? state
-    : nextStage(input, restore, restore.stage);
+    : nextStage(input, restore);
 }
 
 function snapshotFailure(input: PlannerInput, restore: ActiveRestore): string | null {
@@ -121,7 +119,11 @@ const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] 
 
 /** If the store was rolled back to a copy, PBM may have run this restore already. The data must not be dropped again. */
 function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | null {
-  if (isAfter(restore.stage, 'restoreData') || (restore.stage === 'restoreData' && restore.job !== null))
+  if (
+    restore.stage === 'restoreData'
+      ? restore.job !== null
+      : !includesStage(remainingStages(restore), 'restoreData')
+  )
     return null;
   const id = jobId({ ...restore, stage: 'restoreData' });
   const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
@@ -147,7 +149,7 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
 
 const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
   report.state === 'succeeded'
-    ? nextStage(input, restore, restore.stage)
+    ? nextStage(input, restore)
     : fail(input, restore, report.message, report.state === 'unknown');
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
@@ -166,14 +168,14 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
     if (!overdue) return state;
     // The data is back, and the ordinary repairs can deal with a missing majority.
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
-      return nextStage(input, restore, stage);
+      return nextStage(input, restore);
     const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
     const why = lost ? LOST_HOSTS : `${obstacle} (gave up after ${formatDuration(limit)})`;
     return fail(input, restore, why, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
   if (STAGES[stage].optional) return fail(input, restore, obstacle, false);
-  if (tasks === undefined) return nextStage(input, restore, stage);
+  if (tasks === undefined) return nextStage(input, restore);
   // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
   const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
   return superseded ? finish(endExclusion(state), restore, outcome) : endExclusion(state);
@@ -185,7 +187,7 @@ const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRest
 function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
   const { stage, touched, failure } = restore;
   if (STAGES[stage].optional)
-    return nextStage(input, withWarning(restore, `could not ${STAGES[stage].description}: ${cause}`), stage);
+    return nextStage(input, withWarning(restore, `could not ${STAGES[stage].description}: ${cause}`));
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
     message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[stage].description}`}: ${cause}`,
@@ -194,14 +196,16 @@ function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknow
   const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
   if (rollingBack !== null) return rollingBack;
   const causes = failure === undefined ? own.message : `${failure.message}; the rollback ${own.message}`;
-  const stillRunning = failure?.state === 'Unknown' && !isAfter(stage, 'stopPbmAgents');
+  const stillRunning =
+    failure?.state === 'Unknown' && !isPast(restore, 'stopPbmAgents') && !isPast(restore, 'initiateSets');
   const outcome: RestoreOutcome = {
     ...own,
     ...(stillRunning ? { state: 'Unknown' } : {}),
     message: `${causes}; ${touched ? 'the data may be incomplete' : 'no data was changed'}`,
   };
   const state = touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
-  return nextStage({ ...input, state }, { ...restore, outcome }, 'restoreData');
+  const remaining = stagesOf(restore).filter(({ section }) => section !== 'load');
+  return nextStage({ ...input, state }, { ...restore, outcome }, remaining);
 }
 
 /** Starts the stages again, with the kept data as their source. Null if there is none. */
@@ -224,7 +228,11 @@ const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): Sta
     { ...restore, stage, completed: [], waitingSince: null, job: null },
   );
 
-function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreStage): State {
+function nextStage(
+  input: PlannerInput,
+  restore: ActiveRestore,
+  remaining: readonly PlannedStage[] = remainingStages(restore),
+): State {
   const { now } = input;
   const { outcome } = restore;
   // Belay 0.2.0 recorded a success before it ended the hold.
@@ -232,24 +240,24 @@ function nextStage(input: PlannerInput, restore: ActiveRestore, after: RestoreSt
     outcome?.state === 'Succeeded' && restore.keeps === undefined
       ? withHoldUpdated(input.state, restore)
       : input.state;
-  const stage = STAGE_ORDER.find(
-    (name) => isAfter(name, after) && isNeeded(name, restore, { ...input, state: before }),
-  );
-  if (outcome === undefined && (stage === undefined || isAfter(stage, 'announcePrimary'))) {
+  const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
+  if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
     const proven = withDataProven(before, restore, now);
-    return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, after);
+    return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, remaining);
   }
-  if (stage === undefined)
+  if (next === undefined)
     return outcome === undefined ? before : finish(endExclusion(before), restore, { ...outcome, at: now });
+  const { stage, section } = next;
   // The prepared members may have become unreachable since the restore began.
   const unprepared =
     stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
   if (unprepared) return fail(input, { ...restore, stage }, unprepared, false);
-  const reachesSave = isAfter('saveOplog', after) && !isAfter('saveOplog', stage);
+  const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);
-  if (after === 'createRecoveryUser') state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
-  if (isAfter(stage, 'revokeAccess')) state = endExclusion(state);
+  if (restore.stage === 'createRecoveryUser' && section === 'load')
+    state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
+  if (section === 'cleanup' && stage !== 'revokeAccess') state = endExclusion(state);
   return enter({ ...input, state }, restore, stage);
 }
 

@@ -1,8 +1,8 @@
-/** The stages of a restore, in order. `progress.ts` moves through them, and `planner.ts` plans their steps. */
+/** What each stage of a restore does. `procedures.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { backupsOf } from '../backup/catalog.ts';
-import { hasAcknowledged, inventoryOf, pbmLeader } from '../backup/goals.ts';
+import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import { runningBackup } from '../backup/state.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { workingRouter } from '../sharding/routers.ts';
-import { isRouter, memberHost } from '../topology.ts';
+import { isRouter } from '../topology.ts';
 import { planUsers } from '../users/users.ts';
 import {
   founderOf,
@@ -27,7 +27,7 @@ import {
   switchPending,
 } from './members.ts';
 import { preparationOf, preparationPending } from './preparation.ts';
-import { damageOf, leavesMongodToPbm, safetyBackupOf } from './state.ts';
+import { leavesMongodToPbm, safetyBackupOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** A step to run. `via` is null while no member can take it. */
@@ -38,8 +38,6 @@ interface Task {
 
 interface Stage {
   readonly description: string;
-  /** Evaluated when the stage before has ended. */
-  readonly needed: (restore: ActiveRestore, input: PlannerInput) => boolean;
   /** How long it may wait or fail. A PBM job has no limit while its agent reports it as running. */
   readonly limit: Millis;
   readonly tasks?: (input: PlannerInput, restore: ActiveRestore) => readonly Task[];
@@ -49,44 +47,11 @@ interface Stage {
   readonly busy?: (input: PlannerInput) => boolean;
   /** Its failure does not fail the restore. */
   readonly optional?: true;
-  /** It also applies to a return to kept directories, which needs no backup. */
-  readonly withoutSource?: true;
-  /** It also applies to a snapshot, which needs no PBM. */
-  readonly withSnapshot?: true;
   /** The stage is a PBM job. */
   readonly job?: true;
   /** Its effect on clients, if it has one. */
   readonly impact?: (restore: ActiveRestore) => string;
 }
-
-const always = (): boolean => true;
-const isSharded = (_: ActiveRestore, { desired }: PlannerInput): boolean => desired.sharded !== null;
-const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
-  source?.physical === false && namespaces.length === 0;
-/** In a full restore of a sharded cluster, users have no roles until the routers have stopped. */
-const blocksWrites = (restore: ActiveRestore, input: PlannerInput): boolean =>
-  restore.namespaces.length > 0 || (isFullLogical(restore) && !isSharded(restore, input));
-const switches = (restore: ActiveRestore): boolean => restore.switches === true;
-const takesSafetyBackup = ({ keeps, failure }: ActiveRestore): boolean =>
-  keeps === 'backup' && failure === undefined;
-const hasCompleteData = ({ outcome }: ActiveRestore): boolean =>
-  outcome?.state === 'Succeeded' || outcome?.rolledBack === true;
-const savesOplog = (_: ActiveRestore, input: PlannerInput): boolean => {
-  const pitr = inventoryOf(input)?.pitr;
-  return pitr !== undefined && (pitr.enabled || pitr.running);
-};
-const isKnown = ({ outcome }: ActiveRestore): boolean => outcome?.state !== 'Unknown';
-const usersChanged = (restore: ActiveRestore): boolean =>
-  restore.touched && restore.namespaces.length === 0 && (isKnown(restore) || !restore.source?.physical);
-
-/** PBM spares its own account when it restores users, but the replayed oplog may change that account's password. */
-const usesRecoveryUser = (restore: ActiveRestore): boolean => isFullLogical(restore) && restore.time !== null;
-const revokesRecoveryUser = (restore: ActiveRestore, { state }: PlannerInput): boolean =>
-  (usesRecoveryUser(restore) ||
-    state.restore?.recoveryUser !== undefined ||
-    restore.stage === 'releaseRecoveryUser') &&
-  restore.location !== undefined &&
-  isKnown(restore);
 
 const routersOf = ({ all }: PlannerInput): readonly MemberView[] =>
   all.filter((view) => isRouter(view.member));
@@ -133,7 +98,6 @@ const isCheckRunning = ({ state }: PlannerInput): boolean =>
 export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   verifyBackup: {
     description: 'check the backup',
-    needed: always,
     limit: MINUTE,
     // Only the check of selected collections needs the database.
     tasks: (input, { namespaces }) =>
@@ -144,16 +108,12 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   freezeWrites: {
     description: 'block user writes',
-    withSnapshot: true,
-    needed: takesSafetyBackup,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => 'writes to all collections are rejected until the restore ends',
   },
   takeSafetyBackup: {
     description: 'take a safety backup',
-    withSnapshot: true,
-    needed: takesSafetyBackup,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
     awaits: (input, restore) => {
@@ -166,8 +126,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   verifySafetyBackup: {
     description: 'check the safety backup',
-    withSnapshot: true,
-    needed: takesSafetyBackup,
     limit: MINUTE,
     tasks: onEndpoint,
     awaits: ({ state }) => (runningBackup(state) === null ? null : 'waiting for a PBM job to finish'),
@@ -176,22 +134,12 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // PBM uploads the last writes when it stops.
   saveOplog: {
     description: 'save the rest of the oplog',
-    withSnapshot: true,
-    needed: (restore, input) =>
-      switches(restore) &&
-      restore.failure === undefined &&
-      hasPrimaries(input) &&
-      pbmLeader(input)?.facts?.pbm?.agent === 'running' &&
-      savesOplog(restore, input),
     limit: MINUTE,
     job: true,
     optional: true,
-    withoutSource: true,
   },
   switchData: {
     description: 'restart the members on empty data directories',
-    withSnapshot: true,
-    needed: (restore) => switches(restore) && !(restore.source?.snapshot && restore.before === 'prepare'),
     // A binary may have to be installed first.
     limit: 15 * MINUTE,
     awaits: switchPending,
@@ -200,8 +148,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   loadSnapshot: {
     description: 'load the snapshot',
-    withSnapshot: true,
-    needed: ({ source, before }) => source?.snapshot !== undefined && before !== 'prepare',
     limit: 5 * MINUTE,
     awaits: (input, { uid }) => preparationPending(input, preparationOf(input.state, uid)),
     busy: ({ state }) => state.restore?.preparation?.members.some((m) => m.state === 'working') === true,
@@ -209,8 +155,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   openSnapshot: {
     description: 'restart the members on the prepared data',
-    withSnapshot: true,
-    needed: ({ source }) => source?.snapshot !== undefined,
     limit: 5 * MINUTE,
     awaits: openingPending,
     impact: ({ keeps, before }) =>
@@ -220,27 +164,20 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   switchBack: {
     description: 'restart the members on their previous data',
-    needed: ({ source }) => source === null,
     limit: 5 * MINUTE,
     awaits: reopeningPending,
-    withoutSource: true,
     impact: () => 'all members go down; their data is set aside',
   },
   initiateSets: {
     description: 'initiate replication',
-    needed: switches,
     limit: 2 * MINUTE,
     tasks: (input, restore) =>
       input.state.replicaSets
         .filter(({ name }) => initiated(viewsOfSet(input, name)) !== true)
         .map(({ name }) => ({ target: name, via: founderOf(input, restore, name) })),
   },
-  // A pbm-agent that stopped reporting may still be writing. Switching directories also stops it.
   stopPbmAgents: {
     description: 'stop the earlier PBM processes',
-    needed: (restore, { state }) =>
-      !switches(restore) &&
-      (restore.failure?.state === 'Unknown' || damageOf(state)?.reason === 'RestoreOutcomeUnknown'),
     limit: 5 * MINUTE,
     awaits: (input, restore) => {
       const running = participants(input, restore).find(
@@ -253,53 +190,39 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   createUsers: {
     description: 'create the system users',
-    needed: (restore) => switches(restore) || (restore.failure !== undefined && isFullLogical(restore)),
     limit: 5 * MINUTE,
     tasks: onPrimaries,
   },
   addShards: {
     description: 'add the shards',
-    needed: (restore, input) => switches(restore) && isSharded(restore, input),
     limit: 5 * MINUTE,
     tasks: (input) =>
       primariesOf(input, true).map(({ target, via }) => ({ target, via: via && workingRouter(input.all) })),
   },
   createRecoveryUser: {
     description: 'create a temporary user for PBM',
-    needed: usesRecoveryUser,
     limit: 5 * MINUTE,
     tasks: onPrimaries,
   },
   startPbmAgents: {
     description: 'prepare pbm-agent',
-    needed: always,
     // PBM may have to be installed first.
     limit: 15 * MINUTE,
     awaits: pbmAgentsPending,
   },
   stopPitr: {
     description: 'stop saving the oplog',
-    needed: savesOplog,
     limit: 5 * MINUTE,
     job: true,
   },
   attachStorage: {
     description: "point PBM at the backup's storage",
-    needed: ({ location, source, switches }, input) => {
-      const inventory = inventoryOf(input);
-      const backup = inventory?.backups.find(({ name }) => name === source?.pbmName);
-      const listed =
-        inventory?.storage === location && backup?.state === 'succeeded' && backup.profile === undefined;
-      // PBM's copy of the storage keys is not updated during a hold.
-      return switches || !listed || input.state.restore?.hold !== undefined;
-    },
     limit: 5 * MINUTE,
     job: true,
   },
   // A client that recreates a dropped collection would make PBM fail.
   suspendUsers: {
     description: 'revoke the roles of application users',
-    needed: (restore) => isFullLogical(restore) && !switches(restore),
     limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => "applications lose access; users and roles are replaced by the backup's",
@@ -307,7 +230,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // Writes would mix with the restored data, and corrupt time series buckets during the oplog replay.
   blockWrites: {
     description: 'block user writes',
-    needed: blocksWrites,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => 'writes to all collections are rejected until the restore ends',
@@ -315,7 +237,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // PBM leaves collections that were created after the backup.
   dropData: {
     description: 'drop the current data',
-    needed: (restore) => !restore.source?.physical && !switches(restore),
     limit: 15 * MINUTE,
     tasks: onEndpoint,
     impact: ({ namespaces }) =>
@@ -323,7 +244,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   stopRouters: {
     description: 'stop the routers',
-    needed: isSharded,
     limit: 5 * MINUTE,
     tasks: (input) => provisionedRouters(input).map((via) => ({ target: via.member.name, via })),
     awaits: (input) => {
@@ -335,13 +255,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   // After a failed restore, shards can hold collections that the config servers do not list.
   dropShardData: {
     description: 'drop what is left on the shards',
-    needed: (restore, input) => isSharded(restore, input) && isFullLogical(restore) && !switches(restore),
     limit: 15 * MINUTE,
     tasks: (input) => primariesOf(input, true),
   },
   restoreData: {
     description: 'restore the data',
-    needed: ({ dropOnly }) => !dropOnly,
     limit: 15 * MINUTE,
     job: true,
     impact: ({ source }) =>
@@ -351,63 +269,47 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   resetUsers: {
     description: 'reset the system users',
-    needed: usersChanged,
     limit: 15 * MINUTE,
     tasks: onPrimaries,
   },
   announcePrimary: {
     description: 'make connected clients accept the new primary',
-    needed: (restore, input) => switches(restore) && usersChanged(restore) && !isSharded(restore, input),
     limit: 5 * MINUTE,
     tasks: onPrimaries,
   },
   // Unlike a write block, this works before the routers start.
   revokeAccess: {
     description: 'revoke the roles of application users',
-    needed: (restore, { state }) => usersChanged(restore) && damageOf(state) !== undefined,
     limit: 5 * MINUTE,
     tasks: (input) => primariesOf(input, false),
   },
   unblockWrites: {
     description: 'allow user writes',
-    withSnapshot: true,
-    needed: (restore, input) =>
-      (restore.blocked ?? (restore.touched && blocksWrites(restore, input))) &&
-      damageOf(input.state) === undefined,
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
-  // With spec.backup, the backup planner replaces PBM's config instead.
   detachStorage: {
     description: "remove the storage's keys from the database",
-    needed: (restore, { desired }) =>
-      desired.backup === undefined && restore.location !== undefined && isKnown(restore),
     limit: MINUTE,
     tasks: (input) => primariesOf(input, false),
   },
   resumeBalancer: {
     description: 'start the routers and reset the balancer',
-    needed: (restore, input) => isSharded(restore, input) && hasCompleteData(restore),
     limit: 5 * MINUTE,
     tasks: onEndpoint,
   },
   releaseRecoveryUser: {
     description: 'return pbm-agent to its own user',
-    needed: revokesRecoveryUser,
     limit: MINUTE,
     awaits: pbmAgentsPending,
   },
   dropRecoveryUser: {
     description: 'drop the temporary user',
-    needed: revokesRecoveryUser,
     limit: MINUTE,
     tasks: onPrimaries,
   },
   reapplyUsers: {
     description: 'apply the declared users',
-    withSnapshot: true,
-    needed: (restore, input) => hasCompleteData(restore) && input.state.restore?.reopening === undefined,
-    withoutSource: true,
     limit: MINUTE,
     awaits: (input) => {
       const router = provisionedRouters(input).find((view) => !isHealthy(view, input.all));
@@ -415,48 +317,13 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
       return planUsers(input) === null ? null : 'in progress';
     },
   },
-  // Last, because the write concern may need a member that is down. A physical backup has its own defaults.
   setDefaultConcerns: {
     description: 'set the default read and write concerns again',
-    needed: (restore) =>
-      restore.defaultConcerns !== undefined &&
-      switches(restore) &&
-      isFullLogical(restore) &&
-      hasCompleteData(restore),
     limit: 20 * SECOND,
     tasks: onEndpoint,
     optional: true,
   },
 };
-
-export const STAGE_ORDER = Object.keys(STAGES) as readonly RestoreStage[];
-
-export function isNeeded(stage: RestoreStage, restore: ActiveRestore, input: PlannerInput): boolean {
-  const { withoutSource = false, withSnapshot = false, needed } = STAGES[stage];
-  const applies = restore.source === null ? withoutSource : !restore.source.snapshot || withSnapshot;
-  return applies && needed(restore, input);
-}
-
-/** For 30 seconds after a member dies, PBM still counts its agent, which may be the one that held the oplog lock. */
-function isSlicing(input: PlannerInput): boolean {
-  const inventory = inventoryOf(input);
-  const down = input.all.filter(({ database }) => database === null).map(({ member }) => memberHost(member));
-  return (
-    inventory?.pitr.running === true && !inventory.nodes.some(({ ok, host }) => ok && down.includes(host))
-  );
-}
-
-/** Warns if point-in-time recovery is on, and PBM cannot upload the last writes before the switch. */
-export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore): string | null =>
-  input.desired.backup?.pitr &&
-  switches(restore) &&
-  restore.failure === undefined &&
-  !(isNeeded('saveOplog', restore, input) && isSlicing(input))
-    ? 'the latest writes before the restore may be missing from the saved oplog'
-    : null;
-
-export const isAfter = (stage: RestoreStage, other: RestoreStage): boolean =>
-  STAGE_ORDER.indexOf(stage) > STAGE_ORDER.indexOf(other);
 
 export const jobId = ({ uid, stage, failure }: ActiveRestore): string =>
   `${stage}-${uid}${failure === undefined ? '' : '-rollback'}`;
