@@ -164,7 +164,7 @@ function databaseEffect(object: StoredObject): unknown {
     volumeBytes: null,
   };
   const { dataSource } = spec as MongoDBSpec;
-  const restore = dataSource && restoreRequest(metadata, cloneSpec(metadata.name, dataSource), null);
+  const restore = dataSource && restoreRequest(metadata, cloneSpec(metadata.name, dataSource), null, null);
   const status = {
     members: [{ name: 'router', role: 'router', hostName: 'db1' }],
   } as unknown as MongoDBStatus;

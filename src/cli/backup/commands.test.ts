@@ -8,6 +8,7 @@ import {
 } from '../../../test/support/cli/rig.ts';
 import { drillInput } from '../../../test/support/plan/drills.ts';
 import { SECOND } from '../../base/units.ts';
+import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
@@ -93,7 +94,7 @@ test.each([true, false])(
 
 test('commands report results and mistakes with their exit codes', async () => {
   for (const [line, code, text] of [
-    ['restore create orders --backup good --collection shop.a --yes', 4, '--previous-data discard'],
+    ['restore create orders --backup good --collection shop.a --plan', 10, 'from a safety backup'],
     ['restore create orders --backup good --previous-data discard --keep-for 1h --yes', 4, 'has no effect'],
     ['restore create orders --backup good --start-within 1s --yes', 4, 'between 10s and 7d'],
     ['wait backup good', 0, 'backups/good Succeeded'],
@@ -118,4 +119,41 @@ test('commands report results and mistakes with their exit codes', async () => {
     const ran = await run(line, { stdin: documentOf('Backup', 'bad') });
     expect.soft([ran.code, ran.out + ran.err], line).toEqual([code, expect.stringContaining(text)]);
   }
+});
+
+test('without spec.backup or a writable storage, a selective restore keeps nothing unless Keep is requested', async () => {
+  const name = drillInput().backups[0]?.status.storage ?? '';
+  await cli.api.store.create({
+    kind: 'BackupStorage',
+    namespace: 'default',
+    name,
+    spec: { type: 'Filesystem', path: '/backups' },
+    status: {
+      conditions: [{ type: 'Ready', status: 'False', reason: 'StorageAccessDenied', message: 'EROFS' }],
+    },
+  });
+  const line = 'restore create orders --backup good --collection shop.a --plan';
+  expect((await run(line)).out).toMatch(/it cannot be undone: .* refuses writes/);
+  expect(await run(`${line} --previous-data keep`)).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('--previous-data discard'),
+  });
+});
+
+test('a clone of a database in pods is refused unless a host has joined', async () => {
+  const { status, spec } = (await stored('Backup', 'good')) as StoredObject & { status: { source: object } };
+  const source = { ...status.source, hosts: [podHostName('project', 'orders-0')] };
+  await cli.api.store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name: 'pods',
+    spec,
+    status: { ...status, source },
+  });
+  expect(await run('restore clone orders copy --backup pods --no-wait')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('spec.dataSource: {backup: pods}'),
+  });
+  await cli.api.store.create({ kind: 'Host', namespace: 'default', name: 'db1', spec: {} });
+  expect(await run('restore clone orders copy --backup pods --no-wait')).toMatchObject({ code: 0, err: '' });
 });

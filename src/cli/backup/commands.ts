@@ -188,7 +188,7 @@ async function clone(
   const type = textAt((await read(context, 'backups', backup.name)).spec, 'type');
   const spec = specForBackup(
     { type, status: backup.status },
-    options['members'] as number,
+    options['members'] as number | undefined,
     (await findDatabase(context, source))?.spec,
     { dataSource: { backup: backup.name, pointInTime: options['time'] } },
   );

@@ -144,7 +144,11 @@ export function restoreCommands(program: Command, add: MakeVerb): void {
     )
       .option('--backup <name>', 'backup to restore (default: the newest)')
       .addOption(time())
-      .option('--members <number>', 'members of each replica set', parseCount, 3),
+      .option(
+        '--members <number>',
+        'members of each replica set (default: 3, or fewer like a sharded source)',
+        parseCount,
+      ),
     'belay restore clone orders orders-copy --members 1',
   );
   examples(

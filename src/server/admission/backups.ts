@@ -22,7 +22,7 @@ import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
 
-async function listAll(
+export async function listAll(
   store: Store,
   query: { readonly kind: string; readonly namespace?: string },
 ): Promise<readonly StoredObject[]> {

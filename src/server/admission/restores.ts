@@ -1,10 +1,17 @@
 /** Checks a new Restore or clone against its backup and its database. */
 import { BelayError, type Problem } from '../../base/error.ts';
+import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
+import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
 import { Storages } from '../../mongodb/effects/backup/storages.ts';
-import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
+import {
+  backupKeyOf,
+  cloneSpec,
+  restoreRequest,
+  storageKeyOf,
+} from '../../mongodb/effects/restore/objects.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { collectionProblems } from '../../mongodb/plan/collectionRestore/checks.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
@@ -14,6 +21,7 @@ import { holdOf } from '../../mongodb/plan/restore/planner.ts';
 import { PREPARING } from '../../mongodb/plan/restore/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
+import { listAll } from './backups.ts';
 import { sceneOf } from './operationDocuments.ts';
 
 type Spec = Restore['spec'];
@@ -34,8 +42,15 @@ export async function newRestoreProblems(
   return key.kind === 'MongoDB' ? cloneProblems(deps, key, spec as MongoDBSpec) : [];
 }
 
-const requestOf = async ({ store }: ApiDeps, key: ObjectKey, spec: Spec): Promise<RestoreRequest> =>
-  restoreRequest({ ...key, uid: 'new' }, spec, await store.get(backupKeyOf(key.namespace, spec)));
+export async function requestOf(
+  { store }: ApiDeps,
+  { namespace, name }: Omit<ObjectKey, 'kind'>,
+  spec: Spec,
+): Promise<RestoreRequest> {
+  const backup = await store.get(backupKeyOf(namespace, spec));
+  const storage = backup && (await store.get(storageKeyOf(backup)));
+  return restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage);
+}
 
 async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promise<readonly Problem[]> {
   const target = restoreTarget(key.namespace, spec);
@@ -67,11 +82,27 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
     metadata: { ...key, uid: 'new', generation: 1, deletionTimestamp: null },
     spec,
   });
-  const request = await requestOf(deps, key, cloneSpec(key.name, spec.dataSource));
+  const restore = cloneSpec(key.name, spec.dataSource);
+  if (spec.platform === 'hosts' && (await needsPods(deps, backupKeyOf(key.namespace, restore))))
+    return [
+      {
+        path: 'spec.dataSource',
+        message: `the source runs in pods, and this control plane has no hosts for a clone; with kubectl, apply a MongoDB resource that has spec.dataSource: {backup: ${restore.backup}}`,
+      },
+    ];
+  const request = await requestOf(deps, key, restore);
   return [
     ...restoreProblems(request, desired, initialState(desired)),
     ...(await passwordProblems(deps, request)),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
+}
+
+/** The backup was taken in pods, and no machine has joined. */
+async function needsPods({ store }: ApiDeps, key: ObjectKey): Promise<boolean> {
+  const backup = await store.get(key);
+  const hosts = (backup && backupStatusOf(backup).source?.hosts) ?? [];
+  if (!hosts.some((host) => isDedicatedHost(host) && host.endsWith('.kubernetes'))) return false;
+  return (await listAll(store, { kind: 'Host' })).every(({ metadata }) => isDedicatedHost(metadata.name));
 }
 
 async function passwordProblems(

@@ -3,7 +3,7 @@
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Backup, Restore } from '../../model/kinds/backup.ts';
-import { backupKeyOf, restoreRequest } from '../../mongodb/effects/restore/objects.ts';
+import { backupKeyOf } from '../../mongodb/effects/restore/objects.ts';
 import { waitReason } from '../../mongodb/plan/collectionRestore/progress.ts';
 import { previewCollection } from '../../mongodb/plan/collectionRestore/status.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
@@ -13,7 +13,7 @@ import { externalObstacle } from '../../mongodb/plan/restore/queue.ts';
 import type { PlannedSteps } from '../../protocol/responses.ts';
 import { getObject } from '../admission/objects.ts';
 import { sceneOf } from '../admission/operationDocuments.ts';
-import { restoreTarget } from '../admission/restores.ts';
+import { requestOf, restoreTarget } from '../admission/restores.ts';
 import type { ApiDeps } from '../deps.ts';
 import { waitsForLocks } from './planLocks.ts';
 
@@ -23,13 +23,14 @@ export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
   const scene = { desired, state, observed, now, all: views(state, observed) };
+  const requested = await requestOf(deps, object.metadata, spec);
   if (spec.restoreAs !== undefined) {
-    const copy = { ...restoreRequest(object.metadata, spec, backup), restoreAs: spec.restoreAs };
+    const copy = { ...requested, restoreAs: spec.restoreAs };
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
     return { steps: previewCollection(scene, copy), refusals: [], waits, converges: true };
   }
-  const accepted = acceptRestore(scene, restoreRequest(object.metadata, spec, backup));
+  const accepted = acceptRestore(scene, requested);
   if (!accepted.ok)
     throw new BelayError('Refused', accepted.error.map(({ message }) => message).join('; '), {
       retry: 'never',

@@ -51,7 +51,7 @@ export function Recovery({
   };
   const snapshot = source && selectSnapshot(points, { database: name, uid, backup: choice.backup, time });
   const clone = (): void => {
-    const spec = specForBackup(chosen!, 3, database.spec, {
+    const spec = specForBackup(chosen!, undefined, database.spec, {
       storage: database.spec.storage,
       dataSource: source,
     });

@@ -59,6 +59,7 @@ export async function observeBackups(
     .map((backup) => requestOf(backup, backupIndex));
   const names = new Set([
     ...storageNamesOf(object),
+    ...[state.restore?.active?.safetyStorage].filter((name) => name !== undefined),
     ...backups.flatMap(({ spec, status }) => status.storage ?? spec.storage ?? []),
   ]);
   const own = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);

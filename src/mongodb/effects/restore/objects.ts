@@ -14,6 +14,7 @@ import { sourceOf } from '../../plan/restore/source.ts';
 import { restoreStatus } from '../../plan/restore/status.ts';
 import type { RestoreRequest } from '../../plan/restore/types.ts';
 import { backupSpecOf, backupStatusOf } from '../backup/objects.ts';
+import { storageStatusOf } from '../backup/storages.ts';
 
 type Spec = Restore['spec'];
 
@@ -44,6 +45,7 @@ export function restoreRequest(
   }: Pick<StoredObject['metadata'], 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
   spec: Spec,
   backup: StoredObject | null,
+  storage: StoredObject | null,
 ): RestoreRequest {
   const time =
     spec.pointInTime === undefined ? null : Math.floor(Date.parse(spec.pointInTime) / SECOND) * SECOND;
@@ -60,12 +62,24 @@ export function restoreRequest(
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
     ...(spec.skipChecks && { skipChecks: true }),
-    previousData: spec.previousData ?? 'Keep',
+    ...(spec.previousData && { previousData: spec.previousData }),
+    ...(storage !== null && refusesWrites(storage) && { readOnlyStorage: true }),
     keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
     startWithinMillis: millisOf(spec.startWithin ?? RESTORE_DEFAULTS.startWithin),
     ...(creationTimestamp === undefined ? {} : { createdAt: Date.parse(creationTimestamp) }),
   };
 }
+
+const refusesWrites = (storage: StoredObject): boolean =>
+  storageStatusOf(storage).conditions?.some(
+    ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
+  ) === true;
+
+export const storageKeyOf = (backup: StoredObject): ObjectKey => ({
+  kind: 'BackupStorage',
+  namespace: backup.metadata.namespace,
+  name: backupStatusOf(backup).storage ?? '',
+});
 
 function millisOf(duration: string): Millis {
   const parsed = parseDuration(duration);
@@ -92,7 +106,8 @@ export function observeRestores(
   const collectionRestores: CollectionRequest[] = [];
   for (const object of openRestores(cluster, objects)) {
     const [{ metadata }, spec] = [object, object.spec as Spec];
-    const request = restoreRequest(metadata, spec, informer.get(backupKeyOf(metadata.namespace, spec)));
+    const backup = informer.get(backupKeyOf(metadata.namespace, spec));
+    const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
     if (spec.restoreAs === undefined) restores.push(request);
     else collectionRestores.push({ ...request, restoreAs: spec.restoreAs });
   }

@@ -6,6 +6,7 @@ import type { PbmBackup } from '../../../protocol/pbm.ts';
 import type { SnapshotMetadata } from '../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../planner.ts';
 import { inventoryOf } from './goals.ts';
+import { policyOf } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from './types.ts';
 
@@ -27,8 +28,8 @@ export const storageOf = (
   name: string | undefined,
 ): ObservedStorage | undefined => observed.backup?.storages.get(name ?? '');
 
-export const storageNameOf = ({ desired }: PlannerInput, { spec, status }: BackupRequest): string =>
-  status.storage ?? spec.storage ?? desired.backup?.storage ?? '';
+export const storageNameOf = (input: PlannerInput, { spec, status }: BackupRequest): string =>
+  status.storage ?? spec.storage ?? policyOf(input)?.storage ?? '';
 
 /** Applies the results of storage checks and drills. Files can come back, as when a volume is mounted again. */
 export function withChecks(

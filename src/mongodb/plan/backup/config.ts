@@ -5,6 +5,7 @@ import type { PlannerInput } from '../planner.ts';
 import { retryOf } from '../state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { policyOf } from './policy.ts';
 import { isSnapshot, savesOplogOnly } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from './types.ts';
@@ -25,7 +26,7 @@ export function storageObstacle(input: PlannerInput, name: string): Obstacle | n
 
 /** The job that corrects PBM's main config; null if it is right. */
 export function configTask(input: PlannerInput): PbmTask | null {
-  const policy = input.desired.backup;
+  const policy = policyOf(input);
   const storage = storageOf(input, policy?.storage);
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null) return null;
@@ -87,7 +88,7 @@ export function isRepeatedRepair({ state, now }: PlannerInput, task: PbmTask): b
 
 export function profileTask(input: PlannerInput, name: string): PbmTask | null {
   const revision = storageOf(input, name)?.revision;
-  if (revision === undefined || name === input.desired.backup?.storage) return null;
+  if (revision === undefined || name === policyOf(input)?.storage) return null;
   const current =
     backupState(input.state).profiles[name] === revision && inventoryOf(input)?.profiles.includes(name);
   return current ? null : { kind: 'addProfile', name, revision };
@@ -100,8 +101,7 @@ export function failureOf({ state }: PlannerInput, task: PbmTask): string | unde
 
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
 export function configObstacle(input: PlannerInput, name: string): Obstacle | null {
-  const obstacle =
-    storageObstacle(input, name) ?? storageObstacle(input, input.desired.backup?.storage ?? name);
+  const obstacle = storageObstacle(input, name) ?? storageObstacle(input, policyOf(input)?.storage ?? name);
   const task = configTask(input) ?? profileTask(input, name);
   if (obstacle !== null || task === null) return obstacle;
   const failure = failureOf(input, task);

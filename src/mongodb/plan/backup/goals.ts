@@ -6,15 +6,16 @@ import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
 import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm, stopsPbmAgents } from '../restore/state.ts';
 import { pendingOf } from '../state.ts';
+import { policyOf } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupStep, Obstacle } from './types.ts';
 
 type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 
-const shouldRun = ({ desired, state }: PlannerInput): boolean =>
-  desired.deleting === null &&
-  !stopsPbmAgents(state) &&
-  (desired.backup !== undefined || restoreOwnsPbm(state));
+const shouldRun = (input: PlannerInput): boolean =>
+  input.desired.deleting === null &&
+  !stopsPbmAgents(input.state) &&
+  (policyOf(input) !== undefined || restoreOwnsPbm(input.state));
 
 function goalHash(input: PlannerInput): number {
   if (!shouldRun(input)) return 0;

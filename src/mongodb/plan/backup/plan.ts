@@ -14,6 +14,7 @@ import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } 
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
+import { policyOf } from './policy.ts';
 import {
   conflictsWithJobs,
   databaseObstacle,
@@ -114,7 +115,7 @@ const RESEND_AFTER = 3_000;
 
 function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[] {
   const via = pbmLeader(input)?.member.name;
-  const main = input.desired.backup?.storage ?? '';
+  const main = policyOf(input)?.storage ?? '';
   if (via === undefined || (databaseObstacle(input) ?? storageObstacle(input, main)) !== null) return [];
   const task = candidateTasks(input, busy)
     .filter((candidate) => candidate !== null)
@@ -189,7 +190,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
     type: backup.spec.type,
     compression: backup.spec.compression ?? desired.backup?.compression ?? 's2',
     storage,
-    profile: storage !== desired.backup?.storage,
+    profile: storage !== policyOf(input)?.storage,
     provenance: {
       source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts },
       prefix: state.backupPrefix,

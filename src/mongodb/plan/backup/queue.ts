@@ -12,6 +12,7 @@ import { definitionOf, disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle } from './goals.ts';
+import { policyOf } from './policy.ts';
 import { isSnapshot, snapshotWait } from './snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, Obstacle } from './types.ts';
@@ -80,7 +81,7 @@ export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupReq
 /** Why the database can run no PBM job of the backup planner. */
 export function databaseObstacle(input: PlannerInput): Obstacle | null {
   const { desired, state } = input;
-  if (desired.backup === undefined)
+  if (policyOf(input) === undefined)
     return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
   if (desired.deleting !== null) return { reason: 'Deleting', message: 'the database is being deleted' };
   if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };

@@ -20,6 +20,7 @@ import {
 import type { State } from '../types.ts';
 import { backupsOf, storageOf, storedBackups } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
@@ -147,7 +148,7 @@ function guardLock({ member }: StepOf<'lockSnapshot'>, input: GuardInput): Refus
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
   const plannerInput = sceneOf(input);
-  const own = storageOf(plannerInput, plannerInput.desired.backup?.storage);
+  const own = storageOf(plannerInput, policyOf(plannerInput)?.storage);
   if (own === undefined || inventoryOf(plannerInput)?.storage !== own.location)
     return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {

@@ -11,6 +11,7 @@ import { updateCatalogued } from './adoption.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { bypassesPbm } from './config.ts';
 import { followJob, withResult } from './jobs.ts';
+import { policyOf } from './policy.ts';
 import { queueReason, waitedFor } from './queue.ts';
 import { updateBase, updateSchedules } from './schedules.ts';
 import { isSnapshot, snapshotRefusal } from './snapshots.ts';
@@ -79,11 +80,11 @@ function updateGoalInputs({ state, observed, now }: PlannerInput): State {
 
 /** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
 function releaseConfig(input: PlannerInput): State {
-  const { state, desired } = input;
+  const { state } = input;
   const released =
     restoreOwnsPbm(state) ||
     state.suspended ||
-    desired.backup === undefined ||
+    policyOf(input) === undefined ||
     backupsOf(input).some((backup) => bypassesPbm(input, backup));
   return released ? withBackup(state, { applied: null, profiles: {} }) : state;
 }

@@ -4,6 +4,7 @@ import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { adoptionObstacle } from '../adoption/state.ts';
+import { storageOf } from '../backup/catalog.ts';
 import { viewsOfSet } from '../cluster.ts';
 import { type MemberView, majority } from '../interpret.ts';
 import { pbmRestoreRefusal } from '../pbmVersions.ts';
@@ -27,6 +28,8 @@ const SPACE_FACTOR = 3;
 /** The journal of an empty mongod. */
 const SPACE_BASE: Bytes = 400 * MIB;
 
+const NO_POLICY = 'a safety backup needs spec.backup';
+
 export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
@@ -42,7 +45,12 @@ export function acceptRestore(
     );
   if (source === null) return ok({ ...resolved, source, switches: true, keeps: 'directories' });
   if (source.snapshot !== undefined) {
-    const method = snapshotMethod(input, resolved, source, whyNoBackup(input, true));
+    const method = snapshotMethod(
+      input,
+      resolved,
+      source,
+      input.desired.backup ? whyNoBackup(input, true) : NO_POLICY,
+    );
     return method.ok ? ok({ ...resolved, source, ...method.value }) : err([method.error]);
   }
   const unsupported = pbmRestoreRefusal(input, resolved);
@@ -90,10 +98,11 @@ function setWithoutCopy(input: PlannerInput, kept: KeptDirectories): string | un
 /** A string says why nothing can be kept. */
 function chooseMethod(
   input: PlannerInput,
-  { namespaces, previousData }: RestoreRequest,
+  request: RestoreRequest,
   source: RestoreSource,
 ): RestoreMethod | string {
-  const { state, all } = input;
+  const { state, desired, all } = input;
+  const { namespaces, previousData } = request;
   if (awaitsClone(state) && state.restore?.hold === undefined) return { switches: false, keeps: 'nothing' };
   const outdated = all.find(({ facts }) => lacks(facts, 'dataDirectories'))?.member;
   const switches = namespaces.length === 0 && outdated === undefined;
@@ -103,8 +112,19 @@ function chooseMethod(
     (view) => (view.facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY) < spaceNeeded(input, view, source),
   );
   if (maySetAside && cramped.length === 0) return { switches, keeps: 'directories' };
-  const noBackup = whyNoBackup(input, switches);
-  if (noBackup === null) return { switches, keeps: 'backup' };
+  const noStorage = whyNoStorage(input, request, source);
+  const noBackup = noStorage ?? whyNoBackup(input, switches);
+  if (noBackup === null)
+    return {
+      switches,
+      keeps: 'backup',
+      ...(desired.backup === undefined && { safetyStorage: source.storage }),
+    };
+  // Belay 0.2.0 ran such a restore, and its clients cannot set previousData.
+  const refused = (reason: string): RestoreMethod | string =>
+    previousData === undefined && noStorage !== null
+      ? { switches, keeps: 'nothing', notKept: reason }
+      : reason;
   const damaged = damageOf(state)?.namespaces;
   if (
     damaged?.length === 0 ||
@@ -113,16 +133,20 @@ function chooseMethod(
     return { switches, keeps: 'nothing' };
   const [first] = cramped;
   if (!maySetAside || first === undefined)
-    return outdated === undefined
-      ? noBackup
-      : `the agent on ${outdated.host} needs an upgrade to set data aside, and ${noBackup}`;
+    return refused(
+      outdated === undefined
+        ? noBackup
+        : `the agent on ${outdated.host} needs an upgrade to set data aside, and ${noBackup}`,
+    );
   const mostHaveRoom = state.replicaSets.every(({ name }) => {
     const reachable = viewsOfSet(input, name).filter(({ facts }) => facts !== null);
     return reachable.filter((view) => !cramped.includes(view)).length >= majority(reachable.length);
   });
   if (mostHaveRoom) return { switches, keeps: 'directories' };
   const free = formatBytes(first.facts?.volume?.freeBytes ?? 0);
-  return `the disk of ${first.member.name} has ${free} free and needs about ${formatBytes(spaceNeeded(input, first, source))} for a second copy, and ${noBackup}`;
+  return refused(
+    `the disk of ${first.member.name} has ${free} free and needs about ${formatBytes(spaceNeeded(input, first, source))} for a second copy, and ${noBackup}`,
+  );
 }
 
 /** For all members on this member's host. */
@@ -135,9 +159,19 @@ function spaceNeeded({ state }: PlannerInput, { member }: MemberView, source: Re
     .reduce((sum, { role }) => sum + SPACE_BASE + (role === 'configServer' ? 0 : data), 0);
 }
 
+/** Without `spec.backup`, the safety backup goes to the storage of the source, in the database's own directory. */
+function whyNoStorage(input: PlannerInput, request: RestoreRequest, source: RestoreSource): string | null {
+  if (input.desired.backup !== undefined) return null;
+  // The users of that namespace could read it.
+  if (source.namespace !== input.desired.namespace)
+    return `${NO_POLICY}, because the storage of backup ${source.name} is in another namespace`;
+  const readOnly =
+    request.readOnlyStorage || storageOf(input, source.storage)?.problem?.reason === 'StorageAccessDenied';
+  return readOnly ? `${NO_POLICY}, because BackupStorage ${source.storage} refuses writes` : null;
+}
+
 /** A restore in place waits for a primary in any case. */
 function whyNoBackup(input: PlannerInput, switches: boolean): string | null {
-  if (input.desired.backup === undefined) return 'a safety backup needs spec.backup';
   if (damageOf(input.state) !== undefined) return 'no safety backup is taken after a failed restore';
   return switches && !hasPrimaries(input) ? 'a safety backup needs a primary' : null;
 }

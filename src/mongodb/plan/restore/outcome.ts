@@ -109,7 +109,9 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
   const message =
     succeeded && canUndo
       ? `${outcome.message}; it can be undone until ${formatTime(until)}`
-      : outcome.message;
+      : succeeded && restore.notKept !== undefined
+        ? `${outcome.message}; it cannot be undone: ${restore.notKept}`
+        : outcome.message;
   const retries = state.retries.filter(({ action }) => action !== restore.stage);
   const next = withRestore(
     { ...state, retries, members: state.members.map(withoutStartupFcv) },

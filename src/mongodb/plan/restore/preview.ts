@@ -68,7 +68,7 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
       : `they are replaced by those of ${source.database}`;
   const kept =
     keeps === 'nothing' || previousData === 'Discard'
-      ? 'it cannot be undone'
+      ? `it cannot be undone${request.notKept === undefined ? '' : `: ${request.notKept}`}`
       : `it can be undone for ${formatDuration(keepForMillis)}${keeps === 'backup' ? ', from a safety backup' : ''}`;
   const reset =
     request.switches &&

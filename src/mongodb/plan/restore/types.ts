@@ -43,6 +43,8 @@ export interface RestoreRequest {
   readonly undo?: string | undefined;
   readonly previousData?: 'Keep' | 'Backup' | 'Discard' | undefined;
   readonly keepForMillis?: Millis;
+  /** The storage of the source refuses writes. */
+  readonly readOnlyStorage?: boolean;
   readonly skipChecks?: boolean;
   readonly createdAt?: Millis;
   readonly startWithinMillis?: Millis;
@@ -53,6 +55,10 @@ export interface RestoreMethod {
   /** The members switch to other data directories. */
   readonly switches?: boolean;
   readonly keeps?: 'directories' | 'backup' | 'nothing';
+  /** The BackupStorage for the safety backup of a database without `spec.backup`. */
+  readonly safetyStorage?: string;
+  /** Why nothing is kept, although the request does not say Discard. */
+  readonly notKept?: string;
   /**
    * What the members do with a snapshot before the restore begins. Unless they `prepare` the data, they load it after
    * a switch to empty directories: with too little room they can only `check` it, and new members can do `nothing`.
