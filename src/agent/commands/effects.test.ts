@@ -14,7 +14,7 @@ type Reply = Document | Error;
 type Replies = Readonly<Record<string, Reply | readonly Reply[]>>;
 
 /** Runs a command at a member that answers like this, and like a writable primary to everything else. */
-function at(replies: Replies, ownsPort = true) {
+function at(replies: Replies, ownsPort = true, product = 'mongod') {
   const said: { readonly db: string; readonly command: Document }[] = [];
   const times = new Map<string, number>();
   const answer = async (db: string, command: Document): Promise<Document> => {
@@ -31,7 +31,7 @@ function at(replies: Replies, ownsPort = true) {
     db: (name: string) => ({ client, command: (command: Document) => answer(name, command) }),
   };
   const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
-  const snapshot = { product: 'mongod', port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
+  const snapshot = { product, port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
   const context = { snapshot, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {
@@ -265,6 +265,25 @@ describe('users and roles', () => {
   const user = { user: 'CN=app', db: '$external', password: null, roles: [{ role: 'read', db: 'shop' }] };
   const usersInfo = (roles: readonly Document[]): Document => ({
     users: [{ user: user.user, db: user.db, roles }],
+  });
+
+  test.each([
+    ['mongos', { w: 'majority' }],
+    ['mongod', undefined],
+  ])('%s gets the write concern %j', async (product, writeConcern) => {
+    const existing = { rolesInfo: { roles: [role({ roles: user.roles })] }, usersInfo: usersInfo([]) };
+    const commands: Document[] = [];
+    for (const replies of [{ rolesInfo: { roles: [] }, usersInfo: { users: [] } }, existing]) {
+      const member = at(replies, true, product);
+      const removed = { drop: [{ user: 'old', db: 'shop' }], dropRoles: [{ role: 'old', db: 'shop' }] };
+      await member.run(reconcile({ roles: [role()], users: [user], ...removed }));
+      commands.push(...member.all.map(({ command }) => command));
+    }
+    for (const word of ['createRole', 'updateRole', 'dropRole', 'createUser', 'updateUser', 'dropUser'])
+      expect(
+        commands.findLast((command) => word in command),
+        word,
+      ).toSatisfy((command: Document) => command['writeConcern']?.w === writeConcern?.w);
   });
 
   test('B3.1 each lives in the database it names, and goes from there', async () => {

@@ -25,6 +25,12 @@ const INVALID_NAMESPACE = 73;
 const loginOf = (user: ManagedUser): Login | null =>
   user.password === null ? null : { user: user.user, db: user.db, password: user.password };
 
+/** A router writes users and roles with a majority in any case, and refuses to if the default write concern is a custom one. */
+function manage(context: Connection, db: Db, command: Document): Promise<Document> {
+  const onRouter = 'snapshot' in context && context.snapshot.product === 'mongos';
+  return db.command(onRouter ? { ...command, writeConcern: { w: 'majority' } } : command);
+}
+
 /**
  * Creates the first user. When the exception is closed or the user exists, a login with this very credential decides: it
  * works after a lost answer, and if it does not, somebody else made the users.
@@ -126,7 +132,10 @@ async function reconcileRoles(
   if (rejected !== null) return rejected;
   for (const role of command.dropRoles ?? []) {
     context.signal.throwIfAborted();
-    const gone = await unless([ROLE_NOT_FOUND], db.client.db(role.db).command({ dropRole: role.role }));
+    const gone = await unless(
+      [ROLE_NOT_FOUND],
+      manage(context, db.client.db(role.db), { dropRole: role.role }),
+    );
     if (gone) changes.dropped.push(key(role));
   }
   return null;
@@ -154,13 +163,13 @@ async function reconcileRole(
     ...(restrictions === undefined ? {} : { authenticationRestrictions: [...restrictions] }),
   };
   if (!found) {
-    const made = await unless([ROLE_EXISTS], inDb.command({ createRole: role.role, ...content }));
+    const made = await unless([ROLE_EXISTS], manage(context, inDb, { createRole: role.role, ...content }));
     if (made) {
       changes.created.push(key(role));
       return;
     }
   }
-  await inDb.command({ updateRole: role.role, ...content });
+  await manage(context, inDb, { updateRole: role.role, ...content });
   changes.updated.push(key(role));
 }
 
@@ -223,7 +232,7 @@ async function reconcileUser(
   if (!present) {
     const made = await unless(
       [USER_EXISTS],
-      inDb.command({ createUser: user.user, ...user.options, ...initial, roles: [...user.roles] }),
+      manage(context, inDb, { createUser: user.user, ...user.options, ...initial, roles: [...user.roles] }),
     );
     if (made) {
       changes.created.push(key(user));
@@ -236,7 +245,7 @@ async function reconcileUser(
   const change = { ...user.options, ...roles, ...password };
   if (Object.keys(change).length === 0) return;
   context.signal.throwIfAborted();
-  await inDb.command({ updateUser: user.user, ...change });
+  await manage(context, inDb, { updateUser: user.user, ...change });
   changes.updated.push(key(user));
 }
 
@@ -287,7 +296,7 @@ async function dropUser(
   context.signal.throwIfAborted();
   const gone = await unless(
     [USER_NOT_FOUND, ROLE_NOT_FOUND, INVALID_NAMESPACE],
-    db.client.db(user.db).command({ dropUser: user.user }),
+    manage(context, db.client.db(user.db), { dropUser: user.user }),
   );
   if (gone) changes.dropped.push(key(user));
 }
