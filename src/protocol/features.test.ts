@@ -31,7 +31,7 @@ const featuresOf = (report: HostFacts | MemberFacts): readonly string[] =>
 
 test('the features of released agents follow from their fields', () => {
   expect([featuresOf(HOST), featuresOf(MEMBER)]).toEqual([[], []]);
-  const early = ['observe', 'monitor', 'tunnel', 'userOptions'];
+  const early = ['monitor', 'tunnel', 'userOptions'];
   expect(featuresOf({ ...HOST, backups: 'simulated' })).toEqual(early);
   expect(featuresOf({ ...HOST, backups: 'supported' })).toEqual([...early, 'backups']);
   expect(featuresOf({ ...HOST, backups: 'supported', confinesPbm: true, snapshots: true })).toEqual(

@@ -3,11 +3,9 @@ import type { HostFacts, MemberFacts } from './facts.ts';
 
 /** A current agent reports these names with its host and with each member. A released name never changes. */
 export const FEATURES = [
-  /** Reads a member's status on request. */
-  'observe',
   /** Serves samples and logs. */
   'monitor',
-  /** Serves slow queries and current operations. */
+  /** Serves slow queries, current operations, index statistics, database names and logs by time. */
   'queries',
   /** Relays connections for data access. */
   'tunnel',
@@ -46,7 +44,6 @@ const hasBackupFields = (report: Report): boolean =>
 
 /** Agents up to 0.2.0 report no list, so their features follow from their fields. A new feature needs no entry. */
 const IMPLIED: Readonly<Partial<Record<Feature, (report: Report) => boolean>>> = {
-  observe: hasBackupFields,
   monitor: hasBackupFields,
   tunnel: hasBackupFields,
   userOptions: hasBackupFields,

@@ -1,29 +1,32 @@
 /** Sends monitoring queries to agents, without crowding out the reconciler's requests. */
-import { asBelayError, BelayError } from '../base/error.ts';
+
+import { BelayError } from '../base/error.ts';
 import type { Agents } from '../channel/agents.ts';
 import { type MonitorQuery, type MonitorResults, monitorResults } from '../channel/monitor.ts';
 import { decode } from '../channel/wire.ts';
+import { type Feature, lacks } from '../protocol/features.ts';
 
 const MAX_QUERIES_PER_HOST = 16;
 
-const FEATURES: Readonly<Record<MonitorQuery['kind'], string>> = {
-  latest: 'logs and samples',
-  samples: 'logs and samples',
-  log: 'logs and samples',
-  logRange: 'logs by time',
-  databases: 'database names',
-  slowQueries: 'slow queries',
-  indexes: 'index statistics',
-  shardKeys: 'index statistics',
-  currentOps: 'current operations',
-  killOp: 'current operations',
+/** The feature that a query needs, and its subject. */
+const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> = {
+  latest: ['monitor', 'logs and samples'],
+  samples: ['monitor', 'logs and samples'],
+  log: ['monitor', 'logs and samples'],
+  logRange: ['queries', 'logs by time'],
+  databases: ['queries', 'database names'],
+  slowQueries: ['queries', 'slow queries'],
+  indexes: ['queries', 'index statistics'],
+  shardKeys: ['queries', 'index statistics'],
+  currentOps: ['queries', 'current operations'],
+  killOp: ['queries', 'current operations'],
 };
 
 export class AgentMonitor {
-  readonly #agents: Pick<Agents, 'monitor'>;
+  readonly #agents: Pick<Agents, 'host' | 'monitor'>;
   readonly #open = new Map<string, number>();
 
-  constructor(agents: Pick<Agents, 'monitor'>) {
+  constructor(agents: Pick<Agents, 'host' | 'monitor'>) {
     this.#agents = agents;
   }
 
@@ -36,25 +39,19 @@ export class AgentMonitor {
         'TooManyRequests',
         `host ${host} is busy with other requests for logs and samples`,
       );
+    const [feature, subject] = NEEDS[query.kind];
     this.#count(host, 1);
     let result: unknown;
     try {
-      result = await this.#agents.monitor?.(host, query);
-    } catch (failure) {
-      // An older agent refuses the method with ProtocolError.
-      if (asBelayError(failure).code !== 'ProtocolError') throw failure;
+      if (!lacks(this.#agents.host(host)?.facts, feature)) result = await this.#agents.monitor?.(host, query);
     } finally {
       this.#count(host, -1);
     }
     if (result != null) return decode<MonitorResults[K]>(monitorResults[query.kind], result, 'result');
-    throw new BelayError(
-      'Unsupported',
-      `the agent of host ${host} is too old to serve ${FEATURES[query.kind]}`,
-      {
-        retry: 'never',
-        fix: 'upgrade Belay on that host; its members keep running',
-      },
-    );
+    throw new BelayError('Unsupported', `the agent of host ${host} is too old to serve ${subject}`, {
+      retry: 'never',
+      fix: 'upgrade Belay on that host; its members keep running',
+    });
   }
 
   #count(host: string, change: number): void {

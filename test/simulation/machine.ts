@@ -96,6 +96,7 @@ export class Machine {
       name: this.name,
       address: this.address,
       agentVersion: '0',
+      features: ['adoption'],
       os: 'linux',
       cpus: 8,
       // Memory is not simulated.

@@ -63,6 +63,13 @@ test('B3.2 B3.3 URI-02 URI-04 a user is created and gets its connection string',
 
 test('a user with restrictions is not created through an agent that would ignore them', async () => {
   const { clock, store, fleet, control, reason } = await ready();
+  const current = fleet.member.bind(fleet);
+  fleet.member = (ref) => {
+    const report = current(ref);
+    if (report === null) return null;
+    const { enforced: _, data: __, ...facts } = report.facts;
+    return { ...report, facts };
+  };
   await create(
     store,
     'MongoDBUser',

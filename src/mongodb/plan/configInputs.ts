@@ -3,6 +3,7 @@
 import { cacheGb } from '../../model/cacheSize.ts';
 import { TLS_MODES, type TlsMode } from '../../model/index.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
+import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
 import {
@@ -15,41 +16,23 @@ import {
 } from './topology.ts';
 import type { AssignedCertificate, AssignedConfig, Desired, Goal, MemberState, State } from './types.ts';
 
-export { cacheGb };
+export { cacheGb, stable };
 
 /** Excludes the member count, so that scaling restarts no member, and the version, which is rolled out separately. */
 export function configFingerprint(
   desired: Pick<Desired, 'tlsMode' | 'mongodConfig' | 'certificateDomains' | 'memoryBytes' | 'cpus'>,
   keys: readonly string[] = keysOf({}),
+  configServers?: string,
 ): string {
-  return stable({
+  return formatConfigHash({
     keys: fingerprintKeys(keys),
     tlsMode: desired.tlsMode,
     config: desired.mongodConfig,
     domains: [...desired.certificateDomains].sort(),
     memoryBytes: desired.memoryBytes,
     cpus: desired.cpus,
+    configServers,
   });
-}
-
-/** The mongod options in a fingerprint, which for a router is followed by its config servers. */
-export function optionsIn(fingerprint: string): Desired['mongodConfig'] | undefined {
-  const json = /^\{.*\}/s.exec(fingerprint)?.[0] ?? '{}';
-  return (JSON.parse(json) as { readonly config?: Desired['mongodConfig'] }).config;
-}
-
-/** JSON with sorted keys. */
-export function stable(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(stable).join(',')}]`;
-  if (value !== null && typeof value === 'object') {
-    const fields = value as Readonly<Record<string, unknown>>;
-    const keys = Object.keys(fields).filter((key) => fields[key] !== undefined);
-    return `{${keys
-      .sort()
-      .map((key) => `${JSON.stringify(key)}:${stable(fields[key])}`)
-      .join(',')}}`;
-  }
-  return JSON.stringify(value) ?? 'null';
 }
 
 /**
@@ -110,7 +93,7 @@ function roleHashes(
   return {
     configServer: hashOf(desired, { role: 'configServer' }, phase),
     shardServer: hashOf(desired, { role: 'shardServer' }, phase),
-    router: `${hashOf(desired, { role: 'router' }, phase)} ${configServerList(state) ?? ''}`,
+    router: hashOf(desired, { role: 'router' }, phase, configServerList(state) ?? ''),
   };
 }
 
@@ -124,14 +107,23 @@ function shardHashes(desired: Desired, phase: Phase): Pick<Goal, 'shards'> {
 }
 
 /** Memoized, because every reconcile needs it and `desired` is immutable. */
-function hashOf(desired: Desired, of: ComponentKey, { tlsMode, keys }: Phase): string {
+function hashOf(
+  desired: Desired,
+  of: ComponentKey,
+  { tlsMode, keys }: Phase,
+  configServers?: string,
+): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${configServers}`;
   const there = known.get(key);
   if (there !== undefined) return there;
   const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
-  const hash = configFingerprint({ ...desired, tlsMode, mongodConfig, memoryBytes, cpus }, keys);
+  const hash = configFingerprint(
+    { ...desired, tlsMode, mongodConfig, memoryBytes, cpus },
+    keys,
+    configServers,
+  );
   known.set(key, hash);
   return hash;
 }

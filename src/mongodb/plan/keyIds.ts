@@ -1,4 +1,5 @@
 /** Identifies the keys of a keyfile. The id of a rotated key is the uid of its operation. */
+import { parseConfigHash } from './configHash.ts';
 
 /** Generated with the database. */
 export const ORIGINAL_KEY = 'original';
@@ -19,10 +20,8 @@ export const keysOf = ({ keyfile }: { readonly keyfile?: KeyfileState | undefine
 export const fingerprintKeys = (keys: readonly string[]): readonly string[] | undefined =>
   keys.join() === ORIGINAL_KEY ? undefined : keys;
 
-export function keysIn(fingerprint: string): readonly string[] {
-  const json = /^\{.*\}/s.exec(fingerprint)?.[0] ?? '{}';
-  return (JSON.parse(json) as { readonly keys?: readonly string[] }).keys ?? [ORIGINAL_KEY];
-}
+export const keysIn = (configHash: string | undefined): readonly string[] =>
+  parseConfigHash(configHash)?.keys ?? [ORIGINAL_KEY];
 
 /** The members of an adopted replica set share the imported key with the external members. */
 export const ADOPTION_KEYFILE: KeyfileState = { keys: [IMPORTED_KEY, ORIGINAL_KEY], hold: true };

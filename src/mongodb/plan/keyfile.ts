@@ -13,7 +13,7 @@ export const releaseImportedKey = (state: State): State => withKeys(state, keysO
 export const usesImportedKey = (state: State): boolean =>
   keysOf(state).includes(IMPORTED_KEY) ||
   state.members.some(
-    ({ activated, excluded }) => !excluded && keysIn(activated?.configHash ?? '').includes(IMPORTED_KEY),
+    ({ activated, excluded }) => !excluded && keysIn(activated?.configHash).includes(IMPORTED_KEY),
   );
 
 export const withKeys = (state: State, keys: readonly string[]): State => ({ ...state, keyfile: { keys } });

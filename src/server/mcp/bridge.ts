@@ -1,19 +1,21 @@
 /** A Unix socket whose connections lead to one member, through its agent. */
+
 import { randomUUID } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { BelayError } from '../../base/error.ts';
 import type { Agents, MemberRef } from '../../channel/agents.ts';
 import type { TunnelReply, TunnelRequest } from '../../channel/tunnel.ts';
+import { lacks } from '../../protocol/features.ts';
 
 const MAX_CONNECTIONS = 12;
 
 export class Bridge {
-  readonly #agents: Pick<Agents, 'tunnel'>;
+  readonly #agents: Pick<Agents, 'host' | 'tunnel'>;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #member: MemberRef | null = null;
 
-  constructor(agents: Pick<Agents, 'tunnel'>, path: string, failed: (error: Error) => void) {
+  constructor(agents: Pick<Agents, 'host' | 'tunnel'>, path: string, failed: (error: Error) => void) {
     this.#agents = agents;
     this.#server = createServer((socket) => void this.#carry(socket)).on('error', failed);
     this.#server.maxConnections = MAX_CONNECTIONS;
@@ -60,9 +62,8 @@ export class Bridge {
   }
 
   async #ask(host: string, request: TunnelRequest): Promise<TunnelReply> {
-    const reply = await this.#agents.tunnel?.(host, request).catch((failure) => {
-      if (asBelayError(failure).code !== 'ProtocolError') throw failure;
-    });
+    const outdated = lacks(this.#agents.host(host)?.facts, 'tunnel');
+    const reply = outdated ? undefined : await this.#agents.tunnel?.(host, request);
     if (reply) return reply;
     throw new BelayError(
       'Unsupported',

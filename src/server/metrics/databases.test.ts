@@ -1,5 +1,6 @@
 import { text } from 'node:stream/consumers';
 import { expect, test, vi } from 'vitest';
+import { hostFacts } from '../../../test/support/channel/facts.ts';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { MINUTE } from '../../base/units.ts';
 import { protocolError } from '../../channel/wire.ts';
@@ -33,7 +34,7 @@ function fleet(count: number, fields: object = {}) {
     Restore: databases,
     Host: [{ metadata: { name: 'h' } }],
   };
-  const host = { connected: true, facts: {} };
+  const host = { connected: true, facts: { features: ['monitor'] } };
   const monitor = vi.fn(async () => [
     { serviceId: 's', operations: 9, connections: 4, oplogSeconds: null, oplogUsedRatio: null },
   ]);
@@ -112,8 +113,15 @@ test('label values are escaped', () => {
 });
 
 test('queries per host are limited, and an older agent is named as the cause', async () => {
-  const monitor = new AgentMonitor({ monitor: () => Promise.reject(protocolError('unknown method')) });
-  const code = () => monitor.ask('h', { kind: 'latest' }).catch((error) => error.code);
-  expect((await Promise.all(Array.from({ length: 17 }, code))).at(-1)).toBe('TooManyRequests');
-  expect(await code()).toBe('Unsupported');
+  const monitor = new AgentMonitor({
+    host: (name) => ({
+      facts: hostFacts(name, { features: name === 'h' ? ['monitor'] : [] }),
+      connected: true,
+      seenAt: 0,
+    }),
+    monitor: async () => [],
+  });
+  const code = (host: string) => monitor.ask(host, { kind: 'latest' }).catch((error) => error.code);
+  expect((await Promise.all(Array.from({ length: 17 }, () => code('h')))).at(-1)).toBe('TooManyRequests');
+  expect(await code('old')).toBe('Unsupported');
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { hostFacts } from '../../../test/support/channel/facts.ts';
 import type { AccessPattern, IndexUsage, QueryShape } from '../../channel/queries.ts';
 import { protocolError } from '../../channel/wire.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
@@ -97,7 +98,10 @@ test("an unused index is counted from its members' latest restart", () => {
 });
 
 test('an older agent and an unmanaged member are named as missing', async () => {
-  const monitor = new AgentMonitor({ monitor: () => Promise.reject(protocolError('invalid kind')) });
+  const monitor = new AgentMonitor({
+    host: () => ({ facts: hostFacts('db1'), connected: true, seenAt: 0 }),
+    monitor: () => Promise.reject(protocolError('invalid kind')),
+  });
   const reports = new QueryReports(monitor, { now: () => 0, at: () => () => {} });
   const members: MemberStatus[] = [{ name: 'orders-0', hostName: 'db1', serviceId: 's' }];
   const replicaSets = [{ unmanagedMembers: [{ host: 'db9:27017', arbiter: false }] }] as never;

@@ -1,10 +1,12 @@
 /** Has an agent inspect the replica set of an adoption. The control plane may have no route to it. */
+
 import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { isAdoptionAt } from '../../plan/adoption/state.ts';
 import { externalHosts } from '../../plan/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../plan/adoption/types.ts';
@@ -113,10 +115,7 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
   const hosts = [...new Set([...(desired.adoption?.seeds ?? []), ...(checking ? [] : original), ...managed])];
   let first: ObservedAdoption | undefined;
   for (const via of inspectingHosts(deps, cluster)) {
-    const found = await ask(deps, via, { ...access, hosts, depth: checking ? 'details' : 'status' }).then(
-      (members): ObservedAdoption => ({ via, members }),
-      (failure: unknown) => failed(via, failure),
-    );
+    const found = await inspectFrom(deps, via, { ...access, hosts, depth: checking ? 'details' : 'status' });
     if (found.members.some(({ database }) => database.kind === 'reachable' && database.writablePrimary))
       return { ...found, unreachable: await unreachableFromNewMembers(deps, cluster, access, found) };
     if (first === undefined || first.failure !== undefined) first = found;
@@ -125,16 +124,17 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
   return first ?? { via: null, members: [], failure: { cause: 'agent', message } };
 }
 
-function failed(via: string, failure: unknown): ObservedAdoption {
-  const { code, message } = asBelayError(failure);
-  return {
-    via,
-    members: [],
-    failure:
-      code === 'ProtocolError'
-        ? { cause: 'oldAgent', message: `the agent on host ${via} is too old for an adoption` }
-        : { cause: 'agent', message: `host ${via} did not inspect the replica set: ${message}` },
-  };
+async function inspectFrom(deps: Deps, via: string, request: InspectRequest): Promise<ObservedAdoption> {
+  if (lacks(deps.agents.host(via)?.facts, 'adoption')) {
+    const message = `the agent on host ${via} is too old for an adoption`;
+    return { via, members: [], failure: { cause: 'oldAgent', message } };
+  }
+  try {
+    return { via, members: await ask(deps, via, request) };
+  } catch (failure) {
+    const message = `host ${via} did not inspect the replica set: ${asBelayError(failure).message}`;
+    return { via, members: [], failure: { cause: 'agent', message } };
+  }
 }
 
 async function unreachableFromNewMembers(

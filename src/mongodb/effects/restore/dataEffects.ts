@@ -1,8 +1,10 @@
 /** Effects that start members on their data directories and make that data usable. */
+
 import { lacks } from '../../../protocol/features.ts';
 import { systemPrefix } from '../../plan/adoption/state.ts';
+import { formatConfigHash, parseConfigHash } from '../../plan/configHash.ts';
 import { configServerList } from '../../plan/configInputs.ts';
-import type { Desired, MemberCommand, MemberState, State } from '../../plan/index.ts';
+import type { MemberCommand, MemberState, State } from '../../plan/index.ts';
 import type { DataStep } from '../../plan/restore/types.ts';
 import { isRouter } from '../../plan/topology.ts';
 import type { Effect } from '../effect.ts';
@@ -47,17 +49,16 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
 /** All members restart at once, so a change that has not been rolled out must not reach them. */
 function currentSettings(state: State, target: MemberState): MemberSettings | undefined {
   const { activated } = target;
-  const fingerprint = /^\{.*\}/s.exec(activated?.configHash ?? '')?.[0];
-  if (activated === null || fingerprint === undefined) return undefined;
-  const { config, memoryBytes, cpus } = JSON.parse(fingerprint) as Pick<Desired, 'memoryBytes' | 'cpus'> & {
-    readonly config: Desired['mongodConfig'];
-  };
+  const hashed = parseConfigHash(activated?.configHash);
+  if (activated === null || hashed === null) return undefined;
+  const { config, memoryBytes, cpus } = hashed;
+  const configServers = isRouter(target) ? (configServerList(state) ?? '') : undefined;
   return {
     tlsMode: activated.tlsMode,
     cacheGb: activated.cacheGb,
     userConfig: config,
     limits: { memoryBytes, cpus },
-    hash: isRouter(target) ? `${fingerprint} ${configServerList(state) ?? ''}` : fingerprint,
+    hash: formatConfigHash({ ...hashed, configServers }),
   };
 }
 

@@ -2,7 +2,8 @@
 
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
-import { optionsIn } from '../../plan/configInputs.ts';
+import { lacks } from '../../../protocol/features.ts';
+import { parseConfigHash } from '../../plan/configHash.ts';
 import { certifiedNames } from '../../plan/exposure/policy.ts';
 import {
   agentCredentialPhase,
@@ -38,9 +39,15 @@ export async function publish(
 ): Promise<Effect> {
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
+  const keys = own ? keysIn(own.hash) : keysOf(state);
+  const facts = work.reading.members.find((each) => each.name === name)?.facts;
+  if (keys.length > 1 && run === 'running' && lacks(facts, 'twoKeys')) {
+    const message = `the agent of ${name} does not support two keys; upgrade Belay on host ${target.host}`;
+    return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
+  }
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
-    credentials.keyFile(state.uid, state.restore?.generation, own ? keysIn(own.hash) : keysOf(state)),
+    credentials.keyFile(state.uid, state.restore?.generation, keys),
     agentLogins(work),
   ]);
   const snapshot: MemberGoalConfig = {
@@ -88,7 +95,7 @@ function tlsSettings(
 ): Pick<MemberGoalConfig, 'caPem' | 'certificatePem' | 'certificateName' | 'mutualTls'> {
   const configs = [
     desired.mongodConfig,
-    ...state.members.map((m) => optionsIn(m.activated?.configHash ?? '')),
+    ...state.members.map((m) => parseConfigHash(m.activated?.configHash)?.config),
   ];
   return {
     caPem,

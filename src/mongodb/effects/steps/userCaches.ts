@@ -6,7 +6,7 @@ import { runAs } from './commands.ts';
 import type { Work } from './work.ts';
 
 /** An agent that predates `invalidateCache` does nothing and answers without `cacheInvalidated`. */
-export const invalidateUserCache = (work: Work, member: string): Promise<CommandOutcome> =>
+const invalidateUserCache = (work: Work, member: string): Promise<CommandOutcome> =>
   runAs(work, member, USER_ADMIN, (as) => ({
     kind: 'reconcileUsers',
     as,

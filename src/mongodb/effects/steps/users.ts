@@ -2,6 +2,7 @@ import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { DesiredUser, ManagedUser, State, Step, StepOutcome } from '../../plan/index.ts';
 import { dataAccessSecrets, isDataAccessUser } from '../../plan/users/dataAccess.ts';
 import type { UserStep } from '../../plan/users/types.ts';
@@ -12,7 +13,7 @@ import { USER_ADMIN } from '../users.ts';
 import { commandAs, outcomeOf, runAs } from './commands.ts';
 import { giveLogins } from './memberConfigs.ts';
 import { keepLogins, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
-import { invalidateRouterCaches, invalidateUserCache } from './userCaches.ts';
+import { invalidateRouterCaches } from './userCaches.ts';
 import { done, type EffectTable, type Work } from './work.ts';
 
 export const USER_EFFECTS: EffectTable<UserStep> = {
@@ -39,7 +40,7 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   }
   await holdUser(work, document.object);
   const options = optionsToSend(state, step.user);
-  const unsupported = await checkAgent(work, step.via, Object.keys(step.user.options ?? {}));
+  const unsupported = checkAgent(work, step.via, Object.keys(step.user.options ?? {}));
   if (unsupported !== null) return { outcome: unsupported };
   const precomputed = document.spec.scramSecretKeyRef !== undefined && password !== null;
   const credential = precomputed ? { password: null, scramCredentials: password } : { password };
@@ -97,16 +98,10 @@ function optionsToSend(state: State, user: DesiredUser): Readonly<Record<string,
   return { ...Object.fromEntries(resets), ...user.options };
 }
 
-/**
- * An older agent would ignore the options and create the user without its restrictions. Agents gained
- * `options` and `invalidateCache` together, so the harmless one serves as the probe.
- */
-async function checkAgent(work: Work, via: string, options: readonly string[]): Promise<StepOutcome | null> {
-  if (options.length === 0) return null;
-  // Under the same step id, the agent would take the write that follows for a repeat of this command.
-  const answer = await invalidateUserCache({ ...work, stepId: `${work.stepId}/probe` }, via);
-  if (answer.kind !== 'done') return outcomeOf(answer, {});
-  if (answer.result['cacheInvalidated'] === true) return null;
+/** An older agent would ignore the options and create the user without its restrictions. */
+function checkAgent({ reading }: Work, via: string, options: readonly string[]): StepOutcome | null {
+  const facts = reading.members.find(({ name }) => name === via)?.facts;
+  if (options.length === 0 || supports(facts, 'userOptions')) return null;
   const message = `the agent of ${via} does not support ${options.join(', ')}; upgrade Belay on its host`;
   return { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' };
 }

@@ -1,4 +1,5 @@
 /** What keeps a takeover from starting or continuing, each with its fix. */
+
 import { splitHostPort } from '../../../base/address.ts';
 import { formatBytes, MIB } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
@@ -6,6 +7,7 @@ import { isLoopback } from '../../../model/network.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
 import type { ExternalMemberFacts } from '../../../protocol/external.ts';
 import type { ConfigMember } from '../../../protocol/facts.ts';
+import { lacks } from '../../../protocol/features.ts';
 import { checkAvailability, type SetMember } from '../availability/check.ts';
 import type { Block, Decision } from '../decisions.ts';
 import type { MemberView } from '../interpret.ts';
@@ -55,6 +57,13 @@ export function withoutPrimary(input: PlannerInput): Decision {
     editSpec('set spec.security.tls to the TLS mode and the CA of the replica set', 'spec.security.tls'),
   );
 }
+
+/** Each new member gets the imported key and Belay's own, which an older agent would take for one password. */
+export const outdatedAgents = ({ all }: PlannerInput): readonly Block[] =>
+  [...new Set(all.filter(({ facts }) => lacks(facts, 'twoKeys')).map(({ member }) => member.host))].map(
+    (host) =>
+      cannotAdopt(`the agent on host ${host} is too old for an adoption`, manual('upgrade the agent'), ABORT),
+  );
 
 /** No event announces a change of an external member. */
 export const recheck = ({ now }: PlannerInput): number => now + 500;

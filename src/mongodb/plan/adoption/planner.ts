@@ -2,7 +2,7 @@
 import { editSpec } from '../../../model/remedy.ts';
 import { blocked, type Planner, verdict } from '../planner.ts';
 import { replicaSetName } from '../topology.ts';
-import { mismatches, unreachableMember, withoutPrimary } from './checks.ts';
+import { mismatches, outdatedAgents, unreachableMember, withoutPrimary } from './checks.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { isAdoptionAt, sharesReplicaSet } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
@@ -25,7 +25,10 @@ export const planAdoptionChecks: Planner = (input) => {
   const set = sharedSetOf(input);
   if (set === null) return verdict([withoutPrimary(input)], true);
   const { via = null, members = [] } = observed.adoption ?? {};
-  return verdict([...mismatches(set), unreachableMember(input, set, via, members)], true);
+  return verdict(
+    [...mismatches(set), ...outdatedAgents(input), unreachableMember(input, set, via, members)],
+    true,
+  );
 };
 
 export const planTakeover: Planner = (input) => {

@@ -2,7 +2,8 @@
 
 import { editSpec, manual } from '../../../model/remedy.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
-import { configInputs, goalHash, goalOf, optionsIn, stable } from '../configInputs.ts';
+import { parseConfigHash } from '../configHash.ts';
+import { configInputs, goalHash, goalOf, stable } from '../configInputs.ts';
 import type { Decision } from '../decisions.ts';
 import { blocked, blockForFailure, type PlannerInput, soon, wait } from '../planner.ts';
 import { awaitResources } from '../provisioning/runtimes.ts';
@@ -24,7 +25,8 @@ export function preflightsNeeded(state: State, desired: Desired): readonly Prefl
     if (deployedVersion === desired.version && activated.configHash === goalHash(goal, member)) return [];
     const inputs = configInputs({ ...state, goal }, desired, member, state.configVersion);
     const target = { ...inputs, version: desired.version };
-    const current = inputs.version === desired.version ? undefined : optionsIn(activated.configHash);
+    const current =
+      inputs.version === desired.version ? undefined : parseConfigHash(activated.configHash)?.config;
     if (current === undefined || stable(current) === stable(target.userConfig))
       return [{ host, inputs: target }];
     return [

@@ -467,7 +467,7 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
   const { goal } = input.state;
   if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
   if (member.activated?.tlsMode !== goal?.tlsMode) return 'TlsChanged';
-  const sameKeys = keysIn(member.activated?.configHash ?? '').join() === keysOf(input.state).join();
+  const sameKeys = keysIn(member.activated?.configHash).join() === keysOf(input.state).join();
   return sameKeys ? 'ConfigurationChanged' : 'KeyfileRotation';
 }
 

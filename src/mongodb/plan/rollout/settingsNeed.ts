@@ -6,7 +6,8 @@ import { type SettingsChange, settingsChange } from '../../../model/runtimeSetti
 import { supports } from '../../../protocol/features.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../protocol/settings.ts';
 import type { Cluster } from '../cluster.ts';
-import { goalHash, optionsIn, restartToken, stable } from '../configInputs.ts';
+import { formatConfigHash, parseConfigHash, stable } from '../configHash.ts';
+import { goalHash, restartToken } from '../configInputs.ts';
 import {
   hasEnded,
   hasUnacknowledgedConfig,
@@ -21,10 +22,10 @@ import type { MemberState, RetryState, State } from '../types.ts';
 export function optionsChange(state: State, member: MemberState): SettingsChange | null {
   const { activated, deployedVersion } = member;
   if (activated === null || state.goal === null || deployedVersion === null) return null;
-  const [from, to] = [activated.configHash, goalHash(state.goal, member)];
-  const [before, after] = [optionsIn(from), optionsIn(to)];
-  if (before === undefined || after === undefined) return null;
-  const same = from.replace(`"config":${stable(before)}`, '') === to.replace(`"config":${stable(after)}`, '');
+  const [from, to] = [activated.configHash, goalHash(state.goal, member)].map(parseConfigHash);
+  if (!from || !to) return null;
+  const [before, after] = [from.config, to.config];
+  const same = formatConfigHash({ ...from, config: after }) === formatConfigHash(to);
   if (!same || activated.restartToken !== restartToken(state, member)) return null;
   // Options that Belay manages, such as the authentication mechanisms, need a restart.
   const change = settingsChange(before, after, deployedVersion);
