@@ -14,6 +14,17 @@ import { classifyPbmErrors, pbmFacts } from './pbm.ts';
 import { recoveryReport } from './recovery.ts';
 import { decode, flag, list, number, object, opaque, text, union } from './wire.ts';
 
+export const keptNote = object({
+  uid: text,
+  name: text,
+  at: number.min(0).max(8e15),
+  keepForMillis: number.min(0).max(1e12),
+  generation: number,
+  directory: number,
+  hasData: flag,
+  incomplete: flag.exactOptional(),
+});
+
 const STATES = [
   'STARTUP',
   'PRIMARY',
@@ -119,6 +130,7 @@ const member = object({
     directory: number,
     generation: number,
     setAside: list(number),
+    kept: list(keptNote).exactOptional(),
   }).exactOptional(),
   exposure: object({
     listensPublicly: flag,

@@ -17,7 +17,7 @@ import type { ConfigInputs, MemberCommand, MemberGoalConfig } from '../protocol/
 import type { StorageCommand } from '../protocol/pbm.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import { externalTls, inspectRequest } from './external.ts';
-import { type MemberItem, owner } from './facts.ts';
+import { keptNote, type MemberItem, owner } from './facts.ts';
 import { type MonitorQuery, monitorQuery } from './monitor.ts';
 import { pbmGoal, pbmJob, storageCommand } from './pbm.ts';
 import { recoveryJob } from './recovery.ts';
@@ -164,6 +164,7 @@ const snapshotInputs = object({
     existing: flag.exactOptional(),
     fcv: text.exactOptional(),
     generation: z.int(),
+    kept: list(keptNote).exactOptional(),
   }).exactOptional(),
 });
 const snapshot = snapshotInputs.extend({

@@ -37,6 +37,8 @@ export interface PlanStep {
 export interface Plan {
   /** The data that a restore destroys. */
   readonly destroys?: string;
+  /** The restore keeps that data for an undo. */
+  readonly undoable?: boolean;
   readonly changes: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
   readonly steps: readonly PlanStep[];
   readonly refusals: readonly { readonly by: string; readonly detail: string; readonly fix: string }[];

@@ -6,7 +6,7 @@ import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { objectPath } from '../../src/cli/connection/client.ts';
-import { MANAGER_ANNOTATION } from '../../src/server/admission/managed.ts';
+import { MANAGER_ANNOTATION } from '../../src/mongodb/effects/names.ts';
 import { Backups } from '../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../support/browser.ts';
 import { Database, type Fields } from '../support/database.ts';
@@ -270,7 +270,7 @@ test('a clone has the data of the chosen moment', async () => {
   await check('backups');
 
   await button('Restore in place…').click();
-  await sees('Data is destroyed');
+  await sees('Data is replaced');
   expect(await button('Apply plan').isDisabled()).toBe(true);
   await check('restore');
   await page.keyboard.press('Escape');

@@ -7,8 +7,14 @@ import type { Machine } from './machine.ts';
 export function dataFacts({ disk }: Machine, serviceId: string): DataFacts {
   const { volumeId = '', dataEpoch = 0 } = disk.services.get(serviceId) ?? {};
   const volume = disk.volumes.get(volumeId);
-  const { epoch = dataEpoch, directory = 0, generation = 0 } = volume?.inUse ?? {};
-  return { epoch, directory, generation, setAside: [...(volume?.setAside?.keys() ?? [])] };
+  const { epoch = dataEpoch, directory = 0, generation = 0, kept } = volume?.inUse ?? {};
+  return {
+    epoch,
+    directory,
+    generation,
+    setAside: [...(volume?.setAside?.keys() ?? [])],
+    ...(kept && { kept }),
+  };
 }
 
 export const mustSwitch = (machine: Machine, serviceId: string): boolean =>

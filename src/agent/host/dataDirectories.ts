@@ -19,10 +19,10 @@ const keptPath = ({ folder }: Paths, directory: number | '' = ''): string =>
   join(folder, 'kept', String(directory));
 
 export function readDataFacts(paths: Paths, volume: VolumeRecord | null): DataFacts {
-  const { epoch = 0, directory = 0, generation = 0 } = volume?.inUse ?? {};
+  const { epoch = 0, directory = 0, generation = 0, kept } = volume?.inUse ?? {};
   const names = existsSync(keptPath(paths)) ? readdirSync(keptPath(paths)) : [];
   const setAside = names.map(Number).filter((number) => Number.isInteger(number) && number !== directory);
-  return { epoch, directory, generation, setAside };
+  return { epoch, directory, generation, setAside, ...(kept && { kept }) };
 }
 
 /** The marker for a volume that has lost its own. */
@@ -36,7 +36,7 @@ export const replacementMarker = (service: ServiceRecord, goal: DataGoal, now: M
 
 /** No process may be using the volume. */
 export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: DataGoal): Promise<void> {
-  const { epoch, directory, generation, existing = false } = goal;
+  const { epoch, directory, generation, existing = false, kept } = goal;
   const current = volume.inUse?.directory ?? 0;
   finishSwitch(paths, current);
   if (current !== directory) {
@@ -49,7 +49,10 @@ export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: 
   const { newestRun: _, ...rest } = volume;
   const marker = current === directory ? volume : { ...rest, replicaSetId: null };
   makeFolder(paths.folder);
-  writeJson(paths.owner, { ...marker, inUse: { epoch, directory, generation, existing } });
+  writeJson(paths.owner, {
+    ...marker,
+    inUse: { epoch, directory, generation, existing, ...(kept && { kept }) },
+  });
   finishSwitch(paths, directory);
 }
 

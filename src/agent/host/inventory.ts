@@ -37,7 +37,7 @@ export interface VolumeRecord {
   /** Newest release series, `8.0`, whose process has answered with this data; absent: none has, or nobody noted it. */
   readonly newestRun?: string;
   /** The directory in use; absent before the first switch. */
-  readonly inUse?: Pick<DataGoal, 'epoch' | 'directory' | 'generation' | 'existing'>;
+  readonly inUse?: Pick<DataGoal, 'epoch' | 'directory' | 'generation' | 'existing' | 'kept'>;
 }
 
 export const sameOwner = (a: OwnerMarker, b: OwnerMarker): boolean =>

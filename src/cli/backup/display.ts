@@ -110,7 +110,7 @@ export const BACKUP_COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ),
   Restore: columns(
     ...JOB,
-    column('BACKUP', ({ spec }) => textAt(spec, 'backup') ?? `undo:${textAt(spec, 'undo')}`),
+    column('BACKUP', ({ spec }) => textAt(spec, 'backup') ?? textAt(spec, 'undo')?.replace(/^/, 'undo:')),
     wide('UNDO UNTIL', field('undoUntil', moment)),
     column('POINT IN TIME', field('pointInTime', moment)),
     wide('COLLECTIONS', ({ spec }) => listAt(spec, 'namespaces').join(',') || 'all'),

@@ -59,3 +59,6 @@ export const FINGERPRINT_KEY = 'installation/fingerprint-key';
 
 /** On a Backup: why the last drill could not restore it. */
 export const DRILL_FAILURE_ANNOTATION = 'belay.dev/drill-failure';
+
+/** `project ID` or `organisation ID`. Documents cannot set it. */
+export const MANAGER_ANNOTATION = 'belay.dev/managed-by';

@@ -2,13 +2,15 @@
 import { type Millis, SECOND } from '../../base/units.ts';
 import { isOutsideSet, type MemberView, views } from './interpret.ts';
 import { keysIn, keysOf } from './keyIds.ts';
+import { withKept } from './restore/state.ts';
 import { pendingOf, withMember } from './state.ts';
 import type { MemberState, Observed, State } from './types.ts';
 
 /** Agents refuse a config version older than theirs. Versions grow more slowly than the clock, so the time is newer. */
 export function markRestored(state: State, now: Millis): State {
   const configVersion = Math.max(state.configVersion + 1, Math.floor(now / SECOND));
-  return { ...state, configVersion, restoredAtVersion: configVersion };
+  const marked = withKept(state, (kept) => ({ ...kept, recovered: 'pending' }));
+  return { ...marked, configVersion, restoredAtVersion: configVersion };
 }
 
 /** Records the config and binary that members already run, so that an equal spec restarts none of them. */

@@ -29,6 +29,7 @@ import { memoryStatusWarnings } from './memory.ts';
 import { operationSummaries } from './operations/summary.ts';
 import { pbmVersionWarnings } from './pbmVersions.ts';
 import { withoutElapsedTime } from './planner.ts';
+import { keptDataWarnings } from './restore/keptRecovery.ts';
 import { holdOf } from './restore/planner.ts';
 import { awaitsClone } from './restore/state.ts';
 import { restorePhase } from './restore/status.ts';
@@ -97,6 +98,7 @@ export function status(input: StatusInput): MongoDBStatus {
       ...overcommitWarnings(all, input.observed),
       ...memoryStatusWarnings(desired, state, input.observed),
       ...cleanupWarnings(input),
+      ...keptDataWarnings(input),
       ...pbmVersionWarnings({ desired, all }),
       ...dataAccessWarnings(state),
     ],

@@ -2,10 +2,7 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
-import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
-
-/** `project ID` or `organisation ID`. Documents cannot set it. */
-export const MANAGER_ANNOTATION = 'belay.dev/managed-by';
+import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/names.ts';
 
 export const managerOf = (object: StoredObject | null): string | undefined =>
   object?.metadata.annotations[MANAGER_ANNOTATION];

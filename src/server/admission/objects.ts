@@ -13,7 +13,7 @@ import {
 } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
-import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
@@ -26,7 +26,7 @@ import { heldNodeProblems } from './heldNodes.ts';
 import { refuseInUse } from './inUse.ts';
 import { lostHostProblems } from './lostHosts.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
-import { checkManagedDeletion, checkManager, MANAGER_ANNOTATION, platformProblems } from './managed.ts';
+import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
 import { hostMemoryWarnings } from './memory.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';

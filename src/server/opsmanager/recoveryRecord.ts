@@ -12,7 +12,9 @@ import type { MongoDBSpec } from '../../model/index.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
 import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import { isRestoreOpen } from '../../mongodb/effects/restore/objects.ts';
 import type { State } from '../../mongodb/plan/index.ts';
+import { keptBy } from '../../mongodb/plan/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/restoredState.ts';
 import { type MasterKey, seal, unseal } from '../../security/seal.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -31,7 +33,7 @@ interface RecoveryRecord {
   readonly project: Project;
   readonly database: StoredObject;
   readonly state: State;
-  /** Users and finished backups. */
+  /** Users, finished backups, and the Restores that keep data. */
   readonly related: readonly StoredObject[];
   readonly secrets: Readonly<Record<string, string>>;
 }
@@ -59,7 +61,12 @@ export async function exportRecord(
   const backups = (await listObjects(store, { kind: 'Backup', namespace })).filter(
     (backup) => isBackupOf(backup, database) && textAt(backup.status, 'state') === 'Succeeded',
   );
-  const related = [...users, ...backups].filter(({ metadata }) => metadata.deletionTimestamp === null);
+  const restores = (await listObjects(store, { kind: 'Restore', namespace })).filter(
+    (restore) => keptBy(state, restore.metadata.uid) !== undefined && !isRestoreOpen(restore),
+  );
+  const related = [...users, ...backups, ...restores].filter(
+    ({ metadata }) => metadata.deletionTimestamp === null,
+  );
   const prefixes = [
     projectSecrets(project.id),
     clusterSecrets(uid),

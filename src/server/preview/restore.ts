@@ -8,7 +8,7 @@ import { waitReason } from '../../mongodb/plan/collectionRestore/progress.ts';
 import { previewCollection } from '../../mongodb/plan/collectionRestore/status.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
-import { describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
+import { canBeUndone, describeLoss, previewRestore } from '../../mongodb/plan/restore/preview.ts';
 import { externalObstacle } from '../../mongodb/plan/restore/queue.ts';
 import type { PlannedSteps } from '../../protocol/responses.ts';
 import { getObject } from '../admission/objects.ts';
@@ -40,6 +40,7 @@ export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<
   const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);
   return {
     destroys: describeLoss(scene, request),
+    undoable: canBeUndone(scene, request),
     steps: previewRestore(scene, request, (backup?.status as Backup['status'])?.destination ?? ''),
     refusals: [],
     waits: [

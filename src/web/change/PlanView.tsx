@@ -11,8 +11,11 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
   <>
     <Changes plan={plan} />
     {plan.destroys ? (
-      <Notice tone="bad" title="Data is destroyed">
-        This destroys {plan.destroys}.
+      <Notice
+        tone={plan.undoable ? 'warn' : 'bad'}
+        title={plan.undoable ? 'Data is replaced' : 'Data is destroyed'}
+      >
+        This {plan.undoable ? 'replaces' : 'destroys'} {plan.destroys}.
       </Notice>
     ) : (
       plan.steps.length > 0 && <Impact steps={plan.steps} />

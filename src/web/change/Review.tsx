@@ -98,7 +98,7 @@ export function Review({ query, namespace, name, label, outdated, apply }: Props
         {destructive && (
           <TextInput
             label={`Type ${name} to confirm`}
-            description={`This plan permanently deletes data of ${namespace}/${name}.`}
+            description={`This plan ${plan.undoable ? 'replaces' : 'permanently deletes'} data of ${namespace}/${name}.`}
             autoComplete="off"
             value={text}
             onChange={(event) => setTyped({ plan, text: event.target.value })}

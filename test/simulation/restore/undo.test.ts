@@ -3,6 +3,7 @@ import { MINUTE } from '../../../src/base/units.ts';
 import type { State } from '../../../src/mongodb/plan/index.ts';
 import { markRestored } from '../../../src/mongodb/plan/restoredState.ts';
 import { BAD_OPTION } from '../process.ts';
+import { objectsOf } from '../truth.ts';
 import { RestoreRun } from './run.ts';
 
 const SUCCEEDED = { state: 'Succeeded' };
@@ -66,11 +67,13 @@ test('a restore waits while a majority serves without its agents', async () => {
   expect(await run.restored({ startWithin: '2m' })).toMatchObject(failed('would keep serving the old data'));
 });
 
-test('a selective restore without a storage for its safety backup needs a choice', async () => {
+test("a selective restore changes nothing if the source's storage cannot take its safety backup", async () => {
   const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
   expect(await run.restored({ namespaces: ['shop.orders'] })).toMatchObject(
-    failed('--previous-data discard'),
+    failed('could not take a safety backup'),
   );
+  await run.ready();
+  expect(run.pbm.live).toMatchObject({ data: 'current', writesBlocked: false });
 });
 
 test.each(['succeeded', 'failed'] as const)(
@@ -136,6 +139,71 @@ test('a state from before a restore follows the members, and deletes nothing', a
   await run.change({ members: 5 });
   await run.ready();
   expect([run.status?.readyMembers, run.pbm.live.data, run.setAside]).toEqual([5, 'restored', 3]);
+});
+
+/** Replaces the state by a recovered one, in a store without Restores. */
+async function recover(run: RestoreRun, state: unknown): Promise<void> {
+  await replaceState(run, () => markRestored(state as State, run.world.timeline.now));
+  for (const { kind, metadata } of objectsOf(run.world, 'Restore'))
+    await run.world.people.update({ ...metadata, kind }, { delete: true });
+}
+
+const restoreNames = ({ world }: RestoreRun) =>
+  objectsOf(world, 'Restore').map(({ metadata }) => metadata.name);
+
+test.each(['after', 'before'])(
+  'with a state from %s two restores, both keep their data for as long as they promised, and the first is undone',
+  async (when) => {
+    const run = await new RestoreRun(12).setUp();
+    const before = (await storedState(run)).value;
+    const promised = [await run.restored({ keepFor: '3d' }), await run.restored({ keepFor: '30h' })];
+    await run.ready();
+    await recover(run, when === 'before' ? before : (await storedState(run)).value);
+    await run.idle(5 * MINUTE);
+    expect([run.setAside, restoreNames(run)]).toEqual([6, ['restore-0', 'restore-1']]);
+    for (const [i, status] of run.restores.entries()) {
+      const extension = Date.parse(status?.undoUntil ?? '') - Date.parse(promised[i]?.undoUntil ?? '');
+      expect(Math.floor(extension / (10 * MINUTE))).toBe(0);
+    }
+    expect(await run.restored({ undo: 'restore-0' })).toMatchObject(SUCCEEDED);
+    await run.ready();
+    expect(run.pbm.live.data).toBe('current');
+  },
+);
+
+test('data that members keep without a note gets a Restore, whose deletion frees it', async () => {
+  const run = await new RestoreRun(13).setUp();
+  const before = (await storedState(run)).value;
+  await run.restored();
+  for (const machine of machines(run)) {
+    machine.crashAgent();
+    for (const { inUse } of machine.disk.volumes.values()) delete (inUse as { kept?: unknown }).kept;
+    machine.startAgent();
+  }
+  await recover(run, before);
+  await run.idle(5 * MINUTE);
+  expect([run.setAside, restoreNames(run)]).toEqual([3, ['orders-kept-0']]);
+  expect(run.status?.warnings.join()).toContain('belay restore undo orders-kept-0');
+  await run.world.people.update(
+    { kind: 'Restore', namespace: 'default', name: 'orders-kept-0' },
+    { delete: true },
+  );
+  await run.until(() => run.setAside === 0);
+});
+
+test('a restore of a cluster that has lost a shard promises no undo', async () => {
+  const run = await new RestoreRun(14).setUp({ sharded: true });
+  for (const machine of machines(run))
+    for (const { id, volumeId, owner } of machine.disk.services.values())
+      if (owner.member.includes('-s0-')) {
+        machine.disk.volumes.delete(volumeId);
+        machine.runs.get(id)?.process.kill();
+      }
+  await run.idle(2 * MINUTE);
+  const status = await run.restored();
+  expect(status).toMatchObject(SUCCEEDED);
+  expect(status?.message).toContain('healthy shards lose their later writes too; it cannot be undone');
+  expect(status).not.toHaveProperty('undoUntil');
 });
 
 test('a restore that Belay 0.2.0 began continues in place', async () => {

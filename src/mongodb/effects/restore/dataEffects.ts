@@ -13,10 +13,12 @@ import { type MemberSettings, publish } from '../steps/memberConfigs.ts';
 import { systemUsers } from '../steps/systemUsers.ts';
 import { done, type EffectTable, member, type Work } from '../steps/work.ts';
 import { managedRoles } from '../users.ts';
+import { recreateRestore } from './keptEffects.ts';
 import { PREPARATION_EFFECTS } from './preparationEffects.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,
+  recreateRestore,
   startMember: async (work, { member: name, configVersion }) => {
     const target = member(work, name);
     const settings = currentSettings(work.state, target);

@@ -14,7 +14,7 @@ import { sourceOf } from '../../plan/restore/source.ts';
 import { restoreStatus } from '../../plan/restore/status.ts';
 import type { RestoreRequest } from '../../plan/restore/types.ts';
 import { backupSpecOf, backupStatusOf } from '../backup/objects.ts';
-import { storageStatusOf } from '../backup/storages.ts';
+import { storageSpecOf, storageStatusOf } from '../backup/storages.ts';
 
 type Spec = Restore['spec'];
 
@@ -63,7 +63,12 @@ export function restoreRequest(
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
     ...(spec.skipChecks && { skipChecks: true }),
     ...(spec.previousData && { previousData: spec.previousData }),
-    ...(storage !== null && refusesWrites(storage) && { readOnlyStorage: true }),
+    ...(storage && {
+      sourceStorage: {
+        readOnly: refusesWrites(storage),
+        encrypted: storageSpecOf(storage).encryption !== undefined,
+      },
+    }),
     keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
     startWithinMillis: millisOf(spec.startWithin ?? RESTORE_DEFAULTS.startWithin),
     ...(creationTimestamp === undefined ? {} : { createdAt: Date.parse(creationTimestamp) }),

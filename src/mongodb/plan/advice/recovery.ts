@@ -167,7 +167,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
       action: 'RestoreBackup',
       backup: point.backup,
       ...(point.replaysOplog ? { time } : {}),
-      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes${caveat}`,
+      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes${input.desired.sharded === null ? '' : ' on all shards'}${caveat}`,
     },
   ];
 }

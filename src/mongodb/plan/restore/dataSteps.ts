@@ -21,8 +21,9 @@ import {
 import { isRouter } from '../topology.ts';
 import type { State } from '../types.ts';
 import { unwantedDirectories } from './kept.ts';
+import { recreationSteps } from './keptRecovery.ts';
 import { PREPARATION_STEPS, preparationSteps } from './preparationSteps.ts';
-import { withRestore } from './state.ts';
+import { withKept, withRestore } from './state.ts';
 import type { DataStep } from './types.ts';
 
 export const planDataDirectories: Planner = (input) => {
@@ -92,7 +93,11 @@ export function planExpiry(input: PlannerInput, plan: Plan): Plan {
   const steps =
     input.desired.paused || input.desired.deleting !== null
       ? []
-      : [...preparationSteps(input), ...expirySteps(input)];
+      : [
+          ...preparationSteps(input),
+          ...expirySteps(input),
+          ...recreationSteps(input).filter(({ kind, name }) => backingOff(input, kind, name) === null),
+        ];
   if (steps.length === 0) return plan;
   const action = plan.act ?? {
     kind: 'act',
@@ -163,6 +168,16 @@ export const DATA_STEPS: StepTable<DataStep> = {
         reopening: others.length === 0 ? undefined : others,
       });
     },
+    predict: unchanged,
+  },
+  recreateRestore: {
+    ...COMMON,
+    target: ({ name }) => name,
+    guard: alwaysAllowed,
+    onSuccess: (state, { uid }) =>
+      withKept(state, (kept) =>
+        kept.uid === uid && kept.recovered ? { ...kept, recovered: 'recreated' } : kept,
+      ),
     predict: unchanged,
   },
   discardData: {

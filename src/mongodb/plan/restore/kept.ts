@@ -1,13 +1,15 @@
 /** The data from before each restore, and when it is deleted. A later restore never deletes it. */
 import { backupsOf } from '../backup/catalog.ts';
+import { viewsOfSet } from '../cluster.ts';
 import { isHealthy, type MemberView } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
+import { lacksVolume } from '../repair/damage.ts';
 import type { State } from '../types.ts';
 import { hasPrimaries, keptMember } from './members.ts';
 import { preparedDirectory } from './preparation.ts';
 import { sourceOf } from './source.ts';
-import { damageOf, withRestore } from './state.ts';
-import type { ActiveRestore, KeptData } from './types.ts';
+import { damageOf, keptBy, withKept, withRestore } from './state.ts';
+import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';
 
 export const safetySource = (input: PlannerInput, name: string): ReturnType<typeof sourceOf> =>
   sourceOf(
@@ -15,12 +17,57 @@ export const safetySource = (input: PlannerInput, name: string): ReturnType<type
     backupsOf(input).find((backup) => backup.name === name) ?? null,
   );
 
+/** The member cannot be reached, or is known to have lost its data. */
+function hasNoData({ state }: PlannerInput, { member, facts, database }: MemberView): boolean {
+  if (facts === null || member.lost || lacksVolume(state, member) || database?.initiated === false)
+    return true;
+  const { process } = facts;
+  return process.kind === 'exited' && (process.code === 'VolumeNotFound' || process.code === 'ForeignData');
+}
+
+/** What would stand in the way of an undo if the members set their data aside now. */
+export function undoObstacles(input: PlannerInput): Pick<KeptData, 'noCopyOf' | 'stoppedSet'> {
+  const setWhere = (test: (view: MemberView) => boolean): string | undefined =>
+    input.state.replicaSets.find(
+      ({ name, stage }) => stage === 'ready' && viewsOfSet(input, name).every(test),
+    )?.name;
+  const noCopyOf = setWhere((view) => hasNoData(input, view));
+  const stoppedSet = setWhere(({ database }) => database === null);
+  return noCopyOf === undefined ? (stoppedSet === undefined ? {} : { stoppedSet }) : { noCopyOf };
+}
+
+/** A replica set of which no reachable member has its kept directory. */
+export function setWithoutCopy(input: PlannerInput, kept: KeptDirectories): string | undefined {
+  const hasCopy = ({ member, facts }: MemberView): boolean => {
+    const known = keptMember(kept, member);
+    return (
+      known?.hasData === true &&
+      facts?.data !== undefined &&
+      [facts.data.directory, ...facts.data.setAside].includes(known.directory)
+    );
+  };
+  return kept.replicaSets.find(
+    ({ name, stage }) => stage === 'ready' && !viewsOfSet(input, name).some(hasCopy),
+  )?.name;
+}
+
+/** A volume can be lost just before the switch, while mongod still runs on its open files. */
+export function confirmKeptData(input: PlannerInput): State {
+  const { state } = input;
+  const own = state.restore?.active && keptBy(state, state.restore.active.uid);
+  if (own?.directories === undefined || own.noCopyOf !== undefined) return state;
+  const noCopyOf = setWithoutCopy(input, own.directories);
+  if (noCopyOf === undefined || viewsOfSet(input, noCopyOf).some(({ facts }) => facts === null)) return state;
+  return withKept(state, (each) => (each === own ? { ...each, noCopyOf } : each));
+}
+
 /** `finish` sets the expiry. */
 export function withKeptData(
-  { state, now }: PlannerInput,
+  input: PlannerInput,
   { uid, name, namespaces }: ActiveRestore,
   copy: Pick<KeptData, 'backup' | 'directories'>,
 ): State {
+  const { state, now } = input;
   const { hold, kept = [] } = state.restore ?? {};
   const entry = {
     uid,
@@ -29,6 +76,7 @@ export function withKeptData(
     at: now,
     until: now,
     ...copy,
+    ...(copy.directories && undoObstacles(input)),
     ...(hold && { hold: { ...hold, physical: false } }),
   };
   return withRestore(state, { kept: [...kept, entry] });
@@ -41,10 +89,13 @@ export function withKeptData(
 export function expireKeptData(input: PlannerInput): State {
   const { state, observed, now } = input;
   const { kept: before = [], active, keepAllUntil = 0 } = state.restore ?? {};
-  if (active !== undefined || damageOf(state) !== undefined || now < keepAllUntil) return state;
-  const isDue = ({ uid, name, until }: KeptData): boolean =>
-    !observed.restores?.some(({ undo }) => undo === name) &&
-    (!observed.restoreUids?.includes(uid) || (until <= now && hasPrimaries(input)));
+  if (active !== undefined || damageOf(state) !== undefined) return state;
+  const isDeleted = ({ uid, recovered }: KeptData): boolean =>
+    recovered === undefined && !observed.restoreUids?.includes(uid);
+  const isDue = (each: KeptData): boolean =>
+    (now >= keepAllUntil || each.unidentified === true) &&
+    !observed.restores?.some(({ undo }) => undo === each.name) &&
+    (isDeleted(each) || (each.until <= now && hasPrimaries(input)));
   const kept = before
     .map((each): KeptData => (!each.expired && isDue(each) ? { ...each, expired: true } : each))
     .filter((each) => !each.expired || remains(input, each));

@@ -3,6 +3,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { type DataGoal, EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { MemberState, State } from '../types.ts';
+import { keptNotes } from './keptRecovery.ts';
 
 /** 2025-01-01. Seconds since then fit the 32-bit version of a replica set config. */
 const EPOCH_ORIGIN: Millis = 1_735_689_600_000;
@@ -40,4 +41,5 @@ export const emptyDirectory = (state: State, member: MemberState, epoch: number)
   directory: epoch,
   replaces: directoryOf(member),
   generation: state.restore?.generation ?? 0,
+  kept: keptNotes(state, member),
 });

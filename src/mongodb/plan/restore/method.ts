@@ -11,17 +11,11 @@ import { pbmRestoreRefusal } from '../pbmVersions.ts';
 import type { PlannerInput } from '../planner.ts';
 import { isRouter } from '../topology.ts';
 import { type RestoreProblem, restoreProblems, selects } from './checks.ts';
-import { safetySource } from './kept.ts';
-import { hasPrimaries, keptMember } from './members.ts';
+import { safetySource, setWithoutCopy } from './kept.ts';
+import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
 import { awaitsClone, damageOf, keptFor } from './state.ts';
-import type {
-  AcceptedRestore,
-  KeptDirectories,
-  RestoreMethod,
-  RestoreRequest,
-  RestoreSource,
-} from './types.ts';
+import type { AcceptedRestore, RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
 /** A restore writes the data, its indexes and its oplog. */
 const SPACE_FACTOR = 3;
@@ -51,14 +45,22 @@ export function acceptRestore(
       source,
       input.desired.backup ? whyNoBackup(input, true) : NO_POLICY,
     );
-    return method.ok ? ok({ ...resolved, source, ...method.value }) : err([method.error]);
+    return method.ok
+      ? ok(withEncryptionNote(input, { ...resolved, source, ...method.value }))
+      : err([method.error]);
   }
   const unsupported = pbmRestoreRefusal(input, resolved);
   if (unsupported !== null) return err([{ field: 'backup', message: unsupported }]);
   const method = chooseMethod(input, resolved, source);
-  if (typeof method !== 'string') return ok({ ...resolved, source, ...method });
+  if (typeof method !== 'string') return ok(withEncryptionNote(input, { ...resolved, source, ...method }));
   const message = `the current data cannot be kept: ${method}; to restore without a way back, set previousData to Discard (--previous-data discard)`;
   return err([{ field: 'previousData', message }]);
+}
+
+function withEncryptionNote(input: PlannerInput, request: AcceptedRestore): AcceptedRestore {
+  const { keeps, safetyStorage, sourceStorage } = request;
+  const storage = storageOf(input, safetyStorage ?? input.desired.backup?.storage) ?? sourceStorage;
+  return keeps === 'backup' && storage?.encrypted ? { ...request, unencrypted: true } : request;
 }
 
 function resolveUndo(input: PlannerInput, request: RestoreRequest): RestoreRequest {
@@ -79,20 +81,6 @@ function resolveUndo(input: PlannerInput, request: RestoreRequest): RestoreReque
   return lost === undefined
     ? request
     : refused(`no reachable member of ${lost} has the data from before restore ${undo}`);
-}
-
-function setWithoutCopy(input: PlannerInput, kept: KeptDirectories): string | undefined {
-  const hasCopy = ({ member, facts }: MemberView): boolean => {
-    const known = keptMember(kept, member);
-    return (
-      known?.hasData === true &&
-      facts?.data !== undefined &&
-      [facts.data.directory, ...facts.data.setAside].includes(known.directory)
-    );
-  };
-  return kept.replicaSets.find(
-    ({ name, stage }) => stage === 'ready' && !viewsOfSet(input, name).some(hasCopy),
-  )?.name;
 }
 
 /** A string says why nothing can be kept. */
@@ -166,7 +154,8 @@ function whyNoStorage(input: PlannerInput, request: RestoreRequest, source: Rest
   if (source.namespace !== input.desired.namespace)
     return `${NO_POLICY}, because the storage of backup ${source.name} is in another namespace`;
   const readOnly =
-    request.readOnlyStorage || storageOf(input, source.storage)?.problem?.reason === 'StorageAccessDenied';
+    request.sourceStorage?.readOnly ||
+    storageOf(input, source.storage)?.problem?.reason === 'StorageAccessDenied';
   return readOnly ? `${NO_POLICY}, because BackupStorage ${source.storage} refuses writes` : null;
 }
 

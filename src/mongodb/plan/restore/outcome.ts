@@ -3,7 +3,7 @@ import { DAY, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
-import { awaitsClone, keptBy, keptFor, withActive, withRestore } from './state.ts';
+import { awaitsClone, keptBy, keptFor, withActive, withKept, withRestore } from './state.ts';
 import type {
   ActiveRestore,
   EndedRestore,
@@ -92,6 +92,35 @@ function withoutStartupFcv(member: MemberState): MemberState {
   return { ...member, data };
 }
 
+/** `period` says for how long the previous data is kept. */
+export function describeUndo(
+  { noCopyOf, stoppedSet }: Pick<KeptData, 'noCopyOf' | 'stoppedSet'>,
+  period: string,
+): string {
+  if (noCopyOf !== undefined)
+    return `it cannot be undone, because no reachable member of ${noCopyOf} has data to keep`;
+  return `it can be undone ${period}${stoppedSet === undefined ? '' : `, but only if a member of ${stoppedSet} can start on its previous data`}`;
+}
+
+export const ALL_SHARDS = 'healthy shards lose their later writes too';
+export const UNENCRYPTED = "the safety backup is not encrypted with its storage's password";
+
+function undoNotes(
+  state: State,
+  restore: ActiveRestore,
+  kept: KeptData | undefined,
+  until: Millis,
+): readonly string[] {
+  if (kept === undefined)
+    return restore.notKept === undefined ? [] : [`it cannot be undone: ${restore.notKept}`];
+  const damagedCluster = state.members.some(isRouter) && kept.directories?.available === false;
+  return [
+    ...(damagedCluster && restore.undo === undefined ? [ALL_SHARDS] : []),
+    describeUndo(kept, `until ${formatTime(until)}`),
+    ...(restore.unencrypted ? [UNENCRYPTED] : []),
+  ];
+}
+
 export function finish(state: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
   const { uid, startedAt, pbmName, touched, keepForMillis = 0 } = restore;
   const succeeded = outcome.state === 'Succeeded';
@@ -105,13 +134,8 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
     const inUse = each.directories?.generation === (state.restore?.generation ?? 0);
     return inUse ? [] : [{ ...each, expired: true }];
   });
-  const canUndo = !unwanted && keptBy(state, uid) !== undefined;
-  const message =
-    succeeded && canUndo
-      ? `${outcome.message}; it can be undone until ${formatTime(until)}`
-      : succeeded && restore.notKept !== undefined
-        ? `${outcome.message}; it cannot be undone: ${restore.notKept}`
-        : outcome.message;
+  const own = unwanted ? undefined : keptBy(state, uid);
+  const notes = succeeded ? undoNotes(state, restore, own, until) : [];
   const retries = state.retries.filter(({ action }) => action !== restore.stage);
   const next = withRestore(
     { ...state, retries, members: state.members.map(withoutStartupFcv) },
@@ -128,11 +152,16 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
     uid,
     startedAt,
     ...outcome,
-    message: [message, ...(restore.warnings ?? [])].join('; warning: '),
+    message: [[outcome.message, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
     ...(pbmName === undefined ? {} : { pbmName }),
   });
 }
 
 /** For a store that went back in time: its restore has probably ended, and its kept data may still be wanted. */
-export const abandonRestore = (state: State, now: Millis): State =>
-  withRestore(endExclusion(state), { active: undefined, keepAllUntil: now + DAY });
+export function abandonRestore(state: State, now: Millis): State {
+  const { uid, keepForMillis = 0 } = state.restore?.active ?? {};
+  const dated = withKept(state, (kept) =>
+    kept.uid === uid ? { ...kept, until: now + keepForMillis } : kept,
+  );
+  return withRestore(endExclusion(dated), { active: undefined, keepAllUntil: now + DAY });
+}

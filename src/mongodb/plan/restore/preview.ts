@@ -6,6 +6,9 @@ import type { PlannerInput } from '../planner.ts';
 import type { PreviewStep } from '../preview/preview.ts';
 import { NO_IMPACT } from '../stepDefinition.ts';
 import { describeSource, formatTime } from './checks.ts';
+import { undoObstacles } from './kept.ts';
+import { hasPrimaries } from './members.ts';
+import { ALL_SHARDS, describeUndo, UNENCRYPTED } from './outcome.ts';
 import { describePreparation, PREPARING } from './preparation.ts';
 import { includesStage, stagesOf, unsavedOplogWarning } from './procedures.ts';
 import { STAGES } from './stages.ts';
@@ -58,18 +61,34 @@ export function previewRestore(
   }));
 }
 
+export const canBeUndone = (input: PlannerInput, { keeps, previousData }: AcceptedRestore): boolean =>
+  previousData !== 'Discard' &&
+  (keeps === 'backup' || (keeps === 'directories' && undoObstacles(input).noCopyOf === undefined));
+
+function describeKept(input: PlannerInput, request: AcceptedRestore): string {
+  const { keeps, previousData, notKept, unencrypted, keepForMillis = 0 } = request;
+  if (keeps === 'nothing' || previousData === 'Discard')
+    return `it cannot be undone${notKept === undefined ? '' : `: ${notKept}`}`;
+  const period = `for ${formatDuration(keepForMillis)}`;
+  return keeps === 'backup'
+    ? `it can be undone ${period}, from a safety backup${unencrypted ? `; ${UNENCRYPTED}` : ''}`
+    : describeUndo(undoObstacles(input), period);
+}
+
 /** The object of "destroys" in a plan and in a confirmation. */
 export function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
   const { state, desired, now, all } = input;
-  const { source, time, namespaces, keeps, previousData, keepForMillis = 0 } = request;
+  const { source, time, namespaces } = request;
+  const undone = keptFor(state, request.undo);
+  const since = undone?.unidentified
+    ? 'that restore'
+    : formatTime(time ?? source?.restoreTo ?? undone?.at ?? now);
+  const shards = desired.sharded !== null && !hasPrimaries(input) ? `; ${ALL_SHARDS}` : '';
   const lost =
     source === null || source.prefix === state.backupPrefix
-      ? `writes after ${formatTime(time ?? source?.restoreTo ?? keptFor(state, request.undo)?.at ?? now)} are lost`
+      ? `writes after ${since} are lost${shards}`
       : `they are replaced by those of ${source.database}`;
-  const kept =
-    keeps === 'nothing' || previousData === 'Discard'
-      ? `it cannot be undone${request.notKept === undefined ? '' : `: ${request.notKept}`}`
-      : `it can be undone for ${formatDuration(keepForMillis)}${keeps === 'backup' ? ', from a safety backup' : ''}`;
+  const kept = describeKept(input, request);
   const reset =
     request.switches &&
     source?.physical === false &&

@@ -5,7 +5,8 @@ import { pbmLeader } from '../backup/goals.ts';
 import { type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { Desired, Observed, State } from '../types.ts';
-import { expireKeptData, safetySource, withKeptData } from './kept.ts';
+import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
+import { linkRestores } from './keptRecovery.ts';
 import {
   awaitsLostHosts,
   hasStarted,
@@ -55,7 +56,14 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
   let next = adoptNewerData(inputOf(before));
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
-  for (const update of [expireKeptData, trackPreparation, rejectRequests, abandonBackup])
+  for (const update of [
+    linkRestores,
+    confirmKeptData,
+    expireKeptData,
+    trackPreparation,
+    rejectRequests,
+    abandonBackup,
+  ])
     next = update(inputOf(next));
   while (next.restore?.active !== undefined) {
     const moved = proceed(inputOf(next), next.restore.active);

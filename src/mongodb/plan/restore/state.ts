@@ -28,6 +28,13 @@ export const damageOf = ({ restore }: State): RestoreHold | undefined =>
 export const keptBy = ({ restore }: State, uid: string): KeptData | undefined =>
   restore?.kept?.find((kept) => kept.uid === uid);
 
+/** Returns the same state if no entry changes. */
+export function withKept(state: State, change: (kept: KeptData) => KeptData): State {
+  const before = state.restore?.kept ?? [];
+  const kept = before.map(change);
+  return kept.every((each, i) => each === before[i]) ? state : withRestore(state, { kept });
+}
+
 /** The data that an undo of the named Restore returns to. */
 export const keptFor = ({ restore }: State, name: string | undefined): KeptData | undefined =>
   restore?.kept?.findLast((kept) => kept.name === name && !kept.expired);

@@ -4,12 +4,12 @@ import type { Phase } from '../../../model/meta.ts';
 import type { Plan } from '../decisions.ts';
 import type { PlannerInput } from '../planner.ts';
 import { formatTime } from './checks.ts';
-import { CLEANUP_LIMIT } from './outcome.ts';
+import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
 import { describePreparation, PREPARING, preparationOf, preparationProgress } from './preparation.ts';
 import { queuedRestores, waitReason } from './queue.ts';
 import { awaitsClone, keptBy } from './state.ts';
-import type { ActiveRestore, EndedRestore } from './types.ts';
+import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 
 type Status = NonNullable<Restore['status']>;
 
@@ -70,8 +70,17 @@ function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
   const kept = keptBy(state, uid);
   if (kept === undefined || kept.expired) return {};
   return {
-    undoUntil: formatTime(kept.until),
+    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
     ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
+  };
+}
+
+/** For a Restore that the control plane lost with its store. */
+export function recreatedStatus(kept: KeptData): Status {
+  const message = `the control plane lost its record of this restore; ${describeUndo(kept, `until ${formatTime(kept.until)}`)}`;
+  return {
+    ...statusOf('Unknown', message, { at: kept.at }),
+    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
   };
 }
 

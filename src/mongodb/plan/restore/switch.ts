@@ -14,6 +14,7 @@ import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } fr
 import { isRouter, memberHost } from '../topology.ts';
 import type { EndedOperation, MemberStage, MemberState, State } from '../types.ts';
 import { withKeptData } from './kept.ts';
+import { withDataKeptOn } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { configSettings, hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
@@ -210,7 +211,8 @@ export function forgetLostVolumes(state: State): State | null {
 export function adoptNewerData(input: PlannerInput): State {
   const { now } = input;
   let { state } = input;
-  for (const { member, facts } of input.all) {
+  for (const view of input.all) {
+    const { member, facts } = view;
     if (
       facts?.data === undefined ||
       facts.data.epoch <= (member.data?.epoch ?? 0) ||
@@ -218,9 +220,10 @@ export function adoptNewerData(input: PlannerInput): State {
     )
       continue;
     const { epoch, directory, generation } = facts.data;
+    state = withDataKeptOn({ ...input, state }, view, facts.data);
     state = withMember(state, member.name, { data: { epoch, directory, generation, replaces: directory } });
     state = withRestore(state, { keepAllUntil: now + DAY });
-    const { active, epoch: known = 0, generation: current = 0, kept = [] } = state.restore ?? {};
+    const { active, epoch: known = 0, generation: current = 0 } = state.restore ?? {};
     if (epoch <= known || generation === current) continue;
     if (active !== undefined) {
       const outcome = {
@@ -228,13 +231,15 @@ export function adoptNewerData(input: PlannerInput): State {
         message: "the control plane's state is older than the data",
         at: now,
       } as const;
-      state = finish(endExclusion(withHold(state, active, outcome)), active, outcome);
+      state = finish(endExclusion(withHold(state, active, outcome)), { ...active, touched: true }, outcome);
     }
     const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
       ...set,
       replicaSetId: null,
     }));
-    const others = kept.filter(({ directories }) => directories?.generation !== generation);
+    const others = (state.restore?.kept ?? []).filter(
+      ({ directories }) => directories?.generation !== generation,
+    );
     state = withRestore({ ...state, replicaSets }, { epoch, generation, restoredAt: now, kept: others });
   }
   return state;

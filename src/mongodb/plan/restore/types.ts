@@ -43,8 +43,8 @@ export interface RestoreRequest {
   readonly undo?: string | undefined;
   readonly previousData?: 'Keep' | 'Backup' | 'Discard' | undefined;
   readonly keepForMillis?: Millis;
-  /** The storage of the source refuses writes. */
-  readonly readOnlyStorage?: boolean;
+  /** `encrypted`: it has a password, which applies only to snapshots. */
+  readonly sourceStorage?: { readonly readOnly: boolean; readonly encrypted: boolean };
   readonly skipChecks?: boolean;
   readonly createdAt?: Millis;
   readonly startWithinMillis?: Millis;
@@ -57,6 +57,8 @@ export interface RestoreMethod {
   readonly keeps?: 'directories' | 'backup' | 'nothing';
   /** The BackupStorage for the safety backup of a database without `spec.backup`. */
   readonly safetyStorage?: string;
+  /** The safety backup is not encrypted, although its storage has a password. */
+  readonly unencrypted?: true;
   /** Why nothing is kept, although the request does not say Discard. */
   readonly notKept?: string;
   /**
@@ -124,6 +126,17 @@ export interface KeptData extends Pick<RestoreRequest, 'uid' | 'name' | 'namespa
   readonly until: Millis;
   /** The hold that applied to this data. */
   readonly hold?: RestoreHold;
+  /** A replica set that had no data to keep, so the restore cannot be undone. */
+  readonly noCopyOf?: string;
+  /** A replica set without a running member, whose data may be damaged. */
+  readonly stoppedSet?: string;
+  /**
+   * The store was recovered, so a missing Restore was not deleted by a user. `recreated`: it has been created again.
+   * Absent once the Restore has been observed.
+   */
+  readonly recovered?: 'pending' | 'recreated';
+  /** Found on the members without a note, so the name is made up and the times are unknown. */
+  readonly unidentified?: true;
   /** It is being deleted. */
   readonly expired?: true;
 }
@@ -289,6 +302,7 @@ export type PreparationStep =
 /** Steps that can outlast a restore, because their member or primary is unavailable. */
 export type DataStep =
   | PreparationStep
+  | { readonly kind: 'recreateRestore'; readonly uid: string; readonly name: string }
   | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
   | {
       readonly kind: 'reopenSet';
