@@ -24,11 +24,12 @@ export const pbmGoal: z.ZodType<PbmGoal> = object({
   nextLogin: login.exactOptional(),
   storageCaPem: optionalText,
   storagePaths: list(text.startsWith('/')).exactOptional(),
+  storageMarkers: list(object({ path: text, file: text.startsWith('/'), main: flag })).exactOptional(),
   physicalRestore: flag.exactOptional(),
 });
 
 export const storage = union<PbmStorage, 'type'>('type', {
-  filesystem: object({ path: text.startsWith('/') }),
+  filesystem: object({ path: text.startsWith('/'), marker: text.startsWith('/').exactOptional() }),
   s3: object({
     bucket: text,
     region: text,
@@ -83,6 +84,11 @@ export const pbmJob = union<PbmJob>('kind', {
 
 export const storageCommand = union<StorageCommand>('kind', {
   check: object({ storage }),
+  marker: object({
+    storage,
+    name: text.regex(/^\.belay-storage-[\w-]+$/),
+    action: z.enum(['read', 'write', 'remove']),
+  }),
   list: object({ storage, snapshots }),
   verify: object({
     storage,
@@ -130,6 +136,7 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
   message: text,
   version: text.nullable(),
   unconfined: optionalText,
+  unmounted: list(text).exactOptional(),
   requests: list(
     object({
       id: text,
@@ -173,10 +180,17 @@ export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok'
     found: list(object({ prefix: text, backups: list(backup), ranges })),
     namespaces: z.array(text).exactOptional(),
     uuids: z.record(text, text).exactOptional(),
+    marker: object({ present: flag, mounted: flag }).exactOptional(),
   }),
   object({
     ok: z.literal(false),
-    code: z.enum(['StorageUnavailable', 'StorageAccessDenied', 'BackupIncomplete', 'OplogMissing']),
+    code: z.enum([
+      'StorageUnavailable',
+      'StorageAccessDenied',
+      'StorageNotMounted',
+      'BackupIncomplete',
+      'OplogMissing',
+    ]),
     pending: flag.exactOptional(),
     message: text,
   }),

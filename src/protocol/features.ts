@@ -30,6 +30,8 @@ export const FEATURES = [
   'switchover',
   /** Does not depend on the order in which PBM lists oplog files. */
   'orderedReplay',
+  /** Reads and writes the marker file of a storage, and does not use a filesystem without it. */
+  'storageMarker',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -19,8 +19,18 @@ export interface PbmGoal {
   readonly storageCaPem?: string;
   /** The only backup directories that pbm-agent may see. Absent: it is not confined. */
   readonly storagePaths?: readonly string[];
+  /** Of the filesystem storages. */
+  readonly storageMarkers?: readonly StorageMarker[];
   /** A physical restore: neither mongod nor pbm-agent is started again after it exits. */
   readonly physicalRestore?: boolean;
+}
+
+export interface StorageMarker {
+  /** The database's directory in the storage. */
+  readonly path: string;
+  readonly file: string;
+  /** PBM is configured for this storage, so pbm-agent runs only while the file exists. */
+  readonly main: boolean;
 }
 
 interface PbmLogin {
@@ -188,10 +198,20 @@ export interface PbmFacts {
   readonly version: string | null;
   /** Why pbm-agent could not be confined to its goal's `storagePaths`. */
   readonly unconfined?: string;
+  /** The paths of the goal's `storageMarkers` whose files this host does not see. Absent if the goal has none. */
+  readonly unmounted?: readonly string[];
   /** This member's latest requests, oldest first. */
   readonly requests: readonly PbmRequest[];
   /** Reported by the primary of the replica set or of the config servers. Null elsewhere, and when it cannot be read. */
   readonly inventory: PbmInventory | null;
+}
+
+/** Reads the marker file at the top of a storage, after writing or removing it. */
+export interface MarkerCommand {
+  readonly kind: 'marker';
+  readonly storage: PbmStorage;
+  readonly name: string;
+  readonly action: 'read' | 'write' | 'remove';
 }
 
 /** Direct access to a storage from a host. Needs neither a database nor PBM. All are idempotent. */
@@ -201,6 +221,7 @@ export type StorageCommand = {
   readonly snapshots?: { readonly password?: Secret<string> };
 } & (
   | /** Writes, reads, lists and deletes a small file. */ { readonly kind: 'check' }
+  | MarkerCommand
   /** Finds PBM directories at or below the prefix. */
   | { readonly kind: 'list' }
   /** Checks the files of a backup, and the oplog that a restore would replay. `skipChecks` only checks that they exist. */
@@ -233,11 +254,18 @@ export type StorageResult =
       readonly namespaces?: readonly string[];
       /** Their UUIDs in hex; empty for a view or a time series collection. */
       readonly uuids?: Readonly<Record<string, string>>;
+      /** For `marker`. `mounted`: it is on another file system than the root directory. */
+      readonly marker?: { readonly present: boolean; readonly mounted: boolean };
     }
   | {
       readonly ok: false;
       /** `StorageUnavailable` may pass on a retry. */
-      readonly code: 'StorageUnavailable' | 'StorageAccessDenied' | 'BackupIncomplete' | 'OplogMissing';
+      readonly code:
+        | 'StorageUnavailable'
+        | 'StorageAccessDenied'
+        | 'StorageNotMounted'
+        | 'BackupIncomplete'
+        | 'OplogMissing';
       /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
       readonly pending?: boolean;
       readonly message: string;

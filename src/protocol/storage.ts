@@ -2,7 +2,12 @@ import type { Secret } from '../base/secret.ts';
 
 /** `prefix` and `path` are complete: they include the database's own directory. */
 export type PbmStorage =
-  | { readonly type: 'filesystem'; readonly path: string }
+  | {
+      readonly type: 'filesystem';
+      readonly path: string;
+      /** The path of the storage's marker file. A host that does not see it must not use the storage. */
+      readonly marker?: string;
+    }
   | {
       readonly type: 's3';
       readonly bucket: string;

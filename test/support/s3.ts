@@ -28,7 +28,7 @@ export interface TestS3 {
   /** Empty without TLS. */
   readonly caPem: string;
   storage(prefix?: string): S3Storage;
-  /** The complete keys that begin with the prefix. */
+  /** The complete keys that begin with the prefix, except the marker files of storages. */
   keys(prefix?: string): Promise<string[]>;
   /** Deletes those objects. */
   empty(prefix?: string): Promise<void>;
@@ -145,11 +145,12 @@ export async function startS3({
     storage,
     keys: async (prefix = '') => {
       const keys: string[] = [];
-      for await (const { key } of files.list('')) if (key.startsWith(prefix)) keys.push(key);
+      for await (const { key } of files.list(''))
+        if (key.startsWith(prefix) && !key.includes('.belay-storage-')) keys.push(key);
       return keys;
     },
-    empty: async (prefix) => {
-      for (const key of await s3.keys(prefix)) await files.remove(key);
+    empty: async (prefix = '') => {
+      for await (const { key } of files.list('')) if (key.startsWith(prefix)) await files.remove(key);
     },
     stop: async () => {
       if (child && kill()) await once(child, 'exit');

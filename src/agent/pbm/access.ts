@@ -2,6 +2,7 @@
 
 import type { MongoClient } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
+import { type StorageMarker, storageLocation } from '../../protocol/pbm.ts';
 import { dropClient } from '../database/mongo.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { openStorage } from '../storage/run.ts';
@@ -17,6 +18,7 @@ interface Options {
   readonly signal: AbortSignal;
   readonly storageCaPem: () => string | undefined;
   readonly storagePaths: () => readonly string[] | undefined;
+  readonly storageMarkers: () => readonly StorageMarker[] | undefined;
   /** Logs in to `host:port` with the keyfile. */
   readonly connect: (peer: string) => MongoClient;
 }
@@ -26,6 +28,7 @@ export const pbmAccess = ({
   signal,
   storageCaPem,
   storagePaths,
+  storageMarkers,
   connect,
 }: Options): PbmAccess => ({
   async withStorage(work, profile) {
@@ -34,7 +37,11 @@ export const pbmAccess = ({
     if (storage.type === 'filesystem' && storagePaths()?.includes(storage.path) === false)
       throw new Error(`PBM is configured for ${storage.path}, which is not a storage of this database`);
     const caPem = storageCaPem();
-    const files = await openStorage({ ...storage, ...(caPem && { caPem }) }, signal);
+    const marker = storageMarkers()?.find(({ path }) => path === storageLocation(storage))?.file;
+    const files = await openStorage(
+      { ...storage, ...(caPem && { caPem }), ...(marker && { marker }) },
+      signal,
+    );
     return work(files).finally(() => files.close?.());
   },
   async withPrimary(replicaSet, work) {

@@ -65,6 +65,7 @@ test("the agent itself follows PBM's configuration only into the database's stor
       signal: new AbortController().signal,
       storageCaPem: () => undefined,
       storagePaths: () => [own],
+      storageMarkers: () => undefined,
       connect: vi.fn(),
     }).withStorage((files) => files.read(key));
   expect(await read(own, 'file')).toEqual(Buffer.alloc(0));

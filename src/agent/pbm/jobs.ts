@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { SnapshotJob } from '../../protocol/snapshot.ts';
+import { requireMarker } from '../storage/marker.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
 import { continuesSavedOplog, startOplogRange } from './oplogStart.ts';
@@ -70,6 +71,7 @@ async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'conf
 
 /** PBM writes world-readable files, so a new directory is made private. */
 async function prepare({ process }: JobContext, storage: PbmStorage): Promise<object> {
+  await requireMarker(storage);
   if (storage.type === 'filesystem') await mkdir(storage.path, { recursive: true, mode: 0o700 });
   return storageConfig(storage, (await process.build()).version);
 }

@@ -16,6 +16,7 @@ import { derivedWrite, PRIVATE, readJson, readTail, readText, removeQuietly, wri
 import type { PbmBuild } from '../install/pbm.ts';
 import { launch, signal } from '../process/launch.ts';
 import { findByConfig, identify, isAlive, type ProcessIdentity } from '../process/procfs.ts';
+import { inheritedEnvironment } from '../storage/environment.ts';
 import { runPbm } from './cli.ts';
 import { Confinement } from './confinement.ts';
 import type { Redactor } from './redact.ts';
@@ -26,14 +27,12 @@ const RESTART_CAP: Millis = 10 * SECOND;
 const MAX_LOG = 16 * MIB;
 /** pbm-agent ignores the commands queued before it prints this. */
 const LISTENING = 'listening for the commands';
-/** The host's cloud identity and proxy. PBM fails with AWS_CA_BUNDLE set. */
-const INHERITED = /^(AWS_(?!CA_BUNDLE)\w+|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY)$/i;
 
 /** The files that the inherited variables name. A token file is replaced when it is renewed, so its directory is needed. */
 const credentialFiles = (): readonly string[] => [
   join(process.env['HOME'] ?? '/', '.aws'),
-  ...Object.entries(process.env).flatMap(([name, value = '']) => {
-    if (!INHERITED.test(name) || !/_(FILE|DIR)$/.test(name)) return [];
+  ...Object.entries(inheritedEnvironment()).flatMap(([name, value]) => {
+    if (!/_(FILE|DIR)$/.test(name)) return [];
     return name.endsWith('TOKEN_FILE') ? dirname(value) : value.split(delimiter);
   }),
 ];
@@ -231,13 +230,9 @@ export class PbmProcess {
   }
 
   #environment(): Record<string, string> {
-    const inherited = Object.entries(process.env).filter(([name]) => INHERITED.test(name)) as [
-      string,
-      string,
-    ][];
     const ca = this.#path('storage-ca.pem');
     // Go reads the system's certificate directories in addition to this file.
-    return { ...Object.fromEntries(inherited), ...(readText(ca) ? { SSL_CERT_FILE: ca } : {}) };
+    return { ...inheritedEnvironment(), ...(readText(ca) ? { SSL_CERT_FILE: ca } : {}) };
   }
 
   /** A pipe would break when the agent stops, so raw output passes through a private file. */

@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import type { PbmFacts, PbmGoal, PbmInventory } from '../../protocol/pbm.ts';
+import type { PbmFacts, PbmGoal, PbmInventory, StorageMarker } from '../../protocol/pbm.ts';
 import {
   clientCertificate,
   codeOf,
@@ -17,6 +17,7 @@ import {
   internalLogin,
   openClient,
 } from '../database/mongo.ts';
+import { MarkerMissing, MarkerWatch } from '../storage/marker.ts';
 import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
 import type { SnapshotMember } from './context.ts';
@@ -55,6 +56,8 @@ export class Sidecar {
   readonly #process: PbmProcess;
   readonly #collections: PbmCollections;
   readonly #access: PbmAccess;
+  readonly #markers = new MarkerWatch();
+  #unmounted: readonly StorageMarker[] = [];
   #rangeCheck: RangeCheck | null = null;
   #goal: PbmGoal;
   #acknowledged = 0;
@@ -83,6 +86,7 @@ export class Sidecar {
       signal,
       storageCaPem: () => this.#goal.storageCaPem,
       storagePaths: () => this.#goal.storagePaths,
+      storageMarkers: () => this.#goal.storageMarkers,
       connect: (peer) => this.#connect(peer),
     });
     this.queue = new PbmQueue({
@@ -106,6 +110,7 @@ export class Sidecar {
       ...this.#process.status,
       version: this.#process.version,
       ...this.#process.confinementFacts,
+      ...(this.#goal.storageMarkers && { unmounted: this.#unmounted.map(({ path }) => path) }),
       requests: this.#journal.requests,
       inventory: this.#reportsInventory ? this.#inventory : null,
     };
@@ -150,10 +155,19 @@ export class Sidecar {
     const process = this.#process;
     const database = this.#options.database();
     process.observe();
+    const unmounted = await this.#markers.missing(goal.storageMarkers ?? []);
+    this.#abort.signal.throwIfAborted();
+    this.#unmounted = unmounted;
+    const main = goal.physicalRestore ? undefined : unmounted.find((marker) => marker.main);
     if (!goal.run || config.run === 'stopped') {
       await process.stop();
       process.status = { agent: 'stopped', message: '' };
       if (!goal.run && !this.queue.cancelSnapshots()) this.#acknowledged = goal.version;
+    } else if (main !== undefined) {
+      // pbm-agent would save backups and oplog on the local disk. Other members take over its work.
+      await process.stop(SECOND);
+      process.status = { agent: 'stopped', message: new MarkerMissing(main.file).message };
+      this.#acknowledged = goal.version;
     } else if (
       database?.kind === 'reachable' &&
       (database.state === 'PRIMARY' || database.state === 'SECONDARY')
@@ -168,7 +182,7 @@ export class Sidecar {
         storageCaPem: goal.storageCaPem ?? '',
         mongodVersion,
         host: config.certificateName,
-        storagePaths: goal.storagePaths,
+        storagePaths: goal.storagePaths?.filter((path) => !unmounted.some((marker) => marker.path === path)),
       });
       if (process.ready) this.#acknowledged = goal.version;
     } else if (!process.ready) {

@@ -5,14 +5,14 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
-import { getCACertificates } from 'node:tls';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { proxyFor } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import type { ResticBuild } from '../install/restic.ts';
 import { Redactor } from '../pbm/redact.ts';
 import { processEnvironment } from '../process/launch.ts';
+import { inheritedEnvironment } from '../storage/environment.ts';
+import { requireMarker } from '../storage/marker.ts';
 
 /** The repository's directory within a database's directory of a storage. */
 export const REPOSITORY = 'restic';
@@ -58,23 +58,27 @@ async function repositoryAccess({
   storage,
   workDirectory,
 }: Restic): Promise<{ readonly options: readonly string[]; readonly env: Record<string, string> }> {
+  await requireMarker(storage);
   if (storage.type === 'filesystem')
     return { options: [], env: { RESTIC_REPOSITORY: join(storage.path, REPOSITORY) } };
   const endpoint = new URL(storage.endpointUrl ?? `https://s3.${storage.region}.amazonaws.com`);
-  const proxy = proxyFor(endpoint);
   const caFile = join(workDirectory, 'ca.pem');
-  // --cacert replaces the system's CAs.
-  if (storage.caPem) await writeFile(caFile, [...getCACertificates('system'), storage.caPem].join('\n'));
+  if (storage.caPem) await writeFile(caFile, storage.caPem);
+  // restic would combine the storage's keys with the host's session token.
+  const inherited = Object.entries(inheritedEnvironment()).filter(
+    ([name]) => storage.credentials === undefined || !/^AWS_/i.test(name),
+  );
   return {
     options: [
       `--option=s3.bucket-lookup=${storage.forcePathStyle ? 'path' : 'dns'}`,
-      ...(storage.caPem ? [`--cacert=${caFile}`] : []),
       ...(storage.insecureSkipTLSVerify ? ['--insecure-tls'] : []),
     ],
     env: {
+      ...Object.fromEntries(inherited),
+      // Go reads the system's certificate directories in addition to this file.
+      ...(storage.caPem && { SSL_CERT_FILE: caFile }),
       RESTIC_REPOSITORY: `s3:${endpoint.origin}/${posix.join(storage.bucket, storage.prefix, REPOSITORY)}`,
       AWS_DEFAULT_REGION: storage.region,
-      ...(proxy !== null && { HTTP_PROXY: proxy, HTTPS_PROXY: proxy }),
       ...(storage.credentials && {
         AWS_ACCESS_KEY_ID: storage.credentials.accessKeyId.reveal(),
         AWS_SECRET_ACCESS_KEY: storage.credentials.secretAccessKey.reveal(),

@@ -16,6 +16,7 @@ import { Redactor } from '../pbm/redact.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
+import { MarkerMissing, requireMarker, runMarkerCommand } from './marker.ts';
 import { verifyBackup } from './verify.ts';
 
 const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
@@ -25,10 +26,11 @@ const BACKGROUND_LIMIT: Millis = 12 * HOUR;
 const RESULT_KEPT: Millis = 10 * MINUTE;
 const background = new Map<string, Promise<StorageResult>>();
 
-export const openStorage = async (storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> =>
-  storage.type === 's3'
-    ? (await import('./s3.ts')).s3Files(storage, signal)
-    : directoryFiles(storage.path, signal);
+export async function openStorage(storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> {
+  if (storage.type === 's3') return (await import('./s3.ts')).s3Files(storage, signal);
+  await requireMarker(storage);
+  return directoryFiles(storage.path, signal);
+}
 
 /** For a process that is not an agent. */
 const OWN_TOOLS: ResticTools = {
@@ -77,10 +79,16 @@ async function run(
   const signal = AbortSignal.any([ended.signal, ...(fenced ? [fenced] : [])]);
   let files: StorageFiles | undefined;
   try {
-    files = await openStorage(storage, signal);
+    const work = async (): Promise<StorageResult> => {
+      files = await openStorage(storage, signal);
+      // The mount may have gone meanwhile, and then the files only seemed to be absent.
+      return dispatch(files, command, tools, signal).finally(() => requireMarker(storage));
+    };
     // A call to an unresponsive network mount cannot be aborted.
-    return await bounded(systemClock, dispatch(files, command, tools, signal), timeoutMillis);
+    return await bounded(systemClock, work(), timeoutMillis);
   } catch (error) {
+    if (error instanceof MarkerMissing)
+      return { ok: false, code: 'StorageNotMounted', message: error.message };
     const { name, message, code, $metadata } = error as NodeJS.ErrnoException & {
       $metadata?: { httpStatusCode?: number };
     };
@@ -105,6 +113,7 @@ async function dispatch(
 ): Promise<StorageResult> {
   const password = command.snapshots?.password;
   const repository = password && { storage: command.storage, password };
+  if (command.kind === 'marker') return runMarkerCommand(files, command);
   if (command.kind === 'verify') return verifyBackup(files, command);
   if (command.kind === 'list')
     return {

@@ -62,15 +62,19 @@ async function chooseBackup(context: Context, database: string, options: Options
   const time = text(options, 'time');
   const backups = await listAll(context.client, objectPath('backups', context.namespace));
   const source = await findDatabase(context, database);
-  const chosen = (options['as'] === undefined ? selectBackup : selectSnapshot)(
-    backups.map(({ metadata, status = {} }) => ({ name: metadata.name, status })),
-    {
-      database,
-      uid: source?.metadata.uid,
-      backup: text(options, 'backup'),
-      time: time === undefined ? undefined : Date.parse(time),
-    },
+  const candidates = backups.map(({ metadata, status = {} }): Candidate => ({ name: metadata.name, status }));
+  // The server looks for the files of a Missing backup again.
+  const missing = candidates.find(
+    ({ name, status }) =>
+      name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
   );
+  if (missing !== undefined) return missing;
+  const chosen = (options['as'] === undefined ? selectBackup : selectSnapshot)(candidates, {
+    database,
+    uid: source?.metadata.uid,
+    backup: text(options, 'backup'),
+    time: time === undefined ? undefined : Date.parse(time),
+  });
   if (chosen.ok) return chosen.value;
   const wait =
     options['backup'] === undefined

@@ -107,6 +107,24 @@ const storageStatus = z.strictObject({
   ...commonStatus,
   lastChecked: timestampText().optional().describe('Time of the last access check.'),
   backups: z.int().optional().describe('Number of known backups in this storage.'),
+  identity: z
+    .strictObject({
+      marker: z.string().describe('Name of the marker file at the top of the storage.'),
+      location: z.string().describe('URL or path of the storage that has this marker.'),
+      confirmed: z
+        .boolean()
+        .describe(
+          'False while the storage is new, and the marker may still move to the directory that most hosts share.',
+        ),
+    })
+    .optional()
+    .describe('Identifies the storage. A host that does not see the marker file does not use the storage.'),
+  hostsWithoutMarker: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'Hosts that did not see the marker file at the last check, usually because the storage is not mounted.',
+    ),
   missing: z
     .array(z.string())
     .optional()

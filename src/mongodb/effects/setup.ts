@@ -155,7 +155,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   );
   const stopAgents = agents.onChange((change) => {
     if (change.kind === 'host') returning.heard(change.host);
-    if (change.kind === 'host') backups.hostChanged();
+    if (change.kind === 'host') backups.hostChanged(change.host);
     for (const uid of clustersOf(change, places)) engine.wake('MongoDB', uid);
   });
   return {

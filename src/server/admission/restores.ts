@@ -22,6 +22,7 @@ import { PREPARING } from '../../mongodb/plan/restore/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listAll } from './backups.ts';
+import { recheckedBackup } from './missingBackups.ts';
 import { sceneOf } from './operationDocuments.ts';
 
 type Spec = Restore['spec'];
@@ -43,12 +44,12 @@ export async function newRestoreProblems(
 }
 
 export async function requestOf(
-  { store }: ApiDeps,
+  deps: ApiDeps,
   { namespace, name }: Omit<ObjectKey, 'kind'>,
   spec: Spec,
 ): Promise<RestoreRequest> {
-  const backup = await store.get(backupKeyOf(namespace, spec));
-  const storage = backup && (await store.get(storageKeyOf(backup)));
+  const backup = await recheckedBackup(deps, backupKeyOf(namespace, spec));
+  const storage = backup && (await deps.store.get(storageKeyOf(backup)));
   return restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage);
 }
 

@@ -6,18 +6,19 @@ import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { API_VERSION } from '../../model/index.ts';
-import { textAt } from '../../model/paths.ts';
-import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
+import { backupStatusOf, storageNamesOf } from '../../mongodb/effects/backup/objects.ts';
+import { storageHosts } from '../../mongodb/effects/backup/storageHosts.ts';
 import {
-  dedicatedHostsOf,
   folderOf,
+  identityOf,
   Storages,
   storageSpecOf,
   succeeded,
+  withoutMarker,
 } from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
 import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
-import { type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
+import { type PbmStorage, type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -82,17 +83,32 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
 
 export async function listStorage(
   { store, secrets, agents }: ApiDeps,
-  { metadata }: StoredObject,
+  object: StoredObject,
 ): Promise<readonly StoredBackups[]> {
+  const { metadata } = object;
   const { namespace, name } = metadata;
   const storages = new Storages(store, new UserSecrets(secrets), agents, LOCAL_ACCESS);
   const storage = await storages.resolve(namespace, name, '');
-  const hosts = (await backupsOn(store, metadata)).flatMap(
-    (backup) => backupStatusOf(backup).source?.hosts ?? [],
-  );
   const { items } = await store.list({ kind: 'MongoDB', namespace });
-  hosts.push(...dedicatedHostsOf(items.filter((one) => textAt(one, 'spec', 'backup', 'storage') === name)));
-  return succeeded(await storages.run({ kind: 'list', storage }, [...new Set(hosts)], LIST_LIMIT)).found;
+  const databases = items.filter((database) => storageNamesOf(database).includes(name));
+  const hosts = storageHosts({ users: [...(await backupsOn(store, metadata)), ...databases] });
+  const list = async (folder: PbmStorage, through: readonly string[]): Promise<readonly StoredBackups[]> =>
+    succeeded(await storages.run({ kind: 'list', storage: folder }, through, LIST_LIMIT)).found;
+  if (storage.type === 's3' || identityOf(object)?.confirmed) return list(storage, hosts);
+  // Nothing tells yet which hosts have the storage mounted, so the one that finds the most backups is believed.
+  const command = { kind: 'list', storage: withoutMarker(storage) } as const;
+  const all = new Set([
+    ...(await storages.hostsFor(command, hosts)),
+    ...(await storages.hostsFor(command, [])),
+  ]);
+  const listings = await Promise.allSettled([...all].map((host) => list(command.storage, [host])));
+  const count = (found: readonly StoredBackups[]): number => found.flatMap(({ backups }) => backups).length;
+  const [fullest] = listings
+    .flatMap((listing) => (listing.status === 'fulfilled' ? [listing.value] : []))
+    .sort((a, b) => count(b) - count(a));
+  const failed = listings.find((listing) => listing.status === 'rejected');
+  if (failed !== undefined && count(fullest ?? []) === 0) throw failed.reason;
+  return fullest ?? list(command.storage, hosts);
 }
 
 /** Call after the listing, so that a backup that finished meanwhile is known. */

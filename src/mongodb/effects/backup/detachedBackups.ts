@@ -15,7 +15,7 @@ import type { BackupStatus } from '../../plan/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
 import { backupSpecOf, backupStatusOf, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { hostsOfFolder } from './storageHosts.ts';
+import { storageHosts } from './storageHosts.ts';
 import { storageStatusOf, succeeded } from './storages.ts';
 
 const RETRY: Millis = 15 * SECOND;
@@ -94,7 +94,7 @@ async function deleteFiles(
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
   const { namespace } = backup.metadata;
   const users = backupIndex.usersOf({ namespace, name });
-  const hosts = hostsOfFolder([backup], users);
+  const hosts = storageHosts({ users, backups: [backup] });
   try {
     const storage = await storages.resolve(namespace, name, prefix);
     const others = users.filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === prefix);

@@ -20,7 +20,7 @@ import {
   sourceKeyOf,
   storageNamesOf,
 } from './objects.ts';
-import { storagePathsOf } from './storagePaths.ts';
+import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
 import { folderOf, type Storages, storageSpecOf, storageStatusOf } from './storages.ts';
 
 export interface BackupDeps {
@@ -78,6 +78,7 @@ export async function observeBackups(
       storages,
       caPem: [...new Set(cas)].sort().join('\n'),
       ...storagePathsOf(deps, state, own),
+      storageMarkers: storageMarkersOf(informer, state, own, desired.backup?.storage),
       unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
       hostsWithoutSnapshots: hosts.filter((host) => lacks(host, 'snapshots')).map(({ name }) => name),
       waitingTask:
@@ -128,6 +129,7 @@ async function observeStorage(
     missing = [],
     findings = [],
     unchecked = [],
+    hostsWithoutMarker = [],
   } = storageStatusOf(storage);
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
@@ -142,5 +144,6 @@ async function observeStorage(
     missing,
     findings,
     unchecked,
+    hostsWithoutMarker,
   };
 }

@@ -8,15 +8,17 @@ import { detachedBackups } from './detachedBackups.ts';
 import { backupStatusOf, databaseKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { backupActivity, StorageChecks } from './storageChecks.ts';
-import { keySecretsOf, passwordSecretOf, storageStatusOf } from './storages.ts';
+import { hostsOf, storageHosts } from './storageHosts.ts';
+import { identityOf, keySecretsOf, passwordSecretOf, storageStatusOf } from './storages.ts';
 
 export interface BackupEvents {
   secretChanged(name: string): void;
-  hostChanged(): void;
+  hostChanged(host: string): void;
 }
 
 export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): BackupEvents {
-  const { informer, backupIndex } = deps;
+  const { informer, backupIndex, agents } = deps;
+  const connected = new Set<string>();
   const storages = new Map<string, StoredObject>();
   const wake = (object: StoredObject | null): void => {
     if (object !== null) engine.wake(object.kind, object.metadata.uid);
@@ -42,7 +44,9 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (needsReconcile(change)) wake(informer.get(databaseKeyOf(backup)));
     if (change.before === null)
       recheck(
-        (storage) => storage.metadata.namespace === namespace && storageStatusOf(storage).phase !== 'Ready',
+        (storage) =>
+          storage.metadata.namespace === namespace &&
+          (storageStatusOf(storage).phase !== 'Ready' || !identityOf(storage)?.confirmed),
       );
     if (
       isUnfinished(status) ||
@@ -62,7 +66,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (object?.kind === 'Restore' && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
     if (object?.kind === 'MongoDB')
       for (const name of storageNamesOf(object))
-        if (backupActivity(change.before) !== backupActivity(change.after))
+        if (useOf(change.before) !== useOf(change.after))
           wake(informer.get({ kind: 'BackupStorage', namespace: object.metadata.namespace, name }));
     if (object?.kind === 'MongoDB' && change.after === null)
       backupIndex.backupsNaming(object.metadata).forEach(wake);
@@ -72,6 +76,22 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
       recheck((storage) =>
         [...keySecretsOf(storage), passwordSecretOf(storage)].some((secret) => secret?.startsWith(name)),
       ),
-    hostChanged: () => recheck((storage) => storageStatusOf(storage).phase === 'Pending'),
+    hostChanged: (host) => {
+      const isConnected = agents.host(host)?.connected === true;
+      // An agent that connects may have been upgraded, or its host may have gained or lost a mount.
+      const arrived = isConnected && !connected.has(host);
+      if (isConnected) connected.add(host);
+      else connected.delete(host);
+      recheck((storage) => {
+        const { phase } = storageStatusOf(storage);
+        if (!arrived) return phase === 'Pending';
+        return (
+          phase !== 'Ready' || storageHosts({ users: backupIndex.usersOf(storage.metadata) }).includes(host)
+        );
+      });
+    },
   };
 }
+
+const useOf = (database: StoredObject | null): string =>
+  `${backupActivity(database)} ${database === null ? '' : hostsOf(database).join()}`;

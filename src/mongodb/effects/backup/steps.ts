@@ -12,6 +12,7 @@ import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command } from '../steps/commands.ts';
 import { done, type EffectTable, type Work } from '../steps/work.ts';
 import { backupStatusOf, hasSnapshots, isBackupOf } from './objects.ts';
+import { storageHosts } from './storageHosts.ts';
 import { succeeded, usableOn } from './storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
@@ -32,7 +33,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
 
 async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
   const { state, credentials } = work;
-  const { rotation, caPem, storagePaths } = backupState(state);
+  const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
   return {
     version,
@@ -42,6 +43,7 @@ async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<
     ...(nextLogin === null ? {} : { nextLogin }),
     ...(caPem === '' ? {} : { storageCaPem: caPem }),
     ...(storagePaths && { storagePaths }),
+    ...(storageMarkers.length > 0 && { storageMarkers }),
   };
 }
 
@@ -126,7 +128,7 @@ async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'
   )
     return done({});
   const key = { kind: 'Backup', namespace, name: found.name };
-  const hosts = state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])));
+  const hosts = storageHosts({ state });
   const object = {
     ...key,
     spec: { ...found.spec, mongodbResourceRef: { name } },
@@ -155,9 +157,8 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
   const { storages, desired, state, object, backupIndex } = work;
   try {
     const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
-    const hosts = state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])));
     const snapshots = hasSnapshots(backupsInFolder(work, name)) && { snapshots: {} };
-    succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, hosts));
+    succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, storageHosts({ state })));
   } catch (failure) {
     const { code, message } = asBelayError(failure);
     // A BackupStorage can only be deleted when it holds no backups.

@@ -7,14 +7,24 @@ import type { Reconciler } from '../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import type { StoredBackups } from '../../../protocol/pbm.ts';
-import { timeOf, timeText, wasCompleted } from '../../plan/backup/catalog.ts';
+import { lacks, supports } from '../../../protocol/features.ts';
+import type { PbmStorage, StorageResult, StoredBackups } from '../../../protocol/pbm.ts';
+import { isUnfinished, timeOf, timeText, wasCompleted } from '../../plan/backup/catalog.ts';
+import { NOT_MOUNTED, notMountedText } from '../../plan/backup/mounts.ts';
 import { rangeAfter } from '../../plan/backup/ranges.ts';
 import type { StorageFinding } from '../../plan/backup/types.ts';
 import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { hostsOf, hostsOfFolder } from './storageHosts.ts';
-import { passwordSecretOf, storageStatusOf, succeeded } from './storages.ts';
+import { storageHosts } from './storageHosts.ts';
+import { type Survey, surveyStorage } from './storageIdentity.ts';
+import {
+  identityOf,
+  markerFileOf,
+  passwordSecretOf,
+  storageStatusOf,
+  succeeded,
+  withoutMarker,
+} from './storages.ts';
 
 const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
@@ -34,13 +44,24 @@ export class StorageChecks implements Reconciler {
   readonly #deps: ReconcilerDeps;
   /** By storage uid and folder, so that one database's backup does not cause all folders to be listed. */
   readonly #listings = new Map<string, ReadonlyMap<string, Listing>>();
+  /** By storage uid. */
+  readonly #surveys = new Map<
+    string,
+    { readonly inputs: string; readonly at: Millis; readonly survey: Survey }
+  >();
 
   constructor(deps: ReconcilerDeps) {
     this.#deps = deps;
   }
 
   drop(belongs: (uid: string) => boolean): void {
-    for (const uid of this.#listings.keys()) if (belongs(uid)) this.#listings.delete(uid);
+    for (const uid of [...this.#listings.keys(), ...this.#surveys.keys()])
+      if (belongs(uid)) this.#forget(uid);
+  }
+
+  #forget(uid: string): void {
+    this.#listings.delete(uid);
+    this.#surveys.delete(uid);
   }
 
   async reconcile(uid: string): Promise<Millis | null> {
@@ -48,19 +69,27 @@ export class StorageChecks implements Reconciler {
     const object = informer.byUid(uid);
     const fence = fenceOf(uid);
     if (object === null || fence === null) {
-      this.#listings.delete(uid);
+      this.#forget(uid);
       return null;
     }
     const { namespace, name, generation } = object.metadata;
     const now = clock.now();
-    const users = backupIndex.usersOf(object.metadata);
+    // A database can send a single backup to a storage that its spec does not name.
+    const users = backupIndex
+      .usersOf(object.metadata)
+      .flatMap((user) =>
+        user.kind === 'Backup' && isUnfinished(backupStatusOf(user))
+          ? [user, informer.get(databaseKeyOf(user)) ?? user]
+          : user,
+      );
     const backups = users.filter(
       (user) =>
         user.kind === 'Backup' &&
         user.metadata.deletionTimestamp === null &&
         wasCompleted(backupStatusOf(user)),
     );
-    let { missing = [], findings = [] } = storageStatusOf(object);
+    let { missing = [], findings = [], hostsWithoutMarker = [] } = storageStatusOf(object);
+    let identity = identityOf(object);
     let unchecked: readonly string[] = [];
     let ready = {
       type: 'Ready',
@@ -69,20 +98,27 @@ export class StorageChecks implements Reconciler {
       message: 'a test file was written, read and deleted',
     };
     try {
-      succeeded(
-        await storages.run(
-          { kind: 'check', storage: await storages.resolve(namespace, name, '') },
-          hostsOf(users),
-        ),
+      const survey = await this.#survey(object, users, backups, now);
+      identity = survey.identity;
+      // The earlier hosts of a database no longer need the storage.
+      const current = storageHosts({ users: users.filter(({ kind }) => kind === 'MongoDB') });
+      hostsWithoutMarker = survey.lacking.filter(
+        (host) => survey.seeing.length === 0 || current.includes(host),
       );
-      const listings = await this.#list(object, backups, now);
+      const marker = markerFileOf(object, identity);
+      const resolve = async (folder: string): Promise<PbmStorage> => {
+        const storage = await storages.resolve(namespace, name, folder);
+        return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
+      };
+      succeeded(await storages.run({ kind: 'check', storage: await resolve('') }, storageHosts({ users })));
+      const listings = await this.#list(object, backups, resolve, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
       unchecked = listings.flatMap((listing) => listing.unchecked ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
       ready = { ...ready, status: 'False', reason: code, message };
-      this.#listings.delete(uid);
+      this.#forget(uid);
     }
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
     const status = {
@@ -91,11 +127,14 @@ export class StorageChecks implements Reconciler {
       message: ready.message,
       conditions: [ready],
       warnings: [
+        ...(hostsWithoutMarker.length === 0 || ready.reason === NOT_MOUNTED
+          ? []
+          : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
         ...(unchecked.length === 0
           ? []
           : [
-              `${unchecked.length} of its backups cannot be checked, because no host of their database is connected`,
+              `${unchecked.length} of its backups cannot be checked, because no host of their database is connected and sees the storage`,
             ]),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
@@ -105,6 +144,8 @@ export class StorageChecks implements Reconciler {
       ],
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
+      ...(identity && { identity }),
+      ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
       missing,
       findings,
       ...(unchecked.length > 0 && { unchecked }),
@@ -113,17 +154,46 @@ export class StorageChecks implements Reconciler {
       fence,
       status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
     });
-    return (
-      clock.now() + (ready.status === 'True' && unchecked.length === 0 ? CHECK_INTERVAL : RETRY_INTERVAL)
+    const settled = ready.status === 'True' && unchecked.length + hostsWithoutMarker.length === 0;
+    return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
+  }
+
+  /** Asks every host, unless they all saw the marker a moment ago. */
+  async #survey(
+    object: StoredObject,
+    users: readonly StoredObject[],
+    backups: readonly StoredObject[],
+    now: Millis,
+  ): Promise<Survey> {
+    const { storages, agents } = this.#deps;
+    const { namespace, name, uid, generation, annotations } = object.metadata;
+    const root = withoutMarker(await storages.resolve(namespace, name, ''));
+    const preferred = storageHosts({ users });
+    const hosts = (await storages.hostsFor({ kind: 'check', storage: root }, preferred)).filter((host) =>
+      supports(agents.host(host)?.facts, 'storageMarker'),
     );
+    const inputs = JSON.stringify([
+      generation,
+      annotations,
+      hosts,
+      backups.map(({ metadata }) => metadata.uid).at(0),
+      users.map(backupActivity).filter(Boolean),
+    ]);
+    const last = this.#surveys.get(uid);
+    if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
+    this.#surveys.delete(uid);
+    const survey = await surveyStorage(storages, { object, root, users, backups, hosts });
+    if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
+    return survey;
   }
 
   async #list(
     object: StoredObject,
     backups: readonly StoredObject[],
+    resolve: (folder: string) => Promise<PbmStorage>,
     now: Millis,
   ): Promise<readonly Listing[]> {
-    const { storages, backupIndex, informer } = this.#deps;
+    const { storages, backupIndex, informer, agents } = this.#deps;
     const { metadata } = object;
     const password = await storages.passwordRevision(object);
     const users = backupIndex.usersOf(metadata);
@@ -138,16 +208,27 @@ export class StorageChecks implements Reconciler {
       ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
-        const storage = await storages.resolve(metadata.namespace, metadata.name, folder);
+        const storage = await resolve(folder);
         const snapshots = hasSnapshots(expected) && {
           snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
         };
         const result = await storages
-          .run({ kind: 'list', storage, ...snapshots }, hostsOfFolder(expected, users), LIST_LIMIT)
+          .run(
+            { kind: 'list', storage, ...snapshots },
+            storageHosts({ users, backups: expected }),
+            LIST_LIMIT,
+          )
           .catch(nullIfNoHost);
-        const stored = result && succeeded(result).found.find(({ prefix }) => prefix === '');
+        const stored = folderIn(result);
+        // An older agent does not look for the marker, so an empty directory may only lack its mount.
+        const doubtful =
+          stored === undefined &&
+          'marker' in storage &&
+          lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
         listing =
-          stored === null ? notListed(object, expected) : { inputs, at: now, ...compare(expected, stored) };
+          stored === null || doubtful
+            ? notListed(object, expected)
+            : { inputs, at: now, ...compare(expected, stored) };
       }
       listings.set(folder, listing);
     }
@@ -168,6 +249,12 @@ export const backupActivity = (database: StoredObject | null): string =>
 function nullIfNoHost(failure: unknown): null {
   if (asBelayError(failure).code === 'AgentNotConnected') return null;
   throw failure;
+}
+
+/** Null if no host could list the folder, and undefined if it is empty. */
+function folderIn(result: StorageResult | null): StoredBackups | null | undefined {
+  if (result === null || (!result.ok && result.code === NOT_MOUNTED)) return null;
+  return succeeded(result).found.find(({ prefix }) => prefix === '');
 }
 
 /** A database whose hosts are all down keeps its last results, and does not stop the backups of the others. */

@@ -1,18 +1,27 @@
 /** Turns BackupStorage objects into what agents need, and reaches the storage through a host. */
 
 import path from 'node:path';
+import { commandLine } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
-import type { BackupStorage, MongoDBStatus } from '../../../model/index.ts';
+import type { BackupStorage } from '../../../model/index.ts';
 import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { CAPABILITIES } from '../../../model/platforms.ts';
+import type { HostFacts } from '../../../protocol/facts.ts';
 import { supports } from '../../../protocol/features.ts';
-import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
+import {
+  type PbmStorage,
+  type StorageCommand,
+  type StorageResult,
+  storageLocation,
+} from '../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
+import { NOT_MOUNTED } from '../../plan/backup/mounts.ts';
+import type { StorageIdentity } from '../../plan/backup/types.ts';
 import { isDeclaredLost } from '../lostHosts.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
@@ -72,11 +81,25 @@ export function passwordSecretOf(storage: StoredObject): string | null {
   return reference ? namedSecret(storage.metadata.namespace, reference.name, reference.key) : null;
 }
 
-/** A dedicated host gets a storage's credentials only if its database uses that storage. */
-export const dedicatedHostsOf = (users: readonly StoredObject[]): readonly string[] =>
-  users
-    .flatMap(({ kind, status }) => (kind === 'MongoDB' && (status as MongoDBStatus | null)?.members) || [])
-    .flatMap(({ role, hostName = '' }) => (role !== 'router' && isDedicatedHost(hostName) ? hostName : []));
+/** Absent until a host has written the marker, and again after the storage has moved. */
+export function identityOf(storage: StoredObject): StorageIdentity | undefined {
+  const { identity } = storageStatusOf(storage);
+  return identity?.location === storageLocation(folderOf(storageSpecOf(storage), '')) ? identity : undefined;
+}
+
+/** The path of the marker file of a filesystem storage. */
+export function markerFileOf(storage: StoredObject, identity = identityOf(storage)): string | undefined {
+  const spec = storageSpecOf(storage);
+  return spec.type === 'Filesystem' && identity ? path.posix.resolve(spec.path, identity.marker) : undefined;
+}
+
+/** For finding out what a host has at the storage's path. */
+export const withoutMarker = (storage: PbmStorage): PbmStorage =>
+  storage.type === 'filesystem' ? { type: 'filesystem', path: storage.path } : { ...storage };
+
+/** For when none of the hosts that were asked sees the marker file. */
+const noMarkerText = (hosts: readonly string[], file: string): string =>
+  `the marker file ${file} is missing on ${hosts.join(', ')}; check that the storage is mounted there. If it was emptied or replaced, run this on a host that has it mounted: ${commandLine('touch', file)}`;
 
 function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
   const text = 'no host that can reach the storage is connected';
@@ -99,6 +122,8 @@ export class Storages {
   readonly #local: LocalAccess | undefined;
   /** The resolved folders that `#local` serves. */
   readonly #reachable = new WeakSet<PbmStorage>();
+  /** For the resolved folders of a bucket, the hosts that reach another bucket at its address. */
+  readonly #withoutMarker = new WeakMap<PbmStorage, readonly string[]>();
 
   constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents, local?: LocalAccess) {
     this.#local = local;
@@ -107,16 +132,19 @@ export class Storages {
     this.#agents = agents;
   }
 
-  /** A folder of the named storage, with credentials. Throws StorageNotFound or SecretMissing. */
+  /** A folder of the named storage, with its credentials or its marker. Throws StorageNotFound or SecretMissing. */
   async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
     const object = await this.#object(namespace, name);
     const storage = folderOf(storageSpecOf(object), folder);
+    const marker = markerFileOf(object);
+    if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
     const [accessKeyId, secretAccessKey] = await Promise.all(
       keySecretsOf(object).map((secret) => this.#key(secret)),
     );
-    if (storage.type !== 's3' || !accessKeyId || !secretAccessKey) return storage;
-    const resolved = { ...storage, credentials: { accessKeyId, secretAccessKey } };
-    if (this.#local?.serves(object)) this.#reachable.add(resolved);
+    const credentials = accessKeyId && secretAccessKey && { accessKeyId, secretAccessKey };
+    const resolved = { ...storage, ...(credentials && { credentials }) };
+    if (credentials && this.#local?.serves(object)) this.#reachable.add(resolved);
+    this.#withoutMarker.set(resolved, storageStatusOf(object).hostsWithoutMarker ?? []);
     return resolved;
   }
 
@@ -165,31 +193,52 @@ export class Storages {
     return secret === null ? null : this.#secrets.fingerprint(secret);
   }
 
-  /** Runs a command on one host. Other hosts may not have a filesystem mounted, so they serve only when the preferred are deleted or lost. */
+  /**
+   * The connected hosts that can run a command, best first. `preferred` comes from `storageHosts`. Other hosts may not have a
+   * filesystem mounted, so they serve only when the preferred are deleted or lost.
+   */
+  async hostsFor(command: StorageCommand, preferred: readonly string[]): Promise<readonly string[]> {
+    const { storage, snapshots } = command;
+    const excluded = this.#withoutMarker.get(storage) ?? [];
+    const rank = (facts: HostFacts): number =>
+      Number(supports(facts, 'snapshots')) + Number(supports(facts, 'storageMarker'));
+    const usable = this.#agents
+      .hosts()
+      .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
+      .filter(
+        (facts) =>
+          (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
+      )
+      .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
+      .map(({ name }) => name);
+    const own = usable.filter((name) => preferred.includes(name));
+    if (own.length > 0 || (storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))))
+      return own;
+    return usable.filter((name) => !isDedicatedHost(name));
+  }
+
+  /** Runs a command on the first host that sees the storage's marker. `host` is absent if the control plane ran it. */
   async run(
     command: StorageCommand,
     preferred: readonly string[],
     timeoutMillis: Millis = STORAGE_LIMIT,
-  ): Promise<StorageResult> {
-    const usable = this.#agents
-      .hosts()
-      .filter(({ connected, facts }) => connected && supports(facts, 'backups'))
-      .filter(({ facts }) => supports(facts, 'snapshots') || command.snapshots === undefined)
-      .sort(
-        (a, b) =>
-          Number(supports(b.facts, 'snapshots')) - Number(supports(a.facts, 'snapshots')) ||
-          preferred.indexOf(a.facts.name) - preferred.indexOf(b.facts.name),
-      )
-      .map(({ facts }) => facts.name);
-    const host =
-      usable.find((name) => preferred.includes(name)) ??
-      (command.storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))
-        ? undefined
-        : usable.find((name) => !isDedicatedHost(name)));
-    if (host === undefined && this.#local !== undefined && this.#reachable.has(command.storage))
+  ): Promise<StorageResult & { readonly host?: string }> {
+    const { storage } = command;
+    const hosts = await this.hostsFor(command, preferred);
+    if (hosts.length === 0 && this.#local !== undefined && this.#reachable.has(storage))
       return this.#local.run(command, timeoutMillis);
-    if (host === undefined || this.#agents.storage === undefined)
+    for (const host of hosts) {
+      const result = await this.runOn(host, command, timeoutMillis);
+      if (result.ok || result.code !== NOT_MOUNTED) return { ...result, host };
+    }
+    if (hosts.length === 0 || storage.type !== 'filesystem')
       throw new BelayError('AgentNotConnected', noHostText(command, preferred), { retry: 'later' });
+    return { ok: false, code: NOT_MOUNTED, message: noMarkerText(hosts, storage.marker ?? '') };
+  }
+
+  async runOn(host: string, command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult> {
+    if (this.#agents.storage === undefined)
+      throw new BelayError('AgentNotConnected', noHostText(command, []), { retry: 'later' });
     return this.#agents.storage(host, command, { timeoutMillis });
   }
 

@@ -23,6 +23,7 @@ import type {
 } from '../../plan/restore/types.ts';
 import { workingRouter } from '../../plan/sharding/routers.ts';
 import { memberHost } from '../../plan/topology.ts';
+import { storageHosts } from '../backup/storageHosts.ts';
 import type { Effect } from '../effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command, commandAs, runAs } from '../steps/commands.ts';
@@ -231,7 +232,7 @@ async function checkFiles(
   source: RestoreSource,
   { time, namespaces, skipChecks = false }: Pick<ActiveRestore, 'time' | 'namespaces' | 'skipChecks'>,
 ): Promise<Extract<StorageResult, { ok: true }>> {
-  const hosts = work.state.members.flatMap(({ host, lost }) => (lost ? [] : (host ?? [])));
+  const hosts = storageHosts({ state: work.state });
   const unsupported = hosts.find((host) => lacks(work.agents.host(host)?.facts, 'backups'));
   if (unsupported !== undefined)
     throw new BelayError(
@@ -252,7 +253,10 @@ async function checkFiles(
   );
   if (!result.ok && result.pending) throw new BelayError('CheckInProgress', result.message);
   if (!result.ok)
-    throw new BelayError(result.code === 'StorageUnavailable' ? result.code : NOT_RESTORABLE, result.message);
+    throw new BelayError(
+      ['StorageUnavailable', 'StorageNotMounted'].includes(result.code) ? result.code : NOT_RESTORABLE,
+      result.message,
+    );
   return result;
 }
 

@@ -3,7 +3,8 @@
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
 import { manual, type Remedy } from '../../../model/remedy.ts';
-import { goodBackups, storedBackups, timeOf } from '../backup/catalog.ts';
+import { backupsOf, goodBackups, storedBackups, timeOf } from '../backup/catalog.ts';
+import { NOT_MOUNTED } from '../backup/mounts.ts';
 import { rangeEndOf } from '../backup/ranges.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import { isHealthy, type MemberView, primaryOf } from '../interpret.ts';
@@ -136,6 +137,23 @@ function restoreCaveat({ state }: PlannerInput, { time }: RestorePoint): string 
     : ` (this backup predates the restore or undo of ${formatMoment(at)} and may hold the data that it replaced; if so, choose an earlier backup or time)`;
 }
 
+/** A restore needs its storage. Without a usable backup, the files of a Missing one may yet come back. */
+function storageRecovery(input: PlannerInput, withoutBackup: boolean): readonly Remedy[] {
+  const missing = backupsOf(input).findLast(({ status }) => withoutBackup && status.state === 'Missing');
+  return [
+    ...[...(input.observed.backup?.storages ?? [])].flatMap(([name, { problem }]) =>
+      problem?.reason === NOT_MOUNTED ? manual(`BackupStorage ${name}: ${problem.message}`) : [],
+    ),
+    ...(missing === undefined
+      ? []
+      : [
+          manual(
+            `check the storage at ${missing.status.destination}; if the files of backup ${missing.name} are there, restore it`,
+          ),
+        ]),
+  ];
+}
+
 export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   const { active, ended = [], hold } = input.state.restore ?? {};
   // A restore with an outcome only cleans up, which may need the next restore.
@@ -143,8 +161,10 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   const open = input.observed.restores?.find(({ uid }) => over.every((restore) => restore.uid !== uid));
   if (open !== undefined) return [manual(`wait for restore ${open.name}`)];
   const point = restorePoint(input);
+  const mounts = storageRecovery(input, point === undefined);
   if (point === undefined)
     return [
+      ...mounts,
       manual('restore a backup of another database, or one imported from its storage'),
       {
         action: 'DeleteDatabase',
@@ -162,6 +182,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
     ];
   const time = formatMoment(point.time);
   return [
+    ...mounts,
     ...(hold?.namespaces.length ? [manual(`restore only ${hold.namespaces.join(', ')} again`)] : []),
     {
       action: 'RestoreBackup',

@@ -118,7 +118,19 @@ export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
 export const mainBackups = (input: PlannerInput): readonly BackupRequest[] =>
   storedBackups(input).filter(({ status }) => status.storage === input.desired.backup?.storage);
 
-export function hasBase(input: PlannerInput): boolean {
-  const { base } = backupState(input.state);
-  return base !== null && mainBackups(input).some(({ status }) => timeOf(status.startedAt) >= base.since);
+/** A storage check has looked for the backup's files since it ended. */
+export function wasChecked(input: PlannerInput, { uid, status }: BackupRequest): boolean {
+  const storage = storageOf(input, status.storage);
+  if (storage?.unchecked?.includes(uid)) return false;
+  return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
 }
+
+/** The backups that the saved oplog can continue. */
+export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
+  const { base } = backupState(input.state);
+  return base === null
+    ? []
+    : mainBackups(input).filter(({ status }) => timeOf(status.startedAt) >= base.since);
+}
+
+export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;

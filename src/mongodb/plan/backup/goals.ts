@@ -1,11 +1,13 @@
 /** Which members run pbm-agent, and with which credentials. */
 import { hash } from '../../../base/rng.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { PbmInventory } from '../../../protocol/pbm.ts';
 import { stable } from '../configInputs.ts';
 import { type MemberView, primaryOf } from '../interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
 import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm, stopsPbmAgents } from '../restore/state.ts';
 import { pendingOf } from '../state.ts';
+import { mountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupStep, Obstacle } from './types.ts';
@@ -17,9 +19,9 @@ const shouldRun = (input: PlannerInput): boolean =>
   !stopsPbmAgents(input.state) &&
   (policyOf(input) !== undefined || restoreOwnsPbm(input.state));
 
-function goalHash(input: PlannerInput): number {
+function goalHash(input: PlannerInput, { facts }: MemberView): number {
   if (!shouldRun(input)) return 0;
-  const { rotation, caPem, storagePaths } = backupState(input.state);
+  const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(input.state);
   return hash(
     stable([
       rotation,
@@ -27,6 +29,8 @@ function goalHash(input: PlannerInput): number {
       recoveryLogin(input.state),
       leavesMongodToPbm(input.state),
       ...(storagePaths ? [storagePaths] : []),
+      // An older agent may drop them from its goal, so it gets the goal again after its upgrade.
+      ...(supports(facts, 'storageMarker') ? storageMarkers : []),
     ]),
   );
 }
@@ -50,8 +54,9 @@ function pbmMembers(input: PlannerInput): readonly MemberView[] {
 
 /** The goals that are not on their agents' disks. */
 export function goalSteps(input: PlannerInput): readonly GoalStep[] {
-  const wanted = goalHash(input);
-  return pbmMembers(input).flatMap(({ member, facts }): GoalStep[] => {
+  return pbmMembers(input).flatMap((view): GoalStep[] => {
+    const { member, facts } = view;
+    const wanted = goalHash(input, view);
     const sent = backupState(input.state).goals[member.name];
     const onDisk = facts?.pbm?.goalVersion ?? 0;
     const version =
@@ -71,12 +76,19 @@ export const planPbmGoals: Planner = (input) => {
   return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits], false);
 };
 
-export function hasAcknowledged(input: PlannerInput, { member, facts }: MemberView): boolean {
+/** Its agent keeps pbm-agent stopped, because the host does not see the storage that PBM is configured for. */
+const lacksPbmStorage = ({ state }: PlannerInput, { facts }: MemberView): boolean =>
+  backupState(state).storageMarkers?.some(
+    ({ path, main }) => main && facts?.pbm?.unmounted?.includes(path),
+  ) === true;
+
+export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean {
+  const { member, facts } = view;
   const sent = backupState(input.state).goals[member.name];
   return (
-    sent?.hash === goalHash(input) &&
+    sent?.hash === goalHash(input, view) &&
     facts?.pbm?.acknowledged === sent.version &&
-    facts.pbm.agent === (shouldRun(input) ? 'running' : 'stopped')
+    facts.pbm.agent === (shouldRun(input) && !lacksPbmStorage(input, view) ? 'running' : 'stopped')
   );
 }
 
@@ -101,6 +113,12 @@ export function agentObstacle(input: PlannerInput): Obstacle | null {
   for (const { name } of sets) {
     const primary = primaryOf(input.all.filter(({ member }) => member.replicaSet === name));
     if (primary === null) return { reason: 'NoPrimary', message: `no primary of ${name} is known` };
+    const unmounted = mountObstacle(input, policyOf(input)?.storage ?? '', [primary]);
+    if (unmounted !== null)
+      return {
+        ...unmounted,
+        message: `${unmounted.message}; backups wait, because ${primary.member.name} there is the primary`,
+      };
     if (hasAcknowledged(input, primary)) continue;
     const { member, facts } = primary;
     if (input.observed.backup?.unsupportedHosts.includes(member.host ?? ''))

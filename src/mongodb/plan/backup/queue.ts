@@ -12,6 +12,7 @@ import { definitionOf, disruptionsOf } from '../steps.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle } from './goals.ts';
+import { pbmMountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
 import { isSnapshot, snapshotWait } from './snapshots.ts';
 import { backupState } from './state.ts';
@@ -97,5 +98,8 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
   const obstacle = databaseObstacle(input) ?? configObstacle(input, storage);
-  return obstacle?.message ?? (isSnapshot(backup) ? snapshotWait(input, storage) : null);
+  return (
+    obstacle?.message ??
+    (isSnapshot(backup) ? snapshotWait(input, storage) : (pbmMountObstacle(input, storage)?.message ?? null))
+  );
 }

@@ -2,7 +2,7 @@
 import { DAY, HOUR, type Millis } from '../../../base/units.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
-import { hasBase, mainBackups, timeOf } from './catalog.ts';
+import { baseBackups, hasBase } from './catalog.ts';
 import { rangeEndOf } from './ranges.ts';
 import { backupState, withBackup } from './state.ts';
 
@@ -12,8 +12,7 @@ const MAX_DELAY: Millis = DAY;
 /** Why the oplog that is being saved continues no usable backup; null if it does. */
 export function renewalReason(input: PlannerInput): string | null {
   if (input.desired.backup?.pitr !== true || !hasBase(input)) return null;
-  const since = backupState(input.state).base?.since ?? 0;
-  const bases = mainBackups(input).filter(({ status }) => timeOf(status.startedAt) >= since);
+  const bases = baseBackups(input);
   const usable = bases.findLast(({ status }) => status.problem === undefined);
   return (usable ? rangeEndOf(input, usable).rangeEndReason : bases.at(-1)?.status.problem?.message) ?? null;
 }

@@ -8,9 +8,9 @@ import {
   backupsOf,
   goodBackups,
   mainBackups,
-  storageOf,
   storedBackups,
   timeOf,
+  wasChecked,
 } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { rangeEndOf } from './ranges.ts';
@@ -65,11 +65,7 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
 function scheduleRuns(
   input: PlannerInput,
 ): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
-  const confirmed = goodBackups(input).filter(({ uid, status }) => {
-    const storage = storageOf(input, status.storage);
-    if (storage?.unchecked?.includes(uid)) return false;
-    return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
-  });
+  const confirmed = goodBackups(input).filter((backup) => wasChecked(input, backup));
   return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
     name,
     keep,

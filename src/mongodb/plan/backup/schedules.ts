@@ -7,7 +7,15 @@ import { hasEnded } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
 import { nextCronRun } from '../windows.ts';
-import { BASE_SCHEDULE, hasBase, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import {
+  BASE_SCHEDULE,
+  baseBackups,
+  hasBase,
+  storageNameOf,
+  storageOf,
+  unfinishedBackups,
+  wasChecked,
+} from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
@@ -71,6 +79,9 @@ export function updateBase(input: PlannerInput): State {
   const { base } = backupState(state);
   if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
   if (!hasBase(input)) return state;
+  // The storage check may yet find the backup missing, and then it was a failed attempt. The oplog continues from it meanwhile.
+  if (!baseBackups(input).some((backup) => wasChecked(input, backup)))
+    return desired.backup.pitr ? withBackup(state, { coveredRestore: restoredAt }) : state;
   const since = hasOplogGap(input) ? now : base.since;
   return withBackup(state, { base: { timeline, since, attempts: 0 }, coveredRestore: restoredAt });
 }

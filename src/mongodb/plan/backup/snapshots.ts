@@ -7,6 +7,7 @@ import type { PlannerInput } from '../planner.ts';
 import { fileLayoutOf } from '../restore/fileLayout.ts';
 import { componentOf } from '../topology.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
+import { mountObstacle } from './mounts.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
 
 /** A member that is only restarting is back within this time. */
@@ -73,14 +74,16 @@ function candidates(input: PlannerInput, storage: string): readonly MemberView[]
   );
 }
 
-const memberObstacle = (input: PlannerInput, view: MemberView): string | null =>
-  lockObstacle(input, view) ?? (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
+const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
+  lockObstacle(input, view) ??
+  mountObstacle(input, storage, [view])?.message ??
+  (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
 
 /** Why a snapshot cannot start now; null if it can. */
 export function snapshotWait(input: PlannerInput, storage: string): string | null {
   const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
   if (obstacle !== null) return obstacle.message;
-  const reasons = candidates(input, storage).map((view) => memberObstacle(input, view));
+  const reasons = candidates(input, storage).map((view) => memberObstacle(input, view, storage));
   return reasons.includes(null)
     ? null
     : `no member can be locked (${reasons.join('; ')}); a logical backup needs no lock`;
@@ -93,7 +96,7 @@ const snapshotName = (uid: string, now: Millis): string =>
 export function snapshotTask(input: PlannerInput, backup: BackupRequest): Pick<BackupTask, 'snapshot'> {
   const { desired, state, all } = input;
   const storage = storageNameOf(input, backup);
-  const view = candidates(input, storage).find((one) => memberObstacle(input, one) === null);
+  const view = candidates(input, storage).find((one) => memberObstacle(input, one, storage) === null);
   if (!isSnapshot(backup) || view === undefined) return {};
   const last = storedBackups(input).findLast((one) => isSnapshot(one) && one.status.storage === storage);
   const component = state.replicaSets[0] && componentOf(desired, state.replicaSets[0]);

@@ -20,6 +20,7 @@ import {
 import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
 import { inventoryOf } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
+import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
 import { activeBackup, deletionTask } from './plan.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
@@ -131,7 +132,9 @@ export function backupCondition(
 ): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
   const type = 'BackupReady';
   const obstacle =
+    unreachableStorage(input) ??
     databaseObstacle(input) ??
+    mountObstacles(input)[0] ??
     policyObstacle(input) ??
     lastBackupObstacle(input) ??
     pitrObstacle(input) ??
@@ -154,6 +157,12 @@ export function backupCondition(
       ? 'no backup has been taken yet'
       : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
   return { type, status: 'True', reason: 'Configured', message };
+}
+
+/** No host sees the main storage. Its own status says what to do if it was replaced. */
+function unreachableStorage(input: PlannerInput): Obstacle | null {
+  const obstacle = input.desired.backup && storageObstacle(input, input.desired.backup.storage);
+  return obstacle?.reason === NOT_MOUNTED ? obstacle : null;
 }
 
 export function backupWarnings(input: PlannerInput): readonly string[] {

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../model/index.ts';
-import type { PbmBackup, PbmJob } from '../../../protocol/pbm.ts';
+import type { PbmBackup, PbmJob, StorageMarker } from '../../../protocol/pbm.ts';
 import type { SnapshotSource } from '../../../protocol/snapshot.ts';
 import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
 import type { DataStep } from '../restore/types.ts';
@@ -8,6 +8,8 @@ import type { DataStep } from '../restore/types.ts';
 export type BackupStatus = NonNullable<Backup['status']>;
 
 export type StorageFinding = NonNullable<NonNullable<BackupStorage['status']>['findings']>[number];
+
+export type StorageIdentity = NonNullable<NonNullable<BackupStorage['status']>['identity']>;
 
 export interface DesiredBackup extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression'> {
   readonly pitr: boolean;
@@ -44,6 +46,7 @@ export interface ObservedStorage {
   readonly findings?: readonly StorageFinding[];
   /** Uids of the Backups that the last check skipped. */
   readonly unchecked?: readonly string[];
+  readonly hostsWithoutMarker?: readonly string[];
 }
 
 export interface Obstacle {
@@ -59,6 +62,7 @@ export interface ObservedBackups {
   readonly caPem: string;
   /** As in `PbmGoal`. */
   readonly storagePaths?: readonly string[];
+  readonly storageMarkers?: readonly StorageMarker[];
   /** Hosts whose agents cannot run PBM. */
   readonly unsupportedHosts: readonly string[];
   readonly hostsWithoutSnapshots?: readonly string[];
@@ -149,7 +153,8 @@ export interface BackupState {
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
   readonly caPem: string;
   readonly storagePaths?: readonly string[];
-  /** The active restore, during which `caPem` and `storagePaths` stay fixed. */
+  readonly storageMarkers?: readonly StorageMarker[];
+  /** The active restore, during which `caPem`, `storagePaths` and `storageMarkers` stay fixed. */
   readonly restoreUid: string | null;
   /** A restore has taken over PBM. */
   readonly restoring: boolean;

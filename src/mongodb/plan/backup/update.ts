@@ -66,8 +66,10 @@ function updateGoalInputs({ state, observed, now }: PlannerInput): State {
   const restoreUid = state.restore?.active?.uid ?? null;
   const reading = restoreUid === null ? leavesMongodToPbm(state) : restoreUid === before.restoreUid;
   const storagePaths = reading ? undefined : observed.backup?.storagePaths;
+  const storageMarkers = reading ? undefined : observed.backup?.storageMarkers;
   return withBackup(state, {
     rotation,
+    ...(storageMarkers && (storageMarkers.length > 0 || before.storageMarkers) && { storageMarkers }),
     ...(storagePaths && { storagePaths }),
     restoreUid,
     restoring,

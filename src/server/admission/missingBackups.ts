@@ -1,0 +1,38 @@
+/** Checks the storage of a Missing backup again when a restore asks for it. */
+import { type Millis, SECOND } from '../../base/units.ts';
+import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
+import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
+import { timeOf, timeText } from '../../mongodb/plan/backup/catalog.ts';
+import type { ApiDeps } from '../deps.ts';
+
+/** Any change of a BackupStorage's annotations starts a check. */
+const CHECK_ANNOTATION = 'belay.dev/check-requested';
+/** Shorter than the timeouts of clients. A longer check continues, and a later request sees its result. */
+const CHECK_WAIT: Millis = 10 * SECOND;
+const POLL: Millis = 100;
+
+export async function recheckedBackup(
+  { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
+  key: ObjectKey,
+): Promise<StoredObject | null> {
+  const isMissing = (one: StoredObject | null): boolean =>
+    one !== null && backupStatusOf(one).state === 'Missing';
+  let backup = await store.get(key);
+  if (backup === null || !isMissing(backup)) return backup;
+  const { uid } = backup.metadata;
+  const storageKey = { ...key, kind: 'BackupStorage', name: backupStatusOf(backup).storage ?? '' };
+  const storage = await store.get(storageKey);
+  if (storage === null) return backup;
+  const requested = clock.now();
+  await store.update(storageKey, {
+    annotations: { ...storage.metadata.annotations, [CHECK_ANNOTATION]: timeText(requested) },
+  });
+  while (clock.now() < requested + CHECK_WAIT) {
+    await new Promise<void>((resolve) => clock.at(clock.now() + POLL, resolve));
+    const { lastChecked, missing = [] } = storageStatusOf((await store.get(storageKey)) ?? storage);
+    backup = await store.get(key);
+    if (!isMissing(backup) || (timeOf(lastChecked) >= requested && missing.includes(uid))) break;
+  }
+  return backup;
+}
