@@ -1,6 +1,6 @@
 /** Records the application data of a database, and compares two records. It shares no code with the product. */
 import { createHash } from 'node:crypto';
-import { BSON, type Db, type Document, type MongoClient } from 'mongodb';
+import { BSON, type Collection, type Document, type FindOptions, type MongoClient } from 'mongodb';
 
 /** One text for each property, such as `shop.orders documents`. */
 export type RecordedState = Readonly<Record<string, string>>;
@@ -16,7 +16,7 @@ const DEFAULTS: Document = {
 };
 
 /** The order of options has no meaning, and neither has an option with its default value. */
-const optionsText = (options: Document): string =>
+export const optionsText = (options: Document): string =>
   text(
     Object.entries(options)
       .filter(([name, value]) => DEFAULTS[name] !== value)
@@ -24,17 +24,27 @@ const optionsText = (options: Document): string =>
       .sort(),
   );
 
-async function documentsText(db: Db, name: string, ordered: boolean): Promise<string> {
-  const hashes = await db
-    .collection(name)
-    .find({}, { raw: true })
+/** A hash of each document's bytes. */
+export const documentHashes = (collection: Collection, options: FindOptions = {}): Promise<string[]> =>
+  collection
+    .find({}, { ...options, raw: true })
     .map((bytes) => digest(bytes as unknown as Uint8Array))
     .toArray();
+
+async function documentsText(
+  collection: Collection,
+  ordered: boolean,
+  omitted?: ReadonlySet<string>,
+): Promise<string> {
+  const hashes = (await documentHashes(collection)).filter((hash) => !omitted?.has(hash));
   return `${hashes.length} ${digest((ordered ? hashes : hashes.sort()).join())}`;
 }
 
-/** Documents are compared byte for byte, and those of capped collections in order. */
-export async function recordState(client: MongoClient): Promise<RecordedState> {
+/** Documents are compared byte for byte, and those of capped collections in order. `omitted` has hashes by namespace. */
+export async function recordData(
+  client: MongoClient,
+  omitted?: ReadonlyMap<string, ReadonlySet<string>>,
+): Promise<RecordedState> {
   const state: Record<string, string> = {};
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
   for (const { name: database } of databases.filter(
@@ -46,11 +56,21 @@ export async function recordState(client: MongoClient): Promise<RecordedState> {
       const namespace = `${database}.${name}`;
       state[`${namespace} options`] = `${type} ${optionsText(options)}`;
       if (type === 'view') continue;
-      state[`${namespace} documents`] = await documentsText(db, name, options['capped'] === true);
+      state[`${namespace} documents`] = await documentsText(
+        db.collection(name),
+        options['capped'] === true,
+        omitted?.get(namespace),
+      );
       for (const index of await db.collection(name).indexes())
         state[`${namespace} index ${index.name}`] = optionsText(index);
     }
   }
+  return state;
+}
+
+/** The application's data, users, roles and shard keys. `dump.ts` records the rest of a deployment. */
+export async function recordState(client: MongoClient): Promise<RecordedState> {
+  const state: Record<string, string> = { ...(await recordData(client)) };
   const admin = client.db('admin');
   for (const kind of ['users', 'roles'])
     for await (const account of admin.collection(`system.${kind}`).find({ db: { $ne: 'admin' } }))

@@ -1,0 +1,96 @@
+/** The only differences between two dumps that pass unannounced. A lost setting or document never belongs here. */
+
+/** How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`. */
+export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'undo';
+
+interface Allowed {
+  readonly reason: string;
+  readonly keys: RegExp;
+  /** It applies after these kinds only. Without it, the value changes in any running deployment. */
+  readonly after?: readonly RestoreKind[];
+  readonly when?: (expected: string | undefined, found: string | undefined) => boolean;
+}
+
+const isGone = (_: string | undefined, found: string | undefined): boolean => found === undefined;
+const bothExist = (expected: string | undefined, found: string | undefined): boolean =>
+  expected !== undefined && found !== undefined;
+const oneIsAbsent = (expected: string | undefined, found: string | undefined): boolean =>
+  !bothExist(expected, found);
+
+export const ALLOWED: readonly Allowed[] = [
+  {
+    reason: "PBM's own state, which describes the storage and its jobs",
+    keys: /^\w+ admin\.pbm[A-Z]\w* /,
+  },
+  {
+    reason: 'sessions and their retryable writes, which belong to connected clients',
+    keys: /^\w+ config\.(system\.sessions|transactions|image_collection) document /,
+  },
+  {
+    reason: 'logs, heartbeats and clocks of a sharded cluster',
+    keys: /^\w+ config\.(actionlog|changelog|mongos|vectorClock) document /,
+  },
+  {
+    reason: 'routing caches, which are filled on demand from the config servers',
+    keys: /^\w+ config\.cache\./,
+  },
+  {
+    reason: 'the server creates these collections on first use; their documents are compared',
+    keys: /^\w+ config\.(?!system\.sessions )\S+ (options|index _id_)$/,
+    when: oneIsAbsent,
+  },
+  {
+    reason: 'counts of elections and reconfigurations',
+    keys: /^\w+ replSetConfig (term|version)$/,
+  },
+  {
+    reason: 'when a setting was written or cached, as opposed to its value',
+    keys: /^(cluster (defaultRWConcern|parameter)|\w+ config\.(settings|clusterParameters|shards) document) .*\b(updateOpTime|updateWallClockTime|localUpdateWallClockTime|clusterParameterTime|topologyTime)$/,
+  },
+  {
+    reason: "Belay sets its users' passwords again, with a new salt; the tests log in with them",
+    keys: /^\w+ admin\.system\.users document admin\.(app|backup|clusterAdmin|clusterMonitor|databaseAdmin|userAdmin) credentials\.SCRAM-SHA-(1|256)\.(salt|serverKey|storedKey)$/,
+    after: ['same', 'clone', 'undo'],
+    when: bothExist,
+  },
+  {
+    reason: 'a replica set or cluster that was initiated again has new ids',
+    keys: /^\w+ (replSetConfig settings\.replicaSetId|(admin\.system\.version document shardIdentity|config\.version document 1) clusterId)$/,
+    after: ['logical', 'clone'],
+    when: bothExist,
+  },
+  {
+    reason: 'and new keys to sign its cluster time',
+    keys: /^\w+ admin\.system\.keys document /,
+    after: ['logical'],
+  },
+  {
+    reason: 'history that only change streams on the old oplog read',
+    keys: /^\w+ config\.(system\.preimages|placementHistory) document /,
+    after: ['logical'],
+  },
+  {
+    reason: 'counters with which shards wait for the replication of a migration or DDL command',
+    keys: /^\w+ admin\.system\.version document (_shardsvr\w+|migrationCoordinatorStats) count$/,
+    after: ['logical'],
+  },
+  {
+    reason:
+      'the sessions collection is sharded again; its key and indexes are compared, and a new session must be saved',
+    keys: /^cfg config\.(collections|chunks) document config\.system\.sessions .*\b(_id|uuid|lastmod|lastmodEpoch|timestamp|validAfter|onCurrentShardSince)$(?<!\._id)/,
+    after: ['logical'],
+    when: bothExist,
+  },
+  {
+    reason: "a restore deletes orphans at once; each shard's other documents are compared",
+    keys: /^(s\d+-\d+ orphans awaiting deletion|s\d+ config\.rangeDeletions document) /,
+    after: ['logical'],
+    when: isGone,
+  },
+  {
+    reason: 'a clone has its own ports and directories',
+    keys: /^\w+-\d+ option (config|net\.port|security\.keyFile|storage\.dbPath|systemLog\.path)$/,
+    after: ['clone'],
+    when: bothExist,
+  },
+];

@@ -1,0 +1,253 @@
+/** Restores, clones and undoes with the command line, and keeps what it told the user. */
+import { appendFileSync, rmSync } from 'node:fs';
+import { type Announced, type Comparison, unexplained } from '../comparison/compare.ts';
+import { withDeployment } from '../comparison/deployment.ts';
+import type { RecordedState } from '../comparison/state.ts';
+import { Database } from '../database.ts';
+import { killHost, startHost } from '../hosts.ts';
+import { untilRestore } from '../restores.ts';
+import { nextBackup } from '../snapshotRestores.ts';
+import { kill, type Stack } from '../stack.ts';
+import { dumpOf, type LongLived, type Method } from './database.ts';
+import { readQueue } from './history.ts';
+import { OPLOG } from './options.ts';
+
+export type Reports = Readonly<Record<string, string>>;
+
+/** The exit code of a plan that destroys data. */
+const DESTRUCTIVE = 10;
+
+async function resultOf(stack: Stack, name: string, reports: Reports = {}): Promise<Reports> {
+  const { state, message = '', warnings = [] } = await untilRestore(stack, name);
+  const all = { ...reports, result: [message, ...warnings.map((each) => JSON.stringify(each))].join('\n') };
+  appendFileSync(`${stack.dir}/reports.log`, `${name} ${state}\n${Object.values(all).join('\n')}\n\n`);
+  if (state !== 'Succeeded') throw new Error(`restore ${name} ${state}: ${message}`);
+  return all;
+}
+
+/** Plans and then runs `belay restore ARGS`. Throws unless it succeeds. */
+export async function runRestore(stack: Stack, name: string, ...args: readonly string[]): Promise<Reports> {
+  const { code, out, err } = await stack.belay(['restore', ...args, '--plan']);
+  if (code !== 0 && code !== DESTRUCTIVE)
+    throw new Error(`the plan of ${name} exited with ${code}:\n${out}${err}`);
+  await stack.run('restore', ...args, '--name', name, '--yes', '--no-wait');
+  return resultOf(stack, name, { plan: out + err });
+}
+
+/** Runs `belay restore clone`, passes the Ready clone to `work`, and deletes it. */
+async function withClone<T>(
+  source: Database,
+  name: string,
+  args: readonly string[],
+  work: (clone: Database, reports: Reports) => Promise<T>,
+): Promise<T> {
+  const { stack } = source;
+  await stack.run('restore', 'clone', source.name, name, ...args, '--no-wait');
+  try {
+    const uid = (await stack.object('mongodb', name))?.metadata.uid ?? '';
+    const reports = await resultOf(stack, `${name}-clone-${uid.slice(0, 8)}`);
+    const clone = new Database(stack, name, {});
+    await clone.ready();
+    return await work(clone, reports);
+  } finally {
+    await stack.run('delete', 'mongodb', name, '--yes');
+  }
+}
+
+/** Values that were set on the running members return to those of the spec. */
+export const RESET_TO_SPEC: readonly Announced[] = [
+  { keys: / oplog sizeMB$/, become: String(OPLOG.sizeMB), namedAs: /oplog ?size/i },
+  { keys: / oplog minRetentionHours$/, become: String(OPLOG.minRetentionHours), namedAs: /retention/i },
+  {
+    keys: / parameter transactionLifetimeLimitSeconds$/,
+    become: '60',
+    namedAs: /transactionLifetimeLimitSeconds/,
+  },
+];
+
+/** One member satisfies neither mode. */
+const WITH_ONE_MEMBER: readonly Announced[] = [
+  {
+    keys: / (defaultRWConcern|ReadWriteConcernDefaults) defaultWriteConcern\.w$/,
+    become: '"majority"',
+    namedAs: /default write concern/,
+  },
+  { keys: / replSetConfig settings\.getLastErrorModes\.multiDC\./, become: {}, namedAs: /multiDC/ },
+  { keys: / replSetConfig settings\.getLastErrorModes\.everyRack\./, become: {}, namedAs: /everyRack/ },
+  { keys: / replSetConfig settings\.getLastErrorModes$/, become: '{}', namedAs: /multiDC/ },
+];
+
+/** The dump without the keys that match. */
+export const without = (state: RecordedState, keys: RegExp): RecordedState =>
+  Object.fromEntries(Object.entries(state).filter(([key]) => !keys.test(key)));
+
+/** The settings that an existing database keeps, given its dump from before the restore. */
+export function keptSettings(method: Method, before: RecordedState): Announced[] {
+  const concerns = / (defaultRWConcern|ReadWriteConcernDefaults) default(Read|Write)Concern\./;
+  const balancer = /^cfg config\.settings document (balancer (mode|stopped)|automerge enabled)$/;
+  return [
+    {
+      keys: / replSetConfig settings\.catchUpTimeoutMillis$/,
+      become: before,
+      namedAs: /catchUpTimeoutMillis/,
+    },
+    { keys: balancer, become: before, namedAs: /balancer/ },
+    ...(method === 'logical' ? [{ keys: concerns, become: before, namedAs: /concern/i }] : []),
+  ];
+}
+
+/** Also checks that the application can log in. PBM stops the balancer while it takes the base backup that follows. */
+export async function dumpAfterRestore(
+  db: Database,
+  restore: string,
+  down?: readonly string[],
+): Promise<RecordedState> {
+  if (down === undefined) await db.ready();
+  if ((await db.members({ role: 'router' })).length > 0)
+    await nextBackup(db, Date.parse((await untilRestore(db.stack, restore)).finishedAt ?? '') - 1000);
+  await db.withClient((client) => client.db('shop').collection('customers').findOne());
+  return dumpOf(db, down);
+}
+
+/** Damages the database and runs `work`, which gets the labels of the members that stay down until it ends. */
+export type Outage = <T>(work: (down?: readonly string[]) => Promise<T>) => Promise<T>;
+
+/** Kills the agent and the mongod of the replica set's member with this index, and starts its host again afterwards. */
+export const memberDown =
+  (db: Database, index: number): Outage =>
+  async (work) => {
+    const name = `${db.name}-${index}`;
+    const { hostName = '' } = await db.member({ name });
+    await killHost(db.stack, hostName);
+    try {
+      await db.stack.until(
+        async () =>
+          (await db.member({ state: 'PRIMARY' })).name !== name && (await db.status()).phase !== 'Ready',
+        `${name} is down`,
+      );
+      return await work([`rs-${index}`]);
+    } finally {
+      await startHost(db.stack, hostName);
+    }
+  };
+
+/** Kills a member, such as `s1-0`, and deletes its data files. */
+export const volumeLost =
+  (db: Database, label: string): Outage =>
+  async (work) => {
+    const member = await db.member({ name: `${db.name}-${label}` });
+    const { parsed } = await db.commandOn(member, { getCmdLineOpts: 1 });
+    const pid = db.pidOf(member) as number;
+    kill(pid, 'SIGSTOP');
+    rmSync(parsed.storage.dbPath, { recursive: true });
+    kill(pid);
+    await db.stack.until(async () => (await db.status()).phase !== 'Ready', `${member.name} is down`);
+    return work();
+  };
+
+/** Runs `belay restore ARGS`, and compares the result with `expected`: during an outage, and with all members up. */
+async function compared(
+  db: Database,
+  name: string,
+  args: readonly string[],
+  expected: RecordedState,
+  comparison: Comparison,
+  outage?: Outage,
+): Promise<{ reports: Reports; differences: readonly string[] }> {
+  const differences: string[] = [];
+  const restore = async (down?: readonly string[]): Promise<Reports> => {
+    const reports = await runRestore(db.stack, name, ...args);
+    if (down === undefined) return reports;
+    const absent = new RegExp(`^(${down.join('|')}) `);
+    const actual = without(await dumpAfterRestore(db, name, down), absent);
+    const found = unexplained(without(expected, absent), actual, { reports, ...comparison });
+    differences.push(...found.filter((line) => !absent.test(line)).map((line) => `without ${down}: ${line}`));
+    return reports;
+  };
+  const reports = await (outage ? outage(restore) : restore());
+  differences.push(...unexplained(expected, await dumpAfterRestore(db, name), { reports, ...comparison }));
+  return { reports, differences };
+}
+
+export interface Restored {
+  readonly name: string;
+  readonly before: RecordedState;
+  readonly reports: Reports;
+  /** The differences that do not pass. */
+  readonly differences: readonly string[];
+}
+
+/** Restores the fixture's time in place, and compares the result with the source at that time. */
+export async function restoreToTime(fixture: LongLived, name: string, outage?: Outage): Promise<Restored> {
+  const { db, method, backup, time, atTime } = fixture;
+  const before = await dumpOf(db);
+  const args = ['create', db.name, '--backup', backup, '--time', time];
+  const announced = [...RESET_TO_SPEC, ...keptSettings(method, before)];
+  return {
+    name,
+    before,
+    ...(await compared(db, name, args, atTime, { kinds: [method, 'same'], announced }, outage)),
+  };
+}
+
+/** Undoes a restore, and returns the differences from the database before it. */
+export async function undo(
+  { db }: LongLived,
+  { name, before, reports }: Restored,
+  outage?: Outage,
+): Promise<readonly string[]> {
+  // A restart ends what was only set in memory, as the restore has said. The oplog's size is in the data files.
+  const announced = RESET_TO_SPEC.filter(({ keys }) => !keys.test(' oplog sizeMB'));
+  const comparison = { kinds: ['undo'], announced, reports } as const;
+  return (await compared(db, `undo-${name}`, ['undo', name], before, comparison, outage)).differences;
+}
+
+/** Clones the fixture's time, and returns the differences from the source at that time. */
+export async function cloneAtTime(
+  fixture: LongLived,
+  name: string,
+  members: number,
+): Promise<readonly string[]> {
+  const { db, method, backup, time, atTime } = fixture;
+  const args = ['--backup', backup, '--time', time, '--members', String(members)];
+  return withClone(db, name, args, async (clone, reports) => {
+    const actual = await dumpOf(clone);
+    const isSmaller = `rs-${members} oplog sizeMB` in atTime;
+    // The command decides how many members and routers there are.
+    const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
+    const announced = [...RESET_TO_SPEC, ...(isSmaller ? WITH_ONE_MEMBER : [])];
+    return unexplained(without(atTime, others), without(actual, others), {
+      kinds: [method, 'clone'],
+      announced,
+      reports,
+    });
+  });
+}
+
+/** Restores a logical backup without its later oplog. Returns the queue, and the other differences from the source. */
+export async function restoreBackup(
+  { db, backup, atBackup }: LongLived,
+  name: string,
+): Promise<{ counter: number; jobs: unknown[]; differences: readonly string[] }> {
+  const before = await dumpOf(db);
+  const reports = await runRestore(db.stack, name, 'create', db.name, '--backup', backup);
+  const queue = / data queue\.\w+ documents$/;
+  const differences = unexplained(
+    without(atBackup, queue),
+    without(await dumpAfterRestore(db, name), queue),
+    {
+      kinds: ['logical', 'same'],
+      announced: [...RESET_TO_SPEC, ...keptSettings('logical', before)],
+      reports,
+    },
+  );
+  return { ...(await withDeployment(db, readQueue)), differences };
+}
+
+/** Runs a drill, which must find the documents of the newest state. Returns its output, and how the source has changed. */
+export async function drill({ db }: LongLived): Promise<{ output: string; differences: readonly string[] }> {
+  const before = await dumpOf(db);
+  const query = ['--collection', 'shop.customers', '--min-count', '1200'];
+  const output = await db.stack.run('backup', 'drill', db.name, ...query);
+  return { output, differences: unexplained(before, await dumpOf(db), { kinds: [] }) };
+}
