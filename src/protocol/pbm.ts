@@ -150,6 +150,9 @@ export interface PbmRange {
   readonly endReason?: string;
 }
 
+/** The `endReason` of a range after which saving stopped. Only the control plane knows whether a restore stopped it. */
+export const OPLOG_NOT_SAVED = 'the oplog has a gap, in which it was not saved';
+
 /** The contents of PBM's control collections. */
 export interface PbmInventory {
   /** `storageLocation` of the main storage; null before the first config. */

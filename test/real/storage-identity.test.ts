@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { BackupStorage } from '../../src/model/index.ts';
-import { Backups, untilStatus } from '../support/backups.ts';
+import { Backups, documentOf, untilStatus } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { killHost } from '../support/hosts.ts';
 import { canMount, Mounts } from '../support/mounts.ts';
@@ -46,7 +46,7 @@ describe.runIf(canMount())('three members', () => {
 
   test('a new storage is the directory that most hosts share, and the other host is named', async () => {
     expect(await backups.condition('StorageNotMounted')).toContain('host db3 does not see the marker');
-    await backups.finished(await nextBackup(database));
+    expect(await backups.finished(await nextBackup(database))).toHaveProperty('snapshot');
     const status = await untilStorage(({ identity }) => identity?.confirmed === true);
     expect(status).toMatchObject({ phase: 'Ready', hostsWithoutMarker: ['db3'], missing: [] });
     expect(mounts.localFiles('db3')).toEqual([]);
@@ -61,11 +61,14 @@ describe.runIf(canMount())('three members', () => {
     mounts.lose(lost);
     expect(await backups.condition('StorageNotMounted')).toContain(`host ${lost} does not see`);
     expect((await backups.take('second', SNAPSHOT)).snapshot?.member).not.toBe(snapshot?.member);
-    await backups.take('dump');
+    expect((await backups.take('dump')).warnings).toEqual([
+      expect.stringContaining('encrypts only snapshots'),
+    ]);
     const pointInTime = await timeBetweenMarks(database, 'dump');
     expect(await backups.untilSummary(() => true)).toMatchObject({ restorable: [{}] });
     await restore(database, 'back', { backup: 'dump', pointInTime });
     expect(await contents(database)).toEqual({ 'shop.marks': [1] });
+    await backups.until('dump', ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
     expect(await untilStorage(() => true)).toMatchObject({ hostsWithoutMarker: [lost], missing: [] });
     expect(mounts.localFiles(lost)).toEqual([]);
   });
@@ -115,5 +118,21 @@ describe.runIf(canMount())('one member and a spare host without the mount', () =
     cpSync(away, mounts.path, { recursive: true });
     await stack.run(...restoreOnly);
     expect(await contents(database)).toEqual({ 'shop.orders': [1, 2] });
+  });
+
+  test('another BackupStorage on the path imports the backups, although its first host lacked the mount', async () => {
+    mounts.lose('db2');
+    await stack.apply(documentOf('BackupStorage', 'again', { type: 'Filesystem', path: mounts.path }));
+    const until = (reached: (status: StorageStatus) => boolean): Promise<StorageStatus> =>
+      untilStatus(stack, 'backupstorages', 'again', reached);
+    await until(({ identity }) => identity !== undefined);
+    await mounts.startHost('db3');
+    await stack.run('backup', 'import', 'again');
+    expect(await until((status) => status.identity?.confirmed === true)).toMatchObject({
+      phase: 'Ready',
+      missing: [],
+    });
+    expect((await until(() => true)).backups).toBeGreaterThan(2);
+    expect(readdirSync(mounts.path).filter((name) => name.startsWith('.belay-storage-'))).toHaveLength(2);
   });
 });

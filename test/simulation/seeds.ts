@@ -342,6 +342,7 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     showed: 'a certificate rotation waited for a new member that could not join until it ended',
   },
   { seed: 12_250_650, showed: 'two killed members are locked together for their restarts, which is safe' },
+  { seed: 920_198, kind: 'damaged', showed: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', showed: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', showed: 'a restore began on a lost host that still appeared connected' },
 ];

@@ -1,7 +1,7 @@
 /** Finds the periods of the saved oplog that no restore can cross. The record is kept beside the oplog, so each chunk is read once. */
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { PbmRange } from '../../protocol/pbm.ts';
+import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
@@ -15,7 +15,15 @@ const schema = z.object({
   /** By replica set: the end of the last chunk that was read, and its last entry. */
   checked: z.record(z.string(), z.object({ end: timestamp, ts: timestamp, term: timestamp })),
   /** A range ends at `from`. The next can begin with a backup that is consistent at `to` or later. */
-  breaks: z.array(z.object({ from: z.number(), to: z.number(), reason: z.string() })),
+  breaks: z.array(
+    z.object({
+      from: z.number(),
+      to: z.number(),
+      reason: z.string(),
+      /** The key of a chunk that was not there. */
+      missing: z.string().optional(),
+    }),
+  ),
   /** The keys and stored sizes of the latest chunks. */
   sizes: z.array(z.tuple([z.string(), z.number()])),
 });
@@ -23,13 +31,30 @@ export type OplogCheck = z.output<typeof schema>;
 type Break = OplogCheck['breaks'][number];
 
 export const UNCHECKED: OplogCheck = { checked: {}, breaks: [], sizes: [] };
-const GAP = 'the oplog has a gap, from a restore or from missing chunks';
+const CHUNKS_LOST = 'the oplog has a gap, because saved chunks are missing from the storage';
 /** The record is rewritten after every chunk, so it must stay small. */
 const SIZES_KEPT = 2_000;
 
-export const readOplogCheck = async (files: StorageFiles, directory = ''): Promise<OplogCheck> =>
-  (await readParsed(files, directory + OPLOG_CHECK_FILE, (data) => schema.parse(JSON.parse(String(data))))) ??
-  UNCHECKED;
+export async function readOplogCheck(files: StorageFiles, directory = ''): Promise<OplogCheck> {
+  const parse = (data: Buffer): OplogCheck => schema.parse(JSON.parse(String(data)));
+  const check = await readParsed(files, directory + OPLOG_CHECK_FILE, parse);
+  return withReturnedChunks(files, check ?? UNCHECKED, directory);
+}
+
+/** Removes the breaks of missing chunks that are back, up to the first that is not. */
+export async function withReturnedChunks(
+  files: StorageFiles,
+  check: OplogCheck,
+  directory = '',
+): Promise<OplogCheck> {
+  const returned = new Set<Break>();
+  for (const one of check.breaks) {
+    if (one.missing === undefined) continue;
+    if ((await files.size(directory + one.missing).catch(() => 0)) === 0) break;
+    returned.add(one);
+  }
+  return { ...check, breaks: check.breaks.filter((one) => !returned.has(one)) };
+}
 
 /** The chunks of a replica set must be passed in order. */
 export async function checkChunk(
@@ -42,7 +67,8 @@ export async function checkChunk(
   const previous = known ? BigInt(known.end) : start;
   const cursor = { ts: BigInt(known?.ts ?? 0), term: BigInt(known?.term ?? 0) };
   const whole = { from: timeOf(previous), to: timeOf(end) };
-  const found: Break[] = previous < start ? [{ from: timeOf(previous), to: timeOf(start), reason: GAP }] : [];
+  const found: Break[] =
+    previous < start ? [{ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED }] : [];
   let { sizes } = check;
   let unsupported: Break | undefined;
   let beforeElection = { time: whole.from, term: cursor.term };
@@ -62,9 +88,10 @@ export async function checkChunk(
     sizes = [...sizes.slice(1 - SIZES_KEPT), [chunk.key, size]];
   } catch (error) {
     if (!(error instanceof Discontinuity || error instanceof DamagedFile)) throw error;
-    // A new file may not be visible on this host yet. An old one may come back, and storage checks report it until then.
+    // A new file may not be visible on this host yet.
     if (!(error instanceof MissingFile)) found.push({ ...whole, reason: error.message });
     else if (Date.now() - whole.to < 5 * MINUTE) throw error;
+    else found.push({ ...whole, reason: CHUNKS_LOST, missing: chunk.key });
     cursor.ts = 0n;
   }
   return {
@@ -92,7 +119,13 @@ export function withChangedChunks(
 }
 
 /** Removes the breaks from the ranges. Every range that can no longer grow gets a reason. */
-export function splitRanges(ranges: readonly PbmRange[], { breaks }: OplogCheck): readonly PbmRange[] {
+export function splitRanges(
+  ranges: readonly PbmRange[],
+  { breaks, checked }: OplogCheck,
+): readonly PbmRange[] {
+  // A gap that was not there when the chunks were read has come about since.
+  const gapAfter = (time: number): string =>
+    Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : OPLOG_NOT_SAVED;
   const sorted = breaks.toSorted((a, b) => a.from - b.from);
   return ranges.flatMap(({ start, end }, index) => {
     const parts: PbmRange[] = [];
@@ -104,6 +137,6 @@ export function splitRanges(ranges: readonly PbmRange[], { breaks }: OplogCheck)
     }
     return next >= end && next > start
       ? parts
-      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: GAP }) }];
+      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: gapAfter(end) }) }];
   });
 }

@@ -8,14 +8,15 @@ import {
   type OplogCheck,
   readOplogCheck,
   splitRanges,
+  withReturnedChunks,
 } from '../oplog/breaks.ts';
-import { parseOplogFiles } from '../storage/layout.ts';
+import { type OplogFile, parseOplogFiles } from '../storage/layout.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 
 const PROMPT: Millis = SECOND;
 const RETRY: Millis = 15 * SECOND;
-/** New oplog is withheld this long at most. A backlog must not prevent a restore, which checks its own oplog anyway. */
+/** New oplog is withheld this long at most, unless it cannot be read. A backlog must not prevent a restore, which checks its own oplog anyway. */
 const WITHHOLD_LIMIT: Millis = MINUTE;
 
 /** For one storage location, and only while this member reports the inventory. */
@@ -27,6 +28,8 @@ export class RangeCheck {
   #check: OplogCheck | null = null;
   #checkedUntil: Millis | null = null;
   #behindSince: Millis | null = null;
+  /** After a failed scan, the time up to which the oplog is known to be in the storage. */
+  #stuckAt: Millis | null = null;
   #nextScan: Millis = 0;
   #writable = false;
 
@@ -51,7 +54,7 @@ export class RangeCheck {
     if (last.end !== this.#checkedUntil && Date.now() >= this.#nextScan)
       await Promise.race([this.#scan(first.start, last.end), sleep(PROMPT, undefined, { ref: false })]);
     const withheld = this.#behindSince !== null && Date.now() - this.#behindSince < WITHHOLD_LIMIT;
-    const limit = (withheld ? this.#checkedUntil : null) ?? last.end;
+    const limit = this.#stuckAt ?? (withheld ? this.#checkedUntil : null) ?? last.end;
     const shown = ranges
       .filter(({ start }) => start <= limit)
       .map(({ start, end }) => ({ start, end: Math.min(end, limit) }));
@@ -62,20 +65,29 @@ export class RangeCheck {
   async #scan(oldest: Millis, until: Millis): Promise<void> {
     this.#nextScan = Number.POSITIVE_INFINITY;
     this.#behindSince ??= Date.now();
+    let unread: OplogFile[] | undefined;
     try {
       await this.#access.withStorage(async (files) => {
         // A restore may have pointed PBM at another database's folder since the inventory was read.
         if (storageLocation(await this.#collections.storage()) !== this.storage) return;
         this.#check ??= await readOplogCheck(files);
         if (!this.#writable) return;
+        this.#check = await withReturnedChunks(files, this.#check);
         const chunks = parseOplogFiles(await this.#collections.chunkFiles(this.#check.checked));
-        for (const chunk of chunks.sort((a, b) => a.end_ts.compare(b.end_ts)))
+        unread = chunks.sort((a, b) => a.end_ts.compare(b.end_ts)).toReversed();
+        for (const chunk of chunks) {
           this.#check = await checkChunk(files, this.#check, chunk);
+          unread.pop();
+        }
         this.#check = { ...this.#check, breaks: this.#check.breaks.filter(({ to }) => to >= oldest) };
         if (chunks.length > 0) await files.write(OPLOG_CHECK_FILE, JSON.stringify(this.#check));
       });
-      [this.#checkedUntil, this.#behindSince, this.#nextScan] = [until, null, 0];
+      [this.#checkedUntil, this.#behindSince, this.#stuckAt, this.#nextScan] = [until, null, null, 0];
     } catch (error) {
+      this.#stuckAt =
+        unread?.reduce((time, { start_ts }) => Math.min(time, start_ts.t * SECOND), until) ??
+        this.#stuckAt ??
+        this.#checkedUntil;
       this.#nextScan = Date.now() + RETRY;
       this.#failed(error);
     }

@@ -135,6 +135,15 @@ const storageStatus = z.strictObject({
     .describe(
       'UIDs of the Backups that the last check skipped, because no host of their database was connected.',
     ),
+  unreported: z
+    .array(
+      z.strictObject({
+        uid: z.string().describe('UID of the Backup.'),
+        metadata: z.record(z.string(), z.unknown()).describe('Its metadata in the storage.'),
+      }),
+    )
+    .optional()
+    .describe('Backups that the last check found complete, although no agent had reported their success.'),
   findings: z
     .array(
       z.strictObject({

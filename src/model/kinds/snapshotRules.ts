@@ -1,5 +1,8 @@
 /** What a snapshot requires of its database and its storage. */
 
+export const notEncryptedText = (storage: string, what: string): string =>
+  `the password of BackupStorage ${storage} encrypts only snapshots, and not ${what}`;
+
 export const noPasswordText = (storage: string): string =>
   `snapshots are encrypted, and BackupStorage ${storage} has no password; set its spec.encryption.passwordSecretKeyRef`;
 

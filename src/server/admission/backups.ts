@@ -4,7 +4,7 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
-import { noPasswordText, SHARDED_SNAPSHOT } from '../../model/kinds/snapshotRules.ts';
+import { noPasswordText, notEncryptedText, SHARDED_SNAPSHOT } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
 import {
   backupStatusOf,
@@ -178,7 +178,25 @@ export async function backupWarnings(
     if (storage !== null && passwordSecretOf(storage) === null)
       warnings.push({ path: `spec.backup.schedules[${i}].type`, message: noPasswordText(name) });
   }
-  return warnings;
+  return kind === 'Backup' ? [...warnings, ...(await encryptionWarnings(store, namespace, spec))] : warnings;
+}
+
+async function encryptionWarnings(
+  store: Store,
+  namespace: string,
+  spec: unknown,
+): Promise<readonly Warning[]> {
+  const type = textAt(spec, 'type') ?? 'logical';
+  const database = await store.get({
+    kind: 'MongoDB',
+    namespace,
+    name: textAt(spec, 'mongodbResourceRef', 'name') ?? '',
+  });
+  const name = textAt(spec, 'storage') ?? textAt(database?.spec, 'backup', 'storage') ?? '';
+  const storage = type === 'snapshot' ? null : await store.get({ kind: 'BackupStorage', namespace, name });
+  return storage === null || passwordSecretOf(storage) === null
+    ? []
+    : [{ path: 'spec.type', message: notEncryptedText(name, `this ${type} backup`) }];
 }
 
 const refused = (message: string, fix: string): BelayError =>

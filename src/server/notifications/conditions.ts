@@ -214,7 +214,10 @@ const blocked: Rule = (database) => {
 
 const backUp = (database: Database): readonly AlertRemedy[] => [
   describe(database, 'find the cause in the BackupReady condition and the events'),
-  remedy('then take a backup', backUpText(desiredOf(database))),
+  remedy(
+    'then take a backup',
+    backUpText(desiredOf(database), database.status.backup?.lastSnapshot !== undefined),
+  ),
 ];
 
 const backupFailing: Rule = (database) => {

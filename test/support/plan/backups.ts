@@ -23,8 +23,11 @@ import {
   views,
 } from '../../../src/mongodb/plan/index.ts';
 import type { PlannerInput } from '../../../src/mongodb/plan/planner.ts';
-import type { PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
+import type { Feature } from '../../../src/protocol/features.ts';
+import type { PbmFacts, PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
 import { desired, running, seen } from './fixtures.ts';
+
+const FEATURES: readonly Feature[] = ['resizeOplog', 'applySettings', 'storageMarker'];
 
 export class BackupFixture {
   now = 100 * DAY;
@@ -34,6 +37,8 @@ export class BackupFixture {
   requests: PbmRequest[] = [];
   storage: Partial<ObservedStorage> = {};
   observed: Partial<Observed> = {};
+  /** By member name, what differs in its report of PBM. */
+  pbm: Record<string, Partial<PbmFacts>> = {};
   waitingTask: string | null = null;
   inventory: PbmInventory = {
     storage: '/main',
@@ -55,6 +60,7 @@ export class BackupFixture {
         ...policy,
       },
     });
+    if (policy.schedules?.some(({ type }) => type === 'snapshot')) this.storage = { encrypted: true };
     this.state = running(this.desired);
     this.perform(goalSteps(this.scene()));
     this.configure();
@@ -86,8 +92,9 @@ export class BackupFixture {
         version: null,
         requests,
         inventory,
+        ...this.pbm[member.name],
       };
-      return { ...member, facts: member.facts && { ...member.facts, pbm } };
+      return { ...member, facts: member.facts && { ...member.facts, features: FEATURES, pbm } };
     });
     const main = {
       location: '/main',
@@ -101,6 +108,7 @@ export class BackupFixture {
       backups: [...this.backups],
       storages: new Map([['main', main]]),
       caPem: '',
+      storageMarkers: [{ path: '/main', file: '/.belay-storage-1', main: true }],
       unsupportedHosts: [],
       waitingTask,
     };

@@ -21,7 +21,7 @@ import {
   storageNamesOf,
 } from './objects.ts';
 import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
-import { folderOf, type Storages, storageSpecOf, storageStatusOf } from './storages.ts';
+import { folderOf, type Storages, storageSpecOf, storageStatusOf, unreportedOf } from './storages.ts';
 
 export interface BackupDeps {
   readonly agents: Agents;
@@ -145,5 +145,6 @@ async function observeStorage(
     findings,
     unchecked,
     hostsWithoutMarker,
+    unreported: unreportedOf(storage),
   };
 }

@@ -12,7 +12,7 @@ import type { PbmStorage, StorageResult, StoredBackups } from '../../../protocol
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../plan/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../plan/backup/mounts.ts';
 import { rangeAfter } from '../../plan/backup/ranges.ts';
-import type { StorageFinding } from '../../plan/backup/types.ts';
+import type { StorageFinding, UnreportedBackup } from '../../plan/backup/types.ts';
 import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { storageHosts } from './storageHosts.ts';
@@ -23,8 +23,10 @@ import {
   passwordSecretOf,
   storageStatusOf,
   succeeded,
+  unreportedOf,
   withoutMarker,
 } from './storages.ts';
+import { mayHaveFinished, unreportedBackups } from './unreportedBackups.ts';
 
 const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
@@ -37,6 +39,7 @@ interface Listing {
   readonly missing: readonly string[];
   readonly findings: readonly StorageFinding[];
   readonly unchecked?: readonly string[];
+  readonly unreported?: readonly UnreportedBackup[];
 }
 
 export class StorageChecks implements Reconciler {
@@ -89,6 +92,10 @@ export class StorageChecks implements Reconciler {
         wasCompleted(backupStatusOf(user)),
     );
     let { missing = [], findings = [], hostsWithoutMarker = [] } = storageStatusOf(object);
+    const doubtful = users.filter(
+      (user) => user.kind === 'Backup' && mayHaveFinished(user, informer.get(databaseKeyOf(user))),
+    );
+    let unreported = unreportedOf(object);
     let identity = identityOf(object);
     let unchecked: readonly string[] = [];
     let ready = {
@@ -111,9 +118,10 @@ export class StorageChecks implements Reconciler {
         return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
       };
       succeeded(await storages.run({ kind: 'check', storage: await resolve('') }, storageHosts({ users })));
-      const listings = await this.#list(object, backups, resolve, now);
+      const listings = await this.#list(object, backups, doubtful, resolve, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
+      unreported = listings.flatMap((listing) => listing.unreported ?? []);
       unchecked = listings.flatMap((listing) => listing.unchecked ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
@@ -149,12 +157,16 @@ export class StorageChecks implements Reconciler {
       missing,
       findings,
       ...(unchecked.length > 0 && { unchecked }),
+      ...(unreported.length > 0 && { unreported }),
     };
     await store.commit({
       fence,
       status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
     });
-    const settled = ready.status === 'True' && unchecked.length + hostsWithoutMarker.length === 0;
+    const settled =
+      ready.status === 'True' &&
+      unchecked.length + hostsWithoutMarker.length === 0 &&
+      !doubtful.some((backup) => isUnfinished(backupStatusOf(backup)));
     return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
   }
 
@@ -190,6 +202,7 @@ export class StorageChecks implements Reconciler {
   async #list(
     object: StoredObject,
     backups: readonly StoredObject[],
+    doubtful: readonly StoredObject[],
     resolve: (folder: string) => Promise<PbmStorage>,
     now: Millis,
   ): Promise<readonly Listing[]> {
@@ -198,37 +211,46 @@ export class StorageChecks implements Reconciler {
     const password = await storages.passwordRevision(object);
     const users = backupIndex.usersOf(metadata);
     const listings = new Map<string, Listing>();
-    for (const [folder, expected] of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix ?? '')) {
+    const folderOf = (backup: StoredObject): string => backupStatusOf(backup).prefix ?? '';
+    for (const [folder, sought] of Map.groupBy([...backups, ...doubtful], folderOf)) {
+      const expected = sought.filter((backup) => wasCompleted(backupStatusOf(backup)));
+      const candidates = sought.filter((backup) => !wasCompleted(backupStatusOf(backup)));
       const inputs = JSON.stringify([
         metadata.generation,
         metadata.annotations,
         password,
         expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
-        expected[0] && backupActivity(informer.get(databaseKeyOf(expected[0]))),
+        candidates.map((backup) => (isUnfinished(backupStatusOf(backup)) ? now : backup.metadata.uid)),
+        sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0]))),
       ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
       if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
         const storage = await resolve(folder);
-        const snapshots = hasSnapshots(expected) && {
+        const snapshots = hasSnapshots(sought) && {
           snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
         };
         const result = await storages
-          .run(
-            { kind: 'list', storage, ...snapshots },
-            storageHosts({ users, backups: expected }),
-            LIST_LIMIT,
-          )
+          .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
           .catch(nullIfNoHost);
         const stored = folderIn(result);
         // An older agent does not look for the marker, so an empty directory may only lack its mount.
-        const doubtful =
+        const unsure =
           stored === undefined &&
           'marker' in storage &&
           lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
         listing =
-          stored === null || doubtful
+          stored === null || unsure
             ? notListed(object, expected)
-            : { inputs, at: now, ...compare(expected, stored) };
+            : {
+                inputs,
+                at: now,
+                ...compare(expected, stored),
+                unreported: unreportedBackups(
+                  candidates,
+                  users.filter((user) => user.kind === 'Backup' && folderOf(user) === folder),
+                  stored?.backups ?? [],
+                ),
+              };
       }
       listings.set(folder, listing);
     }

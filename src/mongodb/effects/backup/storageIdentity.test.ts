@@ -151,6 +151,28 @@ test('a read-only storage keeps its marker, and gets none', async () => {
   await expect(survey(users, undefined, 'other')).rejects.toMatchObject({ code: 'StorageAccessDenied' });
 });
 
+test('a bucket gets its marker again when no host sees it, and not while one does', async () => {
+  const root = { type: 's3', bucket: 'b', region: 'r', prefix: '', forcePathStyle: true } as const;
+  const inBucket = (identity?: StorageIdentity): Promise<Survey> =>
+    surveyStorage(
+      {
+        runOn: (host, command) => runOn(host, { ...command, storage: { type: 'filesystem', path: PATH } }),
+        resolve: async () => root,
+      },
+      {
+        object: object('BackupStorage', 's3', { spec: { ...root, type: 'S3' }, status: { identity } }),
+        root,
+        users: [ORDERS],
+        backups: [],
+        hosts: Object.keys(disks),
+      },
+    );
+  const identity = { ...((await inBucket()).identity ?? expect.unreachable()), confirmed: true };
+  expect(await inBucket(identity)).toMatchObject({ seeing: ['b', 'c'], lacking: ['a'] });
+  disks = { a: 'emptied', b: 'emptied' };
+  expect(await inBucket(identity)).toMatchObject({ identity, seeing: ['a', 'b'] });
+});
+
 test.each<Partial<StorageCommand>>([
   { kind: 'check' },
   { kind: 'list' },

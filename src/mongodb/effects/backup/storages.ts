@@ -21,7 +21,7 @@ import {
 } from '../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
 import { NOT_MOUNTED } from '../../plan/backup/mounts.ts';
-import type { StorageIdentity } from '../../plan/backup/types.ts';
+import type { StorageIdentity, UnreportedBackup } from '../../plan/backup/types.ts';
 import { isDeclaredLost } from '../lostHosts.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';
@@ -32,6 +32,9 @@ const STORAGE_LIMIT: Millis = 25 * SECOND;
 export const storageSpecOf = ({ spec }: StoredObject): BackupStorage['spec'] => spec as BackupStorage['spec'];
 export const storageStatusOf = ({ status }: StoredObject): Partial<NonNullable<BackupStorage['status']>> =>
   status ?? {};
+
+export const unreportedOf = (storage: StoredObject): readonly UnreportedBackup[] =>
+  (storageStatusOf(storage).unreported ?? []) as unknown as readonly UnreportedBackup[];
 
 /** A folder of the storage, without credentials. */
 export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {

@@ -6,6 +6,7 @@ import { manual, type Remedy } from '../../../model/remedy.ts';
 import { backupsOf, goodBackups, storedBackups, timeOf } from '../backup/catalog.ts';
 import { NOT_MOUNTED } from '../backup/mounts.ts';
 import { rangeEndOf } from '../backup/ranges.ts';
+import { backupState } from '../backup/state.ts';
 import { findView, viewsOfSet } from '../cluster.ts';
 import { isHealthy, type MemberView, primaryOf } from '../interpret.ts';
 import { lostQuorum } from '../membership/quorum.ts';
@@ -137,10 +138,18 @@ function restoreCaveat({ state }: PlannerInput, { time }: RestorePoint): string 
     : ` (this backup predates the restore or undo of ${formatMoment(at)} and may hold the data that it replaced; if so, choose an earlier backup or time)`;
 }
 
-/** A restore needs its storage. Without a usable backup, the files of a Missing one may yet come back. */
+/** A restore needs its storage, which may hold a better backup than those that are known to be usable. */
 function storageRecovery(input: PlannerInput, withoutBackup: boolean): readonly Remedy[] {
   const missing = backupsOf(input).findLast(({ status }) => withoutBackup && status.state === 'Missing');
+  const { job } = backupState(input.state);
   return [
+    ...(job?.task.kind === 'backup' && job.silentSince !== null
+      ? [
+          manual(
+            `backup ${job.task.name} may have finished; Belay advises it instead once a host finds it in the storage`,
+          ),
+        ]
+      : []),
     ...[...(input.observed.backup?.storages ?? [])].flatMap(([name, { problem }]) =>
       problem?.reason === NOT_MOUNTED ? manual(`BackupStorage ${name}: ${problem.message}`) : [],
     ),

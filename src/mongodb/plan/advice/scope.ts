@@ -32,9 +32,9 @@ export function resumeText(desired: Desired): string {
 }
 
 /** The command that takes a backup. */
-export function backUpText(desired: Desired): string {
+export function backUpText(desired: Desired, snapshot = false): string {
   const { namespace, name, kubernetesNamespace } = scopeOf(desired);
   return kubernetesNamespace === undefined
-    ? belay(namespace, 'backup', 'create', name)
-    : kubectlCreate(kubernetesNamespace, name, 'Backup');
+    ? belay(namespace, 'backup', 'create', name, ...(snapshot ? ['--type', 'snapshot'] : []))
+    : kubectlCreate(kubernetesNamespace, name, 'Backup', snapshot ? { type: 'snapshot' } : {});
 }

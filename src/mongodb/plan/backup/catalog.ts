@@ -69,13 +69,27 @@ export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
   ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
 });
 
+/** The result of a backup that only a storage check has seen finish. */
+export const foundInStorage = (
+  input: PlannerInput,
+  storage: string | undefined,
+  uid: string,
+): PbmBackup | undefined =>
+  storageOf(input, storage)?.unreported?.find((backup) => backup.uid === uid)?.metadata;
+
 /** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */
-function withLateSuccess(input: PlannerInput, status: Partial<BackupStatus>): Partial<BackupStatus> {
-  const inventory = status.state === 'Failed' ? inventoryOf(input) : null;
-  const backup = inventory?.backups.find(
-    ({ name, state }) => name === status.pbmName && state === 'succeeded',
-  );
-  return backup === undefined || inventory?.operations.length !== 0
+function withLateSuccess(
+  input: PlannerInput,
+  uid: string,
+  status: Partial<BackupStatus>,
+): Partial<BackupStatus> {
+  if (status.state !== 'Failed') return status;
+  const inventory = inventoryOf(input);
+  const listed = inventory?.operations.length === 0 ? inventory.backups : [];
+  const backup =
+    listed.find(({ name, state }) => name === status.pbmName && state === 'succeeded') ??
+    foundInStorage(input, status.storage, uid);
+  return backup === undefined
     ? status
     : { ...status, ...succeededStatus(backup), finishedAt: timeText(input.now) };
 }
@@ -92,7 +106,7 @@ export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
       return {
         ...backup,
         status: withChecks(
-          { ...backup, status: withLateSuccess(input, status) },
+          { ...backup, status: withLateSuccess(input, backup.uid, status) },
           storageOf(input, status.storage),
         ),
       };

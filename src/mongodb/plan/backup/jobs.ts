@@ -4,7 +4,7 @@ import type { PbmRequest } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
-import { succeededStatus, timeText } from './catalog.ts';
+import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { lockObstacle } from './snapshots.ts';
 import { backupState, FAILED_JOB, snapshotMember, taskTarget, withBackup, withUsedStorage } from './state.ts';
@@ -15,12 +15,14 @@ const SILENCE_LIMIT: Millis = 5 * MINUTE;
 
 type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
 
-/** From the member that runs the job or, if that is unreachable, from the primary's list of backups. */
+/** From the member that runs the job or, if that is unreachable, from the primary's list of backups or the storage. */
 export function reportOf(input: PlannerInput, job: RunningJob): JobReport | undefined {
   const own = input.all
     .find(({ member }) => member.name === job.via)
     ?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
-  const backup = inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName);
+  const backup =
+    inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName) ??
+    (job.task.kind === 'backup' ? foundInStorage(input, job.task.storage, job.task.uid) : undefined);
   return (
     own ??
     (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup })

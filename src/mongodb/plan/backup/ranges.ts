@@ -1,9 +1,9 @@
 /** The times to which a database can be restored. */
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import type { PbmInventory, PbmRange } from '../../../protocol/pbm.ts';
+import { OPLOG_NOT_SAVED, type PbmInventory, type PbmRange } from '../../../protocol/pbm.ts';
 import type { PlannerInput } from '../planner.ts';
-import { goodBackups, storageOf, timeOf, timeText } from './catalog.ts';
+import { goodBackups, storageOf, storedBackups, timeOf, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
@@ -45,8 +45,21 @@ export function inventoryOn(input: PlannerInput, storage: string | undefined): P
   return current && inventory?.storage === storageOf(input, storage)?.location ? inventory : null;
 }
 
+export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
+  const range = reportedRangeEnd(input, backup);
+  if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
+  const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
+  const restore = backupState(input.state).restores?.find((time) => time >= end);
+  // A backup between the two began another range, and that is the one which the restore ended.
+  const isBetween = ({ status }: BackupRequest): boolean =>
+    timeOf(status.startedAt) > end && timeOf(status.startedAt) < (restore ?? 0);
+  return restore === undefined || storedBackups(input).some(isBetween)
+    ? range
+    : { ...range, rangeEndReason: 'the database was restored' };
+}
+
 /** From PBM or, while it cannot report, from the storage. */
-export function rangeEndOf(input: PlannerInput, { uid, status }: BackupRequest): RangeEnd {
+function reportedRangeEnd(input: PlannerInput, { uid, status }: BackupRequest): RangeEnd {
   if (status.state !== 'Succeeded') return {};
   const pitr = inventoryOn(input, status.storage)?.pitr;
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);

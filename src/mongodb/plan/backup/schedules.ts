@@ -86,6 +86,10 @@ export function updateBase(input: PlannerInput): State {
   return withBackup(state, { base: { timeline, since, attempts: 0 }, coveredRestore: restoredAt });
 }
 
+/** An automatic base backup has succeeded, and no storage check has found its files yet. */
+export const awaitsBaseCheck = (input: PlannerInput): boolean =>
+  hasBase(input) && (backupState(input.state).base?.attempts ?? 0) > 0;
+
 function hasOplogGap(input: PlannerInput): boolean {
   const { applied, job } = backupState(input.state);
   const pitr = inventoryOf(input)?.pitr;

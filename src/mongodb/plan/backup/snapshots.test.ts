@@ -220,3 +220,24 @@ describe('the oplog', () => {
     expect(backupCondition(f.scene()).reason).toBe('SnapshotRefused');
   });
 });
+
+test.each([
+  ['resizeOplog', { replication: { oplogSizeMB: 2000 } }],
+  ['applySettings', { operationProfiling: { mode: 'all' } }],
+])('%s skips the member that a snapshot locks, until it is unlocked', (kind, mongodConfig) => {
+  const f = new BackupFixture();
+  f.add('s', 'Waiting', SNAPSHOT);
+  f.perform();
+  const locked = f.state.backup?.job?.via;
+  report(f, 'awaitingLock');
+  f.desired = { ...f.desired, mongodConfig };
+  const changed = (): readonly string[] =>
+    f.perform().flatMap((step) => (step.kind === kind && 'member' in step ? step.member : []));
+  const others = [...changed()];
+  report(f, 'locked');
+  others.push(...changed(), ...changed());
+  expect(others.toSorted()).toEqual(f.state.members.flatMap(({ name }) => (name === locked ? [] : name)));
+  expect(f.plan()).toMatchObject({ converged: false, waits: [{ on: 'BackupRunning' }] });
+  report(f, 'confirming');
+  expect(changed()).toEqual([locked]);
+});

@@ -137,6 +137,6 @@ export function savesOplogOnly(input: PlannerInput): boolean {
   return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
 }
 
-/** Whether automatic base backups should be snapshots. */
+/** Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. */
 export const prefersSnapshots = (input: PlannerInput): boolean =>
-  (schedulesSnapshots(input) || mainBackups(input).slice(-1).some(isSnapshot)) && canSnapshotToMain(input);
+  storageOf(input, input.desired.backup?.storage)?.encrypted === true && canSnapshotToMain(input);

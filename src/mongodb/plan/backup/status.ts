@@ -18,6 +18,7 @@ import {
   unfinishedBackups,
 } from './catalog.ts';
 import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
+import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
 import { inventoryOf } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
@@ -25,8 +26,15 @@ import { activeBackup, deletionTask } from './plan.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
-import { BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
-import { isSnapshot, outdatedAgent, SNAPSHOT_PATIENCE, snapshotRefusal, snapshotWait } from './snapshots.ts';
+import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
+import {
+  isSnapshot,
+  outdatedAgent,
+  prefersSnapshots,
+  SNAPSHOT_PATIENCE,
+  snapshotRefusal,
+  snapshotWait,
+} from './snapshots.ts';
 import { backupState, isBackupAction, snapshotMember } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 
@@ -52,7 +60,10 @@ export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean)
 export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>
   backupsOf(input).map((backup) => ({
     ...backup,
-    status: completeStatus(statusOf(input, plan, backup), backup.deleting),
+    status: completeStatus(
+      { ...statusOf(input, plan, backup), warnings: backupEncryptionWarnings(input, backup) },
+      backup.deleting,
+    ),
   }));
 
 function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
@@ -123,7 +134,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
 
 function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
   if (input.desired.backup?.pitr !== true) return 'Disabled';
-  if (!hasBase(input)) return 'WaitingForBase';
+  if (!hasBase(input) || awaitsBaseCheck(input)) return 'WaitingForBase';
   return inventoryOf(input)?.pitr.running === true ? 'Running' : 'Starting';
 }
 
@@ -165,12 +176,18 @@ function unreachableStorage(input: PlannerInput): Obstacle | null {
   return obstacle?.reason === NOT_MOUNTED ? obstacle : null;
 }
 
-export function backupWarnings(input: PlannerInput): readonly string[] {
+export const backupWarnings = (input: PlannerInput): readonly string[] => [
+  ...protectionWarnings(input),
+  ...encryptionWarnings(input),
+];
+
+function protectionWarnings(input: PlannerInput): readonly string[] {
   const { backup, name, deleting } = input.desired;
   if (backup === undefined || deleting !== null) return [];
   if (goodBackups(input).length > 0) return snapshotWarnings(input);
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
-  return [`${name} has no usable backup${unscheduled}; take one with: ${backUpText(input.desired)}`];
+  const command = backUpText(input.desired, prefersSnapshots(input));
+  return [`${name} has no usable backup${unscheduled}; take one with: ${command}`];
 }
 
 /** The first snapshot for which no member can be locked. */
@@ -231,6 +248,8 @@ function lastBackupObstacle(input: PlannerInput): Obstacle | null {
 
 function pitrObstacle(input: PlannerInput): Obstacle | null {
   if (needsBase(input)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
+  if (awaitsBaseCheck(input))
+    return { reason: 'WaitingForBase', message: 'waiting for the storage check to find the new base backup' };
   const ended = renewalReason(input);
   if (ended !== null) {
     const next = nextRenewal(input.state);

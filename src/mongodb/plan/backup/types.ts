@@ -11,6 +11,11 @@ export type StorageFinding = NonNullable<NonNullable<BackupStorage['status']>['f
 
 export type StorageIdentity = NonNullable<NonNullable<BackupStorage['status']>['identity']>;
 
+export interface UnreportedBackup {
+  readonly uid: string;
+  readonly metadata: PbmBackup;
+}
+
 export interface DesiredBackup extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression'> {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
@@ -46,6 +51,7 @@ export interface ObservedStorage {
   readonly findings?: readonly StorageFinding[];
   /** Uids of the Backups that the last check skipped. */
   readonly unchecked?: readonly string[];
+  readonly unreported?: readonly UnreportedBackup[];
   readonly hostsWithoutMarker?: readonly string[];
 }
 
@@ -172,6 +178,8 @@ export interface BackupState {
   readonly base: BaseState | null;
   /** The last restore that a successful backup has followed. */
   readonly coveredRestore: Millis | null;
+  /** When the latest restores and undos replaced the data, oldest first. */
+  readonly restores?: readonly Millis[];
   readonly oplogPrunedTo: Millis;
   /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
   readonly renewal?: { readonly at: Millis; readonly delay: Millis };

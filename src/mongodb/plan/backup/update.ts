@@ -22,6 +22,7 @@ import type { BackupRequest, BackupStatus } from './types.ts';
 const START_DEADLINE: Millis = 2 * HOUR;
 /** A retry that is this overdue belongs to a step that is no longer planned. */
 const ABANDONED_RETRY: Millis = 5 * MINUTE;
+const RESTORES_KEPT = 100;
 
 const UPDATES = [
   forgetOld,
@@ -31,6 +32,7 @@ const UPDATES = [
   releaseConfig,
   endQueued,
   updateSchedules,
+  recordRestore,
   updateBase,
 ];
 
@@ -89,6 +91,14 @@ function releaseConfig(input: PlannerInput): State {
     policyOf(input) === undefined ||
     backupsOf(input).some((backup) => bypassesPbm(input, backup));
   return released ? withBackup(state, { applied: null, profiles: {} }) : state;
+}
+
+function recordRestore({ state }: PlannerInput): State {
+  const { restores = [] } = backupState(state);
+  const at = state.restore?.restoredAt;
+  return at === undefined || restores.includes(at)
+    ? state
+    : withBackup(state, { restores: [...restores, at].slice(-RESTORES_KEPT) });
 }
 
 function endQueued(input: PlannerInput): State {

@@ -9,6 +9,7 @@ import { act, backingOff, type Planner, verdict } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { componentOf } from '../topology.ts';
 import type { Desired, MemberState } from '../types.ts';
+import { awaitUnlock } from './fsyncLock.ts';
 
 /** The requested size in MB, or null when there is none or it has been applied to this member. */
 export function pendingOplogSize(desired: Desired, member: MemberState): number | null {
@@ -32,7 +33,12 @@ export const planOplog: Planner = (input) => {
     if (sizeMB === null || stage !== 'active' || pendingOf(state, name) !== null) return [];
     if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
     return [
-      { name, sizeMB, primary: stateOf(view) === 'PRIMARY', held: backingOff(input, 'resizeOplog', name) },
+      {
+        name,
+        sizeMB,
+        primary: stateOf(view) === 'PRIMARY',
+        held: awaitUnlock(input, view, 'the new oplog size') ?? backingOff(input, 'resizeOplog', name),
+      },
     ];
   });
   const ready = due.filter(({ held }) => held === null);

@@ -31,6 +31,7 @@ import {
 import { nextVersion } from '../tls/certificates.ts';
 import { groupsOf, isBeingReplaced } from '../topology.ts';
 import type { RetryState, State } from '../types.ts';
+import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
 import { preflightHold } from './preflight.ts';
 import { needsSettings, optionsChange, settingsRetry } from './settingsNeed.ts';
 
@@ -71,11 +72,13 @@ export const planSettings: Planner = (input) => {
   return verdict([...(next === undefined ? decisions : [next]), ...absent], false);
 };
 
-function apply(input: PlannerInput, { member }: MemberView): Decision {
+function apply(input: PlannerInput, view: MemberView): Decision {
+  const { member } = view;
   const { state, observed } = input;
   // The next start must accept the values too.
   const preflights = (observed.preflights ?? []).filter((check) => check.member === member.name);
   const held =
+    awaitUnlock(input, view, 'the new settings') ??
     preflightHold({ ...input, observed: { ...observed, preflights } }) ??
     backingOff(input, 'applySettings', member.name);
   const step: ApplySettings = {
@@ -116,7 +119,7 @@ export const APPLY_SETTINGS: StepDefinition<ApplySettings> = {
       return refuse('MemberNotReady', `${step.member} is not running`);
     if (!needsSettings(input, view) || step.configVersion < input.state.configVersion)
       return refuse('Stale', `the configuration of ${step.member} has changed`);
-    return guardMemberIdle(step, input);
+    return guardUnlocked(step, input) ?? guardMemberIdle(step, input);
   },
   conflicts: NO_CONFLICTS,
   disruptions: notDisruptive,

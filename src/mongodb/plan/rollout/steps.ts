@@ -59,6 +59,7 @@ import {
   writeProblem,
 } from './availability.ts';
 import { notOfSeries } from './fcv.ts';
+import { guardUnlocked } from './fsyncLock.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
 import { electableSecondary, isDown, isVoluntary, needsConfig } from './rollout.ts';
 import { APPLY_SETTINGS } from './settings.ts';
@@ -140,7 +141,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   },
   resizeOplog: {
     target: memberTarget,
-    guard: guardMemberIdle,
+    guard: (step, input) => guardUnlocked(step, input) ?? guardMemberIdle(step, input),
     conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
