@@ -29,6 +29,7 @@ import {
   unsupportedReason,
 } from './operation.ts';
 import type { RawDocument } from './rawDocument.ts';
+import type { OplogSample } from './sample.ts';
 
 export interface RestoreTarget {
   readonly meta: BackupMetadata;
@@ -132,8 +133,9 @@ export async function inspectRestore(
   files: StorageFiles,
   target: RestoreTarget,
   set: string,
+  sample?: OplogSample,
 ): Promise<Corrections | null> {
-  const entries = correctedEntries(files, target, set);
+  const entries = correctedEntries(files, target, set, sample);
   for (;;) {
     const { done, value } = await entries.next();
     if (done) return value;
@@ -145,6 +147,7 @@ export async function* correctedEntries(
   files: StorageFiles,
   target: RestoreTarget,
   set: string,
+  sample?: OplogSample,
 ): AsyncGenerator<RawDocument, Corrections | null> {
   const { meta } = target;
   const specifications = await readSpecifications(files, meta.name, set);
@@ -159,9 +162,11 @@ export async function* correctedEntries(
   if (specifications?.some((spec) => isBuckets(spec.text('name'))))
     for await (const entry of entriesToReplay(files, { meta }, own))
       corrections?.superseded.add(entry, entry.uint64('ts'));
-  for await (const entry of entriesToReplay(files, target, chain))
+  for await (const entry of entriesToReplay(files, target, chain)) {
+    sample?.add(entry);
     for (const corrected of corrections?.correct(entry, entry.uint64('ts') <= backupEnd) ?? [])
       yield corrected;
+  }
   if (corrections === null) return null;
   corrections.needed ||= ambiguous;
   checkCollections(target, corrections);

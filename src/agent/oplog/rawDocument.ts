@@ -9,6 +9,12 @@ type Element = readonly [type: number, nameAt: number, nameLength: number, at: n
 /** Unlike an object, a Map keeps numeric field names in order. The driver serialises it as a document. */
 export type Fields = Map<string, unknown>;
 
+export interface RawField {
+  readonly name: string;
+  readonly type: number;
+  readonly value: Buffer;
+}
+
 function assemble(elements: readonly Uint8Array[]): RawDocument {
   const bytes = Buffer.concat([Buffer.alloc(4), ...elements, Buffer.alloc(1)]);
   bytes.writeInt32LE(bytes.length);
@@ -31,6 +37,14 @@ export class RawDocument {
     return new RawDocument(Buffer.from(BSON.serialize(document)));
   }
 
+  /** The exact value, with documents as Fields. */
+  static decode({ type, value }: RawField): unknown {
+    if (type !== DOCUMENT && type !== ARRAY)
+      return BSON.deserialize(assemble([Buffer.of(type), Buffer.from('v\0'), value]).bytes, EXACT)['v'];
+    const fields = new RawDocument(value).fields();
+    return type === ARRAY ? [...fields.values()] : fields;
+  }
+
   get names(): readonly string[] {
     return this.#elements.map((element) => this.#name(element));
   }
@@ -48,12 +62,26 @@ export class RawDocument {
   }
 
   /** `name` must be ASCII. */
-  #find(name: string, type?: number): Buffer | undefined {
-    const element = this.#elements.find(
+  #element(name: string): Element | undefined {
+    return this.#elements.find(
       (one) =>
         one[2] === name.length && this.bytes[one[1]] === name.charCodeAt(0) && this.#name(one) === name,
     );
+  }
+
+  #find(name: string, type?: number): Buffer | undefined {
+    const element = this.#element(name);
     return element && (type ?? element[0]) === element[0] ? this.#value(element) : undefined;
+  }
+
+  rawField(name: string): RawField | undefined {
+    const element = this.#element(name);
+    return element && { name, type: element[0], value: this.#value(element) };
+  }
+
+  *rawFields(): Generator<RawField> {
+    for (const element of this.#elements)
+      yield { name: this.#name(element), type: element[0], value: this.#value(element) };
   }
 
   has(name: string): boolean {
@@ -105,15 +133,7 @@ export class RawDocument {
   }
 
   fields(): Fields {
-    return new Map(this.#elements.map((element) => [this.#name(element), this.#decode(element)]));
-  }
-
-  #decode(element: Element): unknown {
-    const [type] = element;
-    if (type !== DOCUMENT && type !== ARRAY)
-      return Object.values(BSON.deserialize(assemble([this.#whole(element)]).bytes, EXACT))[0];
-    const fields = new RawDocument(this.#value(element)).fields();
-    return type === ARRAY ? [...fields.values()] : fields;
+    return new Map([...this.rawFields()].map((field) => [field.name, RawDocument.decode(field)]));
   }
 }
 

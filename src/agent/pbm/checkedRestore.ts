@@ -1,5 +1,6 @@
-/** A logical restore whose result equals the source: PBM replays a corrected copy of the oplog, then the catalog is repaired. */
+/** A logical restore whose result equals the source: PBM replays a corrected copy of the oplog, then the result is repaired and checked. */
 import { createHash } from 'node:crypto';
+import type { MongoClient } from 'mongodb';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE } from '../../base/units.ts';
 import { joined, removeCopy, writeCopy } from '../oplog/copy.ts';
@@ -10,9 +11,12 @@ import {
   inspectRestore,
   isRefusal,
   isSelected,
+  NotRestorable,
   ownOplogFiles,
   type RestoreTarget,
 } from '../oplog/inspect.ts';
+import { OplogSample } from '../oplog/sample.ts';
+import { checkSample } from '../oplog/sampleCheck.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { repairDumpIndex } from '../storage/dumpIndex.ts';
 import { readMetadata } from '../storage/layout.ts';
@@ -24,10 +28,15 @@ import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
 
+interface InspectedSet {
+  readonly corrections: Corrections;
+  readonly sample: OplogSample;
+}
+
 interface Inspection {
   readonly target: RestoreTarget;
   /** By the source's replica set name. Empty if the checks are skipped, or the backup has no catalog. */
-  readonly sets: ReadonlyMap<string, Corrections>;
+  readonly sets: ReadonlyMap<string, InspectedSet>;
 }
 
 export async function runCheckedRestore(context: JobContext, job: RestoreJob): Promise<JobResult> {
@@ -75,25 +84,26 @@ const inspect = (
       const meta = await readMetadata(files, `${backup}.pbm.json`);
       if (meta === null) throw new DamagedFile(`${backup}.pbm.json`);
       const target = { meta, time, namespaces };
-      const sets = new Map<string, Corrections>();
+      const sets = new Map<string, InspectedSet>();
       for (const { name } of skipChecks ? [] : meta.replsets) {
-        const corrections = await inspectRestore(files, target, name);
-        if (corrections !== null) sets.set(name, corrections);
+        const sample = new OplogSample((db, collection) => isSelected(target, db, collection));
+        const corrections = await inspectRestore(files, target, name, sample);
+        if (corrections !== null) sets.set(name, { corrections, sample });
       }
       return { target, sets };
     }),
   );
 
 const hasCappedData = ({ target, sets }: Inspection): boolean =>
-  [...sets.values()].some(({ catalog }) =>
-    [...catalog.collections.values()].some(
+  [...sets.values()].some(({ corrections }) =>
+    [...corrections.catalog.collections.values()].some(
       ({ db, name, options, dump }) => options.has('capped') && dump?.bytes && isSelected(target, db, name),
     ),
   );
 
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
-  const corrected = sets.size === replsets.length && [...sets.values()].some(({ needed }) => needed);
+  const corrected = sets.size === replsets.length && [...sets.values()].some((set) => set.corrections.needed);
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
@@ -123,22 +133,40 @@ async function cleanUp({ collections, access }: JobContext, directory: string): 
   await access.withStorage((files) => removeCopy(files, directory));
 }
 
+async function checkDocuments(client: MongoClient, { corrections, sample }: InspectedSet): Promise<void> {
+  const difference = await checkSample(client, sample, corrections.catalog.collections);
+  if (difference !== null)
+    throw new NotRestorable(
+      `${difference}; PBM did not replay the oplog correctly, so restore with another release of PBM`,
+    );
+}
+
 /** Never throws, because PBM has ended and the outcome is known. */
 async function repair(context: JobContext, job: RestoreJob, inspection?: Inspection): Promise<JobResult> {
   try {
     const { target, sets } = inspection ?? (await inspect(context, job));
     const targets = new Map(Object.entries(job.remap ?? {}).map(([to, from]) => [from, to]));
-    context.progress('comparing collections and indexes');
-    const results = await Promise.allSettled(
-      [...sets].map(([set, corrections]) =>
-        retrying(context, () =>
-          context.access.withPrimary(targets.get(set) ?? set, (client) =>
-            repairCatalog(client, target, corrections, context.progress),
+    const onEachPrimary = async (
+      work: (client: MongoClient, set: InspectedSet) => Promise<void>,
+    ): Promise<void> => {
+      const results = await Promise.allSettled(
+        [...sets].map(([name, set]) =>
+          retrying(context, () =>
+            context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set)),
           ),
         ),
-      ),
+      );
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+    };
+    context.progress('comparing collections and indexes');
+    await onEachPrimary((client, { corrections }) =>
+      repairCatalog(client, target, corrections, context.progress),
     );
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    if (!context.entry().documentsChecked) {
+      context.progress('comparing documents with the oplog');
+      await onEachPrimary(checkDocuments);
+      context.save({ documentsChecked: true });
+    }
     return { state: 'succeeded', message: '' };
   } catch (error) {
     return {

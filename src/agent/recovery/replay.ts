@@ -5,6 +5,9 @@ import type { RecoverySource } from '../../protocol/recovery.ts';
 import type { Cursor } from '../oplog/cursor.ts';
 import { splitNamespace } from '../oplog/operation.ts';
 import { RawDocument } from '../oplog/rawDocument.ts';
+import { OplogSample } from '../oplog/sample.ts';
+import { type CollectionName, checkSample } from '../oplog/sampleCheck.ts';
+import { liveCollections } from '../pbm/liveCatalog.ts';
 import { openStorage } from '../storage/run.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { insertRaw } from './rawInsert.ts';
@@ -82,6 +85,7 @@ async function appendOplog(
   context: RecoveryContext,
   target: Target,
   client: MongoClient,
+  sample: OplogSample,
 ): Promise<Recovered> {
   const local = client.db('local');
   const top = await local
@@ -94,6 +98,7 @@ async function appendOplog(
     for await (const entry of entries(context, target, last)) {
       const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
       for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+      sample.add(entry);
       yield entry.bytes;
     }
     yield markerAfter(last).bytes;
@@ -126,6 +131,14 @@ async function dropUnfinishedIndexes(context: RecoveryContext, client: MongoClie
   }
 }
 
+async function checkDocuments(client: MongoClient, sample: OplogSample): Promise<void> {
+  const names = new Map<string, CollectionName>();
+  for await (const collection of liveCollections(client)) names.set(collection.uuid, collection);
+  const difference = await checkSample(client, sample, names);
+  if (difference !== null)
+    throw new RecoveryFailure('source', `the restored data does not match the saved oplog: ${difference}`);
+}
+
 /** Runs `work` on a standalone mongod that has the data of the target time. */
 export async function withRecoveredData<T>(
   context: RecoveryContext,
@@ -134,7 +147,10 @@ export async function withRecoveredData<T>(
 ): Promise<T> {
   await restoreFiles(context, target.source);
   context.progress('oplog');
-  const recovered = await withMongod(context, APPEND, (client) => appendOplog(context, target, client));
+  const sample = new OplogSample();
+  const recovered = await withMongod(context, APPEND, (client) =>
+    appendOplog(context, target, client, sample),
+  );
   context.progress('replay');
   // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
   await withMongod(context, RECOVERY, async () => {});
@@ -144,6 +160,7 @@ export async function withRecoveredData<T>(
       throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
     await client.db('admin').dropCollection(MARKER);
     await dropUnfinishedIndexes(context, client);
+    await checkDocuments(client, sample);
     return work(client, recovered);
   });
 }

@@ -1,0 +1,19 @@
+/** Runs a restore's check of documents against a server's own oplog. */
+import type { MongoClient } from 'mongodb';
+import { RawDocument } from '../../src/agent/oplog/rawDocument.ts';
+import { OplogSample } from '../../src/agent/oplog/sample.ts';
+import { type CollectionName, checkSample } from '../../src/agent/oplog/sampleCheck.ts';
+import { liveCollections } from '../../src/agent/pbm/liveCatalog.ts';
+
+export async function sampleOf(client: MongoClient): Promise<OplogSample> {
+  const sample = new OplogSample();
+  for await (const bytes of client.db('local').collection('oplog.rs').find({}, { raw: true }))
+    sample.add(new RawDocument(Buffer.from(bytes as unknown as Uint8Array)));
+  return sample;
+}
+
+export async function differenceFrom(client: MongoClient, sample: OplogSample): Promise<string | null> {
+  const names = new Map<string, CollectionName>();
+  for await (const collection of liveCollections(client)) names.set(collection.uuid, collection);
+  return checkSample(client, sample, names);
+}
